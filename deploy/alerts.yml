@@ -1,5 +1,6 @@
 # Prometheus alert rules for the members' --metrics endpoints. Scrape each cluster as its own job,
-# with a name that starts with "squall".
+# with a name that starts with "squall". SquallQueueTaskWaiting needs the queue's client ports as
+# well, in a job whose name does not start with "squall".
 groups:
   - name: squall
     rules:
@@ -35,6 +36,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is more than a minute behind"
 
+      # Leaders report this, so it also covers `store`, and followers that are down.
+      - alert: SquallFollowerLagging
+        expr: sum by (job, follower) (squall_follower_lag_entries) > 1000
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.follower }} of {{ $labels.job }} lacks {{ $value }} committed entries"
+
       - alert: SquallDiskFull
         expr: squall_disk_available_bytes < 0.1 * squall_disk_size_bytes
         for: 30s
@@ -48,3 +57,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} uses more than twice its --max-memory"
+
+      - alert: SquallQueueTaskWaiting
+        expr: max by (job) (squall_queue_oldest_ready_age_seconds) > 600
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A task in {{ $labels.job }} has waited more than ten minutes for a worker"

@@ -19,6 +19,7 @@ use crate::cli::{Cli, Verb};
 fn main() -> ExitCode {
     std::panic::set_hook(Box::new(panic::panicked));
     squall_workbench::guard_programs_with(test::guard);
+    squall_raft_kv::script::isolate("__scripts");
     let typed = cli::normalize_lists(cli::normalize_dashes(std::env::args_os().collect()));
     if let Some(why) = cli::space_separated_faults(&typed) {
         return Failure::usage(why).tell();
@@ -51,6 +52,7 @@ fn main() -> ExitCode {
         Some(Verb::Check(args)) => check::run(&args),
         Some(Verb::Run(command)) => command.run(),
         Some(Verb::Service { name }) => squall_hosted::serve_service(&name),
+        Some(Verb::Member(args)) => squall_cluster::operations::member(&args),
         Some(Verb::Backup(args)) => backup::save(&args),
         Some(Verb::Restore(args)) => backup::restore(&args),
         Some(Verb::Serve(args)) => serve::run(&args),
@@ -59,6 +61,7 @@ fn main() -> ExitCode {
         Some(Verb::Doctor(args)) => doctor::run(&args),
         Some(Verb::Node(args)) => node(&args),
         Some(Verb::Guard) => guard(),
+        Some(Verb::Scripts) => Ok(u8::from(squall_raft_kv::script::worker_main().is_err())),
         Some(Verb::Holder { role }) => squall_servers::holder_main(&role)
             .map(|()| 0)
             .map_err(|error| Failure::environment(error.to_string())),

@@ -3,7 +3,7 @@
 use squall_cluster::{Descriptor, Failure, RunArgs};
 
 /// The replicated systems, which share their flags.
-static SYSTEMS: &[&Descriptor] = &[
+pub(crate) static SYSTEMS: &[&Descriptor] = &[
     &squall_chat::DESCRIPTOR,
     &squall_files::DESCRIPTOR,
     &squall_poll::DESCRIPTOR,

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 
 /// The examples in `squall run --help`.
 pub const EXAMPLES: &str = "\
@@ -15,7 +15,7 @@ Examples:
 --listen 10.0.0.1:7001 --insecure";
 
 /// The flags that do not apply to a program.
-const SYSTEMS_ONLY: [&str; 11] = [
+const SYSTEMS_ONLY: [&str; 14] = [
     "founders",
     "level",
     "recover",
@@ -27,10 +27,14 @@ const SYSTEMS_ONLY: [&str; 11] = [
     "passwords",
     "tls_cert",
     "members_ca",
+    "join",
+    "jwt_secrets",
+    "allow_origin",
 ];
 
 #[expect(missing_docs, reason = "clap would show the text in the help")]
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("cluster").multiple(true)))]
 pub struct RunArgs {
     /// The system to start.
     #[arg(required_unless_present_any = ["bin", "serve_services"], conflicts_with = "bin")]
@@ -76,6 +80,11 @@ pub struct RunArgs {
     /// Do not start workers to process the queue's tasks.
     #[arg(long, conflicts_with = "me")]
     pub(crate) no_workers: bool,
+    /// Accept requests from web pages at this origin, such as `https://app.example.com`. May be
+    /// repeated.
+    #[arg(long, value_name = "ORIGIN", value_delimiter = ',', value_parser = origin)]
+    #[arg(conflicts_with = "print_compose")]
+    pub(crate) allow_origin: Vec<String>,
     /// Print a Compose file that starts the same members as containers.
     #[arg(long)]
     pub print_compose: bool,
@@ -99,8 +108,8 @@ pub struct RunArgs {
     #[arg(index = 2)]
     pub args: Vec<String>,
 
-    /// Start only this member, which must be listed in --members.
-    #[arg(long, value_name = "NAME", requires = "members", help_heading = "Single member")]
+    /// Start only this member. Requires --members or --join.
+    #[arg(long, value_name = "NAME", requires = "cluster", help_heading = "Single member")]
     pub me: Option<String>,
     /// Comma-separated list of all members as NAME=HOST:PORT, with the addresses that they use to
     /// reach each other.
@@ -109,9 +118,15 @@ pub struct RunArgs {
         value_name = "LIST",
         value_delimiter = ',',
         requires = "me",
+        group = "cluster",
         help_heading = "Single member"
     )]
     pub members: Vec<String>,
+    /// Get the list of members from the member at this address (HOST:PORT), after `squall member
+    /// add`. The list is stored, so this matters only for the first start.
+    #[arg(long, value_name = "ADDR", requires = "me", group = "cluster")]
+    #[arg(help_heading = "Single member")]
+    pub(crate) join: Option<String>,
     /// Address (HOST:PORT) to listen on for clients, or a comma-separated list with one address per
     /// protocol.
     #[arg(long, value_name = "ADDR", value_delimiter = ',', help_heading = "Single member")]
@@ -128,6 +143,10 @@ pub struct RunArgs {
     /// Require a password from this file (one per line; lines that begin with # are comments).
     #[arg(long, value_name = "FILE", requires = "me", help_heading = "Single member")]
     pub(crate) passwords: Option<PathBuf>,
+    /// Let users into the chat with JSON Web Tokens that are signed (HS256) with a secret from this
+    /// file, one per line.
+    #[arg(long, value_name = "FILE", requires = "passwords", help_heading = "Single member")]
+    pub(crate) jwt_secrets: Option<PathBuf>,
     /// Use TLS for client connections, with the certificate in this PEM file.
     #[arg(
         long,
@@ -182,4 +201,19 @@ pub struct RunArgs {
 
 fn size(text: &str) -> Result<u64, String> {
     parse_size::parse_size(text).map_err(|_| "expected a size such as 512MiB or 2GB".to_owned())
+}
+
+/// Normalizes an origin to the form in which browsers send it.
+fn origin(text: &str) -> Result<String, String> {
+    let text = text.trim().trim_end_matches('/').to_ascii_lowercase();
+    let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"-_.:[]".contains(&b);
+    let (scheme, host) = text.split_once("://").unwrap_or_default();
+    let port = match scheme {
+        _ if host.is_empty() || !host.bytes().all(is_fit) => None,
+        "http" => Some(":80"),
+        "https" => Some(":443"),
+        _ => None,
+    };
+    let port = port.ok_or("expected a scheme and a host, such as https://app.example.com")?;
+    Ok(text.strip_suffix(port).unwrap_or(&text).to_owned())
 }

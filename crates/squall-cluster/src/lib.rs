@@ -7,6 +7,7 @@
 mod args;
 mod channel;
 mod members;
+pub mod operations;
 mod run;
 mod system;
 
@@ -23,4 +24,4 @@ pub use run::stateless::{ChildArgs, PageArgs, Profile, Reserved, supervise};
 pub use squall_terminal::exit::Failure;
 pub use squall_terminal::{out, stop};
 pub use squall_web::client::Client;
-pub use system::{ClientProfile, Descriptor, Door, Panel, Serve, Start};
+pub use system::{ClientProfile, Contents, Descriptor, Door, Panel, RestoreContents, Serve, Start};

@@ -1,9 +1,14 @@
 //! Everything that squall knows about one system.
 
+use std::fmt::Debug;
+use std::io;
 use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
 
 use serde_json::Value;
 use squall_page::words::Function;
+use squall_replica::groups::Layout;
 use squall_tcp::{Handle, Options};
 use squall_terminal::exit::Failure;
 use squall_view::Wording;
@@ -35,18 +40,22 @@ pub struct Descriptor {
     pub check_levels: Option<CheckLevels>,
     /// Whether the system advertises its members' addresses to clients.
     pub announces: bool,
-    /// Whether members can join after the cluster has started.
-    pub grows: bool,
+    /// The groups of a sharded system, which also accepts `--founders`. `None` for a single group.
+    pub layout: Option<Layout>,
+    /// Restores the [`Contents`] of a system that keeps data outside its replicated state.
+    pub restore: Option<RestoreContents>,
     /// Returns the lines that configure a client, given the first member's port.
     pub setup: Option<fn(u16) -> String>,
     /// Whether it serves other machines only with `--passwords`, even with `--insecure`.
     pub needs_passwords: bool,
+    /// Whether it accepts `--jwt-secrets`.
+    pub accepts_tokens: bool,
 }
 
 type CheckLevels = fn(&[String]) -> Result<(), Failure>;
 
 impl Descriptor {
-    /// Describes a system with fixed members, whose clients are external programs.
+    /// Describes a system with a single group, whose clients are external programs.
     #[must_use]
     pub const fn new(
         name: &'static str,
@@ -65,12 +74,38 @@ impl Descriptor {
             worker,
             check_levels,
             announces: false,
-            grows: false,
+            layout: None,
+            restore: None,
             setup: None,
             needs_passwords: false,
+            accepts_tokens: false,
         }
     }
 }
+
+/// The data that a running member keeps outside its replicated state. That state must be the
+/// member's inner node 0.
+pub trait Contents: Debug + Send + Sync {
+    /// Returns whether some data still depends on the member at this position.
+    ///
+    /// # Errors
+    /// Fails if the cluster is unavailable.
+    fn depend_on(&self, member: usize) -> io::Result<bool>;
+
+    /// Passes the records of a complete backup to `out`.
+    ///
+    /// # Errors
+    /// Fails if `out` does, or if some data cannot be read.
+    fn export(&self, out: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()>;
+}
+
+/// Writes one member's share of the exported records to its directory, given its position and the
+/// number of members. Returns the replicated state, and the log index that it represents.
+pub type RestoreContents = fn(
+    &mut dyn Iterator<Item = io::Result<Vec<u8>>>,
+    &Path,
+    (usize, usize),
+) -> io::Result<(Vec<u8>, u64)>;
 
 /// A system's own section of the page. It replaces the table of responses and the request form.
 #[derive(Clone, Copy, Debug)]
@@ -140,6 +175,10 @@ pub struct Start {
     pub founders: usize,
     /// The values of `--level`.
     pub levels: Vec<String>,
+    /// The secrets that sign users' tokens, if `--jwt-secrets` was given.
+    pub jwt_secrets: Vec<String>,
+    /// The place for the member's [`Contents`], if it has any.
+    pub contents: Arc<OnceLock<Box<dyn Contents>>>,
 }
 
 /// Describes a system's clients to the page and the terminal.

@@ -90,6 +90,14 @@ impl Roster {
         id
     }
 
+    /// Gives the actor `id` a name that no other actor has.
+    pub(crate) fn rename(&mut self, id: ActorId, name: &str) {
+        let Some(known) = self.names.get_mut(id.index()) else { return };
+        self.ids.remove(known);
+        *known = Arc::from(name);
+        self.ids.insert(Arc::clone(known), id);
+    }
+
     /// Returns the id of `name`, if known.
     #[must_use]
     pub fn id(&self, name: &str) -> Option<ActorId> {

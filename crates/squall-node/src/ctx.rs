@@ -34,6 +34,18 @@ impl<N: Node> Ctx<'_, N> {
         &self.core.members
     }
 
+    /// Returns the members that founded the cluster, in ascending id order.
+    #[must_use]
+    pub fn founders(&self) -> &[ActorId] {
+        &self.core.members[..self.core.cluster.founders.min(self.core.members.len())]
+    }
+
+    /// Returns the state of the member list.
+    #[must_use]
+    pub fn cluster(&self) -> &crate::Cluster {
+        &self.core.cluster
+    }
+
     /// Returns all server nodes except this one, in ascending id order.
     #[must_use]
     pub fn peers(&self) -> Vec<ActorId> {

@@ -60,10 +60,12 @@ mod timers;
 
 pub mod binary;
 pub mod clock;
+mod cluster;
 pub mod task;
 
 pub use actor::{ActorId, EventNo, Lineage, Roster, Sender};
 pub use bytes::Bytes;
+pub use cluster::{Cluster, FEATURE_LEVEL};
 pub use ctx::{Ask, Ctx, Files};
 pub use disk::{Bounds, Disk, DiskError, NoDisk, Position, READ_BYTES_MAX, Record};
 pub use driver::{

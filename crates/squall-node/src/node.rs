@@ -1,5 +1,6 @@
 //! The `Node` trait.
 
+use core::any::Any;
 use core::fmt::Debug;
 
 use crate::{Ctx, Input, View, Wire};
@@ -33,6 +34,10 @@ pub trait Node: Sized {
     fn limit_memory(&mut self, bytes: usize) {
         let _: usize = bytes;
     }
+
+    /// Handles an operator's request from within this process, and stores the response in it. A
+    /// request of an unknown type is left unchanged.
+    fn control(&mut self, _ctx: &mut Ctx<'_, Self>, _request: &mut dyn Any) {}
 }
 
 /// An uninhabited type, for nodes without timers or without calls.

@@ -104,6 +104,7 @@ mod catch_up;
 mod change;
 mod recovery;
 
+pub mod archive;
 mod keeping;
 mod log;
 mod snapshot;

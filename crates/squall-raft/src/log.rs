@@ -12,7 +12,7 @@ use crate::members::Members;
 use crate::snapshot::Meta;
 
 /// The name of the log on disk.
-const FILE: &str = "raft";
+pub(crate) const FILE: &str = "raft";
 /// Size limit for the cache of recent entries, which are about to be replicated or applied. Older
 /// entries are read from disk.
 const RECENT_BYTES_MAX: usize = 4 << 20;

@@ -444,6 +444,28 @@ impl Raft {
         self.log.read(cx.disk(), from, self.commit, bytes)
     }
 
+    /// Like [`Raft::entries`], but includes the entries that are not committed yet.
+    ///
+    /// # Errors
+    /// Fails if the disk is unreadable or corrupt.
+    pub fn all_entries(
+        &self,
+        cx: &mut dyn Cx,
+        from: Index,
+        bytes: usize,
+    ) -> Result<Vec<Entry>, DiskError> {
+        self.log.read(cx.disk(), from, self.log.last().index, bytes)
+    }
+
+    /// Returns each follower with the number of committed entries that it is not known to have.
+    /// Empty unless this member leads.
+    #[must_use]
+    pub fn lags(&self) -> Vec<(NodeId, u64)> {
+        let Role::Leader(leader) = &self.role else { return Vec::new() };
+        let followers = leader.followers.iter();
+        followers.map(|(&node, it)| (node, self.commit.0.saturating_sub(it.matched.0))).collect()
+    }
+
     /// Records that the host has applied the entries up to `upto`. A sole member evicts them from
     /// memory, so that the memory is reused while it is still in the CPU cache.
     pub fn applied(&mut self, upto: Index) {

@@ -52,6 +52,13 @@ impl Raft {
         Ok(())
     }
 
+    /// Returns the read index if this leader is the only member, and so needs no confirmation.
+    #[must_use]
+    pub fn read_alone(&self) -> Option<Index> {
+        let Role::Leader(leader) = &self.role else { return None };
+        (leader.followers.is_empty() && self.commit >= leader.first).then_some(self.commit)
+    }
+
     /// Returns whether this leader knows that `index` is committed and replicated on `node`. If so,
     /// that follower can serve reads at `index` after calling [`Raft::learn_commit`].
     #[must_use]

@@ -23,7 +23,7 @@ use crate::raft::Raft;
 use crate::rules::Rule;
 
 /// The cell that marks a recovery in progress. It is emptied when recovery ends.
-const CELL: &str = "recovery";
+pub(crate) const CELL: &str = "recovery";
 
 /// The progress of a recovery.
 #[derive(Clone, Debug, Default)]

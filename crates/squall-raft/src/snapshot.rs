@@ -15,13 +15,13 @@ use crate::members::Members;
 use crate::message::{Part, id, put_id};
 
 /// The name of the snapshot log on disk.
-const FILE: &str = "snapshot";
+pub(crate) const FILE: &str = "snapshot";
 /// Maximum size of every part except the first.
-const PART_BYTES_MAX: usize = 256 << 10;
+pub(crate) const PART_BYTES_MAX: usize = 256 << 10;
 
-const FIRST: u8 = 0;
-const MORE: u8 = 1;
-const LAST: u8 = 2;
+pub(crate) const FIRST: u8 = 0;
+pub(crate) const MORE: u8 = 1;
+pub(crate) const LAST: u8 = 2;
 
 /// A function that passes a snapshot's bytes to its callback, in chunks of any size.
 pub type Fill<'f> = &'f mut dyn FnMut(&mut dyn FnMut(&[u8]));
@@ -293,14 +293,14 @@ fn unless_full(outcome: Result<Position, DiskError>) -> Result<(), DiskError> {
     }
 }
 
-fn encode_meta(meta: &Meta) -> Vec<u8> {
+pub(crate) fn encode_meta(meta: &Meta) -> Vec<u8> {
     let mut out = Vec::new();
     put_id(&mut out, meta.last);
     meta.members.encode(&mut out);
     out
 }
 
-fn decode_meta(record: Record<'_>) -> Result<Meta, WireError> {
+pub(crate) fn decode_meta(record: Record<'_>) -> Result<Meta, WireError> {
     let mut reader = Reader::new(record.payload);
     let meta = Meta { last: id(&mut reader)?, members: Members::decode(&mut reader)? };
     reader.end().map(|()| meta)

@@ -55,6 +55,8 @@ mod node;
 
 pub mod groups;
 
+pub mod control;
+
 mod message;
 mod presence;
 mod record;
@@ -68,9 +70,9 @@ pub use node::{
     is_disk_full,
 };
 pub use record::{Departure, Forward};
-pub use service::{Ask, Service, Urgency};
+pub use service::{Ask, Service, Urgency, needs_upgrade};
 pub use sessions::SESSIONS_MAX;
 pub use shown::summary;
 pub use squall_raft::{Config, RULES, Rule, Timer};
-pub use state::{Applied, Owner, Source, State, not_yet};
+pub use state::{Applied, Evaluation, Owner, Source, State, not_yet};
 pub use table::{Hashed, Table};

@@ -80,6 +80,12 @@ impl Presence {
         gone
     }
 
+    /// Forgets all members, and returns their clients.
+    pub(crate) fn clear(&mut self) -> Vec<Owner> {
+        let all = core::mem::take(&mut self.0).into_values().flat_map(|clients| clients.there);
+        all.map(|(client, (first, _))| Owner { client, first }).collect()
+    }
+
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         put_u64(out, self.0.len() as u64);
         for (member, clients) in &self.0 {

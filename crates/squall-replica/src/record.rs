@@ -60,6 +60,10 @@ pub(crate) enum Event<C> {
     Tick,
     /// One or more clients have disconnected.
     Departure(Departure),
+    /// A new version of the member list. It takes effect only if it follows the current one.
+    MemberList(u64, Vec<u8>),
+    /// The earlier entries come from a backup, so their clients and members no longer exist.
+    Restored,
 }
 
 /// Clients that have disconnected from a member.
@@ -88,6 +92,10 @@ const OTHER: u32 = u32::MAX;
 const SEATED: u8 = 1;
 const TICK: u8 = 2;
 const DEPARTURE: u8 = 3;
+const MEMBER_LIST: u8 = 4;
+const RESTORED: u8 = 5;
+/// Precedes a complete record that members at feature level 0 must not apply.
+const GUARDED: u8 = 6;
 
 /// A client request that a member forwards to the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -195,12 +203,25 @@ impl<C: Wire> Record<C> {
                 put_u64(&mut out, self.time_ms);
                 departure.encode(&mut out);
             }
+            Event::MemberList(version, list) => {
+                out.push(MEMBER_LIST);
+                put_u64(&mut out, self.time_ms);
+                put_u64(&mut out, *version);
+                put_bytes(&mut out, list);
+            }
+            Event::Restored => return restored_entry(),
         }
         out
     }
 
+    /// Encodes the record so that members at feature level 0 stop at it.
+    pub(crate) fn encode_guarded(&self) -> Vec<u8> {
+        [&OTHER.to_le_bytes()[..], &[GUARDED], &self.encode()].concat()
+    }
+
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
-        let mut from = Reader::new(bytes);
+        let guarded = bytes.strip_prefix(&[0xff, 0xff, 0xff, 0xff, GUARDED]);
+        let mut from = Reader::new(guarded.unwrap_or(bytes));
         let mut behind = from;
         if behind.u32()? != OTHER {
             return Self::command(from, None);
@@ -215,6 +236,8 @@ impl<C: Wire> Record<C> {
         let event = match kind {
             TICK => Event::Tick,
             DEPARTURE => Event::Departure(Departure::decode(&mut from)?),
+            MEMBER_LIST => Event::MemberList(from.u64()?, from.bytes()?.to_vec()),
+            RESTORED => Event::Restored,
             _ => {
                 return Err(WireError::Malformed(
                     "the entry was written by a newer version".into(),
@@ -264,9 +287,17 @@ const USUAL_BYTES: usize = 256;
 pub(crate) fn put_named_message<M: Wire>(out: &mut Vec<u8>, message: &M) {
     out.push(u8::from(message.form() == Form::Binary));
     put_bytes(out, message.name().as_bytes());
-    let mut body = Vec::with_capacity(USUAL_BYTES);
-    message.encode(&mut body);
-    put_bytes(out, &body);
+    put_u32(out, 0);
+    let start = out.len();
+    message.encode(out);
+    let length = u32::try_from(out.len() - start).expect("a message is shorter than 4 GiB");
+    out[start - 4..start].copy_from_slice(&length.to_le_bytes());
+}
+
+/// Returns the log entry that must follow the contents of a backup.
+#[must_use]
+pub fn restored_entry() -> Vec<u8> {
+    [&OTHER.to_le_bytes()[..], &[RESTORED], &0_u64.to_le_bytes()].concat()
 }
 
 /// Decodes a message written by [`put_named_message`].

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use squall_node::{Refusal, Wire};
+use squall_node::{Refusal, Wire, code};
 
 use crate::state::State;
 
@@ -45,8 +45,25 @@ pub trait Service {
         None
     }
 
+    /// Called for each request while some member is below the current
+    /// [feature level](squall_node::FEATURE_LEVEL). May replace the request with an equivalent one
+    /// that those members support.
+    ///
+    /// # Errors
+    /// Returns a refusal for the client if there is no such request.
+    fn adapt_to_older_members(_request: &mut Self::Message) -> Result<(), Refusal> {
+        Ok(())
+    }
+
     /// Converts the state's result into a response.
     fn answer(answer: <Self::State as State>::Answer) -> Self::Message;
+}
+
+/// Returns the refusal for a request that some member does not support.
+#[must_use]
+pub fn needs_upgrade() -> Refusal {
+    let text = "this request is available once all members run the current version".into();
+    Refusal { code: code::PRECONDITION_FAILED, text }
 }
 
 /// The priority of a request while disks are nearly full.

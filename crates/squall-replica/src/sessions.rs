@@ -22,6 +22,8 @@ const DONE_MAX: usize = 100;
 /// Written in place of the time at the start of a snapshot to mark data that older versions cannot
 /// read.
 const MORE: u64 = u64::MAX;
+/// Like [`MORE`], which it precedes, for a snapshot that contains a member list.
+const MEMBER_LIST: u64 = u64::MAX - 1;
 
 type Answer<S> = Result<<S as State>::Answer, Refusal>;
 
@@ -37,6 +39,8 @@ pub(crate) struct Sessions<S: State> {
     waits: Recent<Settled<S::Answer>>,
     /// The connected clients, if the state tracks owners.
     pub(crate) presence: Presence,
+    /// The version and the encoding of the latest member list. The version is 0 if there is none.
+    pub(crate) member_list: (u64, Vec<u8>),
     /// The disabled rule, if any; see [`Rule`].
     pub(crate) without: Option<Rule>,
 }
@@ -82,6 +86,16 @@ impl<T> Recent<T> {
         self.clients.get(client).map(|(_, known)| known)
     }
 
+    /// Copies a client's entry from `other`, unless it already has one here.
+    fn borrow_from(&mut self, other: &Self, client: &str)
+    where
+        T: Clone,
+    {
+        if let (None, Some((at, known))) = (self.get(client), other.clients.get(client)) {
+            self.put(client, *at, known.clone());
+        }
+    }
+
     fn take(&mut self, client: &str) -> Option<T> {
         let (at, known) = self.clients.remove(client)?;
         self.by_age.remove(&at);
@@ -108,7 +122,24 @@ impl<T> Recent<T> {
 impl<S: State> Sessions<S> {
     pub(crate) fn new(state: S, without: Option<Rule>) -> Self {
         let (clients, waits, presence) = (Recent::new(), Recent::new(), Presence::default());
-        Self { state, time_ms: 0, clients, waits, presence, without }
+        Self { state, time_ms: 0, clients, waits, presence, member_list: (0, Vec::new()), without }
+    }
+
+    /// Returns a copy for [`Sessions::apply_ahead`]. It starts without sessions, which would be
+    /// expensive to copy.
+    pub(crate) fn fork(&self) -> Option<Self> {
+        let (time_ms, presence) = (self.time_ms, self.presence.clone());
+        Some(Self { time_ms, presence, ..Self::new(self.state.fork()?, self.without) })
+    }
+
+    /// Applies an entry to a fork of `base`, which must not have applied any entry that the fork
+    /// has not.
+    pub(crate) fn apply_ahead(&mut self, base: &Self, index: Index, record: &Record<S::Command>) {
+        if let Event::Command { id, .. } = &record.event {
+            self.clients.borrow_from(&base.clients, &id.owner.client);
+            self.waits.borrow_from(&base.waits, &id.owner.client);
+        }
+        self.apply(index, record);
     }
 
     /// Returns the ID of the client's last applied command, or 0 if it is unknown.
@@ -152,6 +183,15 @@ impl<S: State> Sessions<S> {
                 for owner in self.presence.let_go(*member, *era) {
                     self.state.left(at, &owner);
                 }
+            }
+            Event::MemberList(version, list) if *version == self.member_list.0 + 1 => {
+                self.member_list = (*version, list.clone());
+            }
+            Event::MemberList(..) => {}
+            Event::Restored => {
+                self.presence.clear().iter().for_each(|owner| self.state.left(at, owner));
+                (self.clients, self.waits) = (Recent::new(), Recent::new());
+                self.member_list = (0, Vec::new());
             }
         }
         Outcome::Old
@@ -260,6 +300,11 @@ impl<S: State> Sessions<S> {
     /// Writes the first part of a snapshot: everything except the state, which follows.
     pub(crate) fn snapshot(&self, sink: &mut dyn FnMut(&[u8])) {
         let mut out = Vec::new();
+        if let (version @ 1.., list) = &self.member_list {
+            put_u64(&mut out, MEMBER_LIST);
+            put_u64(&mut out, *version);
+            put_bytes(&mut out, list);
+        }
         if !self.waits.clients.is_empty() || !self.presence.is_empty() {
             put_u64(&mut out, MORE);
             self.presence.encode(&mut out);
@@ -303,7 +348,11 @@ impl<S: State> Sessions<S> {
         without: Option<Rule>,
     ) -> Result<Self, WireError> {
         let (mut waits, mut presence) = (Recent::new(), Presence::default());
-        let mut time_ms = from.u64()?;
+        let (mut time_ms, mut member_list) = (from.u64()?, (0, Vec::new()));
+        if time_ms == MEMBER_LIST {
+            member_list = (from.u64()?, from.bytes()?);
+            time_ms = from.u64()?;
+        }
         if time_ms == MORE {
             presence = Presence::decode(from)?;
             restore_waits::<S>(from, &mut waits)?;
@@ -317,7 +366,7 @@ impl<S: State> Sessions<S> {
             clients.put(&client, at, Session { number, answer });
         }
         let restored = Self::new(state, without);
-        Ok(Self { time_ms, clients, waits, presence, ..restored })
+        Ok(Self { time_ms, clients, waits, presence, member_list, ..restored })
     }
 }
 

@@ -3,7 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use squall_node::{Bytes, Refusal, View, Wire, WireError, code};
+use squall_node::{Bytes, Duration, Refusal, View, Wire, WireError, code};
 use squall_raft::Index;
 
 /// The point at which a command takes effect. It is the same on every member.
@@ -23,6 +23,17 @@ pub struct Owner {
     pub client: String,
     /// The ID of the connection's first request.
     pub first: u64,
+}
+
+/// The result of [`State::evaluate`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Evaluation {
+    /// How long the leader was busy.
+    pub took: Duration,
+    /// The memory that the command will allocate.
+    pub growth: usize,
+    /// Whether the command adds no data; see [`Service::may_free_space`](crate::Service).
+    pub may_free_space: bool,
 }
 
 /// Returns the error for a command or query that had no effect and should be retried once the state
@@ -99,6 +110,29 @@ pub trait State: Sized {
     /// still precede the command.
     fn prepare(&self, _command: &mut Self::Command) {}
 
+    /// Returns whether the leader must [evaluate](State::evaluate) a command before proposing it.
+    fn needs_evaluation(_command: &Self::Command) -> bool {
+        false
+    }
+
+    /// Runs a command that need not be deterministic, such as a script, and replaces it with one
+    /// that only repeats its effects. `self` and `at` are exactly those to which the new command
+    /// will be applied, if it is committed. This requires [`State::fork`].
+    fn evaluate(&self, _at: Applied, _command: &mut Self::Command) -> Evaluation {
+        Evaluation::default()
+    }
+
+    /// Returns a cheap copy of the state, to which the leader applies uncommitted entries.
+    fn fork(&self) -> Option<Self> {
+        None
+    }
+
+    /// Returns whether members at [feature level](squall_node::FEATURE_LEVEL) 0 would misread a
+    /// command. It is then logged in a form at which they stop.
+    fn is_unknown_to_older_members(_command: &Self::Command) -> bool {
+        false
+    }
+
     /// Returns the approximate size of a query result. Implement this if results can be large.
     fn answer_bytes(_answer: &Self::Answer) -> usize {
         0
@@ -140,6 +174,14 @@ pub trait State: Sized {
     /// # Errors
     /// Returns a refusal for the client.
     fn query(view: &Self::View, query: &Self::Query) -> Result<Self::Answer, Refusal>;
+
+    /// Runs a query against the current state. Override this if a view is costly to create.
+    ///
+    /// # Errors
+    /// Returns a refusal for the client.
+    fn query_now(&self, query: &Self::Query) -> Result<Self::Answer, Refusal> {
+        Self::query(&self.view(), query)
+    }
 
     /// Writes everything that [`State::restore`] needs to `sink`, in pieces of any size.
     fn snapshot(view: &Self::View, sink: &mut dyn FnMut(&[u8]));

@@ -36,6 +36,15 @@ pub enum ShardError {
     Unreachable,
 }
 
+/// The members of a cluster whose membership has changed, by position.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Membership {
+    /// The members that take new shards.
+    pub active: Vec<u8>,
+    /// The members that are leaving or have been removed. Their shards are replaced.
+    pub retired: Vec<u8>,
+}
+
 /// The index, the disks, the network and the clock of one member.
 pub trait Host: Send + Sync + 'static {
     /// Sends a request to the replicated index.
@@ -55,6 +64,11 @@ pub trait Host: Send + Sync + 'static {
     /// Returns whether this member's disk is nearly full. Garbage is then removed at once.
     fn is_nearly_full(&self) -> bool {
         false
+    }
+
+    /// Returns the current members, or `None` if they cannot differ from those in the settings.
+    fn membership(&self) -> Option<Membership> {
+        None
     }
 
     /// Waits.

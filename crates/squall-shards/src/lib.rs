@@ -13,6 +13,7 @@
 //!   is garbage only once its write is closed. Garbage collection therefore needs no clock to be
 //!   safe.
 
+pub mod archive;
 pub mod index;
 pub mod member;
 
@@ -24,7 +25,7 @@ mod store;
 pub use bytes::Bytes;
 
 pub use self::code::{seal, unseal};
-pub use self::host::{Host, ShardError, ShardRequest};
+pub use self::host::{Host, Membership, ShardError, ShardRequest};
 pub use self::layout::{Blob, ExtentId, Layout, Scheme, ShardName, WriteId};
 pub use self::store::{Config, Download, Error, Health, Store, Upload, Written};
 

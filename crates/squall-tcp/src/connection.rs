@@ -48,6 +48,11 @@ impl Connection {
         Self { tls: tls.map(Box::new), ..Self::new(stream) }
     }
 
+    /// Returns the socket and its TLS session, discarding any buffered bytes.
+    pub(crate) fn into_parts(self) -> (TcpStream, Option<Box<Tls>>) {
+        (self.stream, self.tls)
+    }
+
     /// Reads the available input, using `buffer` as scratch space.
     pub(crate) fn fill(&mut self, buffer: &mut [u8]) -> io::Result<Filled> {
         self.input.drain(..std::mem::take(&mut self.used));

@@ -9,8 +9,8 @@
 //!   That member generates a group ID, which all members store along with the directory IDs.
 //! - A member without a group joins one only if its directory is on that list. Otherwise it has
 //!   lost its data, and must be started in recovery mode to replace its old directory.
-//! - Members may join after the founding. The first member adds their directories to its list, one
-//!   per name; the others accept any such member that knows the group ID.
+//! - The directory of a member that joins later is recorded in the member list, one per name.
+//!   Without a list, the first member admits it. The others accept it if it knows the group ID.
 //! - If no member has a group, there is nothing to recover, and an attempt to recover fails.
 //! - Members of different groups reject each other, and neither group is affected.
 //!
@@ -21,28 +21,35 @@
 //! incarnation.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use squall_disk::{DirectoryLock, FileDevice, LockError, Store};
 use squall_node::binary::put_u64;
 use squall_node::{Disk, DiskError, draw_key};
 
-use crate::frame::Hello;
+use crate::frame::{Hello, Notice};
+use crate::list::{MemberList, Stored};
 use crate::options::{Options, ServeError};
 use crate::system::wall_ns;
 
 /// The cell that names the member and its cluster: `n1 of n1,n2,n3`, or `n1 of n1,n2,n3 and n4` if
 /// n4 is not a founding member.
-const IDENTITY: &str = "member";
+pub(crate) const IDENTITY: &str = "member";
 /// The cell that names the system that owns the directory.
-const SYSTEM: &str = "system";
+pub(crate) const SYSTEM: &str = "system";
 /// The system assumed for directories that predate the `system` cell.
-const FIRST_SYSTEM: &str = "raft-kv";
+pub(crate) const FIRST_SYSTEM: &str = "raft-kv";
 /// The cell with the directory ID, and whether the directory replaces a lost one.
 const DISK: &str = "disk";
 /// The cell with the group ID, the members' directory IDs and the IDs of replaced directories.
 const GROUP: &str = "group";
 /// The cell with this directory's recent incarnation IDs and the latest one seen from each member.
 const LIVES: &str = "lives";
+/// The cell that extends `group` and `lives` to the members that `member` does not name. Each has
+/// its position, its directory ID, and the ID and number of its latest incarnation.
+const JOINED: &str = "joined";
+/// The cell with the ID of the backup that the directory was restored from.
+pub(crate) const ORIGIN: &str = "origin";
 /// Maximum number of incarnation IDs stored; the oldest are dropped.
 const LIVES_MAX: usize = 32;
 /// Maximum number of replaced directory IDs stored; the oldest are dropped.
@@ -52,16 +59,16 @@ const DOMAIN_GROUP: u64 = 0x6772_6f75_705f_6964;
 const DOMAIN_LIFE: u64 = 0x6c69_6665_5f69_6400;
 
 /// Locks the data directory for this process.
-pub(crate) fn take(options: &Options) -> Result<DirectoryLock, ServeError> {
-    DirectoryLock::take(&options.data).map_err(|error| match error {
-        LockError::Taken(holder) => ServeError::Taken(options.data.clone(), holder),
+pub(crate) fn take(data: &Path) -> Result<DirectoryLock, ServeError> {
+    DirectoryLock::take(data).map_err(|error| match error {
+        LockError::Taken(holder) => ServeError::Taken(data.to_owned(), holder),
         LockError::Foreign(file) => ServeError::Foreign(format!(
             "{}: found {file}, which is not a squall file; --data must be a dedicated directory. \
              (If this is a copy of a member's data without its LOCK file, create an empty one.)",
-            options.data.display()
+            data.display()
         )),
         LockError::Io(error) => {
-            ServeError::Disk(DiskError::Failed(format!("{}: {error}", options.data.display())))
+            ServeError::Disk(DiskError::Failed(format!("{}: {error}", data.display())))
         }
     })
 }
@@ -86,6 +93,11 @@ pub(crate) struct Directory {
     /// Number of founding members, which come first in `names`.
     founders: usize,
     me: usize,
+    /// Number of members that the `member` cell names.
+    named: usize,
+    /// Whether a member list decides which directories may join.
+    has_list: bool,
+    pub(crate) origin: u64,
     pub(crate) number: u64,
     /// Whether this directory replaces a lost one.
     pub(crate) recovers: bool,
@@ -112,7 +124,7 @@ impl Directory {
     pub(crate) fn open(
         options: &Options,
         system: Option<&str>,
-        founders: usize,
+        (founders, stored): (usize, &Stored),
     ) -> Result<(Store<FileDevice>, Self), ServeError> {
         let names: Vec<String> = options.members.iter().map(|peer| peer.name.clone()).collect();
         let me = options.me;
@@ -121,11 +133,14 @@ impl Directory {
         if let Some(system) = system {
             check_system(&mut store, system, owner.is_none(), options)?;
         }
-        let known = check_member(&mut store, owner, (&names, founders), options)?;
-        let numbers = |cell: Option<Vec<u8>>| -> Vec<u64> {
-            let cell = cell.unwrap_or_default();
-            cell.as_chunks().0.iter().map(|number| u64::from_le_bytes(*number)).collect()
+        let has_list = stored.list.is_some();
+        let is_named = |count: &usize| {
+            let member = identity(&names[me], &names[..*count], founders);
+            owner.as_ref().is_none_or(|owner| owner == member.as_bytes())
         };
+        let named = (founders..=names.len()).find(is_named).filter(|_| has_list);
+        let named = named.unwrap_or(names.len());
+        let known = check_member(&mut store, owner, (&names[..named], founders), options)?;
         let mut group = numbers(store.get(GROUP)?).into_iter();
         let (number, disks) = (group.next().unwrap_or(0), group.by_ref().take(known));
         let mut disks: Vec<u64> = disks.collect();
@@ -150,30 +165,73 @@ impl Directory {
             names,
             founders,
             me,
+            named,
+            has_list,
+            origin: numbers(store.get(ORIGIN)?).first().copied().unwrap_or(0),
             lives: lives.to_vec(),
             heard,
             incarnation: 0,
         };
-        directory.lives.push(draw(DOMAIN_LIFE));
-        let surplus = directory.lives.len().saturating_sub(LIVES_MAX);
-        directory.lives.drain(..surplus);
-        directory.keep_lives(&mut store)?;
-        if known < directory.names.len() {
+        directory.begin_life(&mut store)?;
+        if known < named {
             directory.keep(&mut store)?;
         }
         if directory.group == 0 {
-            if directory.number == 0 {
-                directory.number = draw(DOMAIN_DISK);
-            }
-            directory.recovers |= options.recovers;
-            if let Some(why) = directory.has_nothing_to_recover() {
-                return Err(ServeError::Foreign(why));
-            }
-            directory.disks[me] = directory.number;
-            directory.maybe_found();
+            directory.await_group(stored.disk, options.recovers)?;
             directory.keep(&mut store)?;
         }
+        stored.list.iter().for_each(|list| directory.follow(list));
         Ok((store, directory))
+    }
+
+    /// Loads the records of the members that joined later, and adds an incarnation ID.
+    fn begin_life(&mut self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
+        for &[at, disk, life, incarnation] in numbers(store.get(JOINED)?).as_chunks().0 {
+            if let Some(at) = usize::try_from(at).ok().filter(|at| *at < self.names.len()) {
+                (self.disks[at], self.heard[at]) =
+                    (disk, (life, incarnation.try_into().unwrap_or(0)));
+            }
+        }
+        self.lives.push(draw(DOMAIN_LIFE));
+        let surplus = self.lives.len().saturating_sub(LIVES_MAX);
+        self.lives.drain(..surplus);
+        self.keep_lives(store)
+    }
+
+    /// Prepares a directory that has no group. `chosen` is its ID if it has already announced one.
+    fn await_group(&mut self, chosen: u64, recovers: bool) -> Result<(), ServeError> {
+        if self.number == 0 {
+            self.number = if chosen == 0 { new_disk_id() } else { chosen };
+        }
+        self.recovers |= recovers;
+        if let Some(why) = self.has_nothing_to_recover() {
+            return Err(ServeError::Foreign(why));
+        }
+        self.disks[self.me] = self.number;
+        self.maybe_found();
+        Ok(())
+    }
+
+    /// Adds the new members of a list, and the directories with which they joined.
+    pub(crate) fn follow(&mut self, list: &MemberList) {
+        self.has_list = true;
+        self.names = list.members.iter().map(|member| member.name.clone()).collect();
+        self.disks.resize(self.names.len(), 0);
+        self.heard.resize(self.names.len(), (0, 0));
+        if self.group != 0 {
+            let unknown = self.disks.iter_mut().zip(&list.members).filter(|(disk, _)| **disk == 0);
+            unknown.for_each(|(disk, member)| *disk = member.disk);
+        }
+    }
+
+    fn keep_joined(&self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
+        let mut joined = Vec::new();
+        for at in self.named..self.names.len() {
+            let (life, incarnation) = self.heard[at];
+            let numbers = [at as u64, self.disks[at], life, incarnation.into()];
+            numbers.into_iter().for_each(|number| put_u64(&mut joined, number));
+        }
+        if joined.is_empty() { Ok(()) } else { store.put(JOINED, &joined) }
     }
 
     /// Writes the directory and group IDs. They become durable with the next sync.
@@ -185,8 +243,9 @@ impl Directory {
             return Ok(());
         }
         let mut group = Vec::new();
-        let numbers = [&[self.group][..], &self.disks, &self.replaced];
+        let numbers = [&[self.group][..], &self.disks[..self.named], &self.replaced];
         numbers.into_iter().flatten().for_each(|&number| put_u64(&mut group, number));
+        self.keep_joined(store)?;
         store.put(GROUP, &group)
     }
 
@@ -200,11 +259,12 @@ impl Directory {
     /// Writes the incarnation IDs. They become durable with the next sync.
     pub(crate) fn keep_lives(&self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
         let mut lives = Vec::new();
-        for &(life, incarnation) in &self.heard {
+        for &(life, incarnation) in &self.heard[..self.named] {
             put_u64(&mut lives, life);
             put_u64(&mut lives, u64::from(incarnation));
         }
         self.lives.iter().for_each(|&life| put_u64(&mut lives, life));
+        self.keep_joined(store)?;
         store.put(LIVES, &lives)
     }
 
@@ -212,7 +272,7 @@ impl Directory {
     fn has_nothing_to_recover(&self) -> Option<String> {
         let is_alone =
             (0..self.founders).all(|at| at == self.me || self.ungrouped_members.contains(&at));
-        (self.recovers && is_alone).then(|| {
+        (self.recovers && is_alone && !self.has_list).then(|| {
             format!(
                 "{} has nothing to recover, because no member belongs to a group yet; start it \
                  without --recover. (If every member has lost its files, the data cannot be \
@@ -224,14 +284,15 @@ impl Directory {
 
     /// Founds the group if this is the first member and all founders have connected.
     fn maybe_found(&mut self) {
-        if self.me == 0 && !self.recovers && !self.disks[..self.founders].contains(&0) {
+        let is_founder = self.me == 0 && !self.recovers && !self.has_list;
+        if is_founder && !self.disks[..self.founders].contains(&0) {
             self.group = draw(DOMAIN_GROUP);
         }
     }
 
     /// Returns a message that lists the missing founders, if the group is still waiting for any.
     pub(crate) fn missing(&self) -> Option<String> {
-        if self.group != 0 {
+        if self.group != 0 || self.has_list {
             return None;
         }
         let founders = self.names.iter().zip(&self.disks).take(self.founders);
@@ -260,6 +321,7 @@ impl Directory {
             replaced: self.replaced.clone(),
             lives: self.lives.clone(),
             heard: self.heard.clone(),
+            notice: Notice { origin: self.origin, ..Notice::default() },
         }
     }
 
@@ -324,6 +386,9 @@ impl Directory {
         let (their_name, our_name) = (&self.names[from], &self.names[me]);
         let is_known = hello.disk == self.disks[from];
         match (self.group, hello.group) {
+            (0, 0) if hello.notice.origin != self.origin => Admission::Refused(format!(
+                "{their_name} and {our_name} were not restored from the same backup"
+            )),
             (0, 0) => {
                 self.ungrouped_members.insert(from);
                 // A peer that tries to recover in a new group will stop and restart, so do not
@@ -352,7 +417,7 @@ impl Directory {
             )),
             (_, 0) if is_known || hello.recovers => Admission::Waits,
             (_, 0) if self.disks[from] == 0 => {
-                if me == 0 {
+                if me == 0 && !self.has_list {
                     self.disks[from] = hello.disk;
                 }
                 Admission::Waits
@@ -383,7 +448,8 @@ fn check_member(
     (names, founders): (&[String], usize),
     options: &Options,
 ) -> Result<usize, ServeError> {
-    let member = identity(names, founders, options.me);
+    let name = &options.members[options.me].name;
+    let member = identity(name, names, founders);
     let Some(owner) = owner else {
         store.put(IDENTITY, member.as_bytes())?;
         return Ok(names.len());
@@ -391,7 +457,7 @@ fn check_member(
     if owner == member.as_bytes() {
         return Ok(names.len());
     }
-    if let Some(count) = grown(&owner, names, founders, options.me) {
+    if let Some(count) = grown(&owner, name, names, founders) {
         store.put(IDENTITY, member.as_bytes())?;
         return Ok(count);
     }
@@ -401,16 +467,25 @@ fn check_member(
 }
 
 /// Returns the text stored in the [`IDENTITY`] cell.
-fn identity(names: &[String], founders: usize, me: usize) -> String {
+pub(crate) fn identity(name: &str, names: &[String], founders: usize) -> String {
     let (first, later) = names.split_at(founders);
     let later = if later.is_empty() { String::new() } else { format!(" and {}", later.join(",")) };
-    format!("{} of {}{later}", names[me], first.join(","))
+    format!("{name} of {}{later}", first.join(","))
 }
 
 /// If `owner` names the same member in a shorter member list, returns the length of that list.
-fn grown(owner: &[u8], names: &[String], founders: usize, me: usize) -> Option<usize> {
-    let known = founders.max(me + 1)..names.len();
-    known.into_iter().find(|&count| owner == identity(&names[..count], founders, me).as_bytes())
+fn grown(owner: &[u8], name: &str, names: &[String], founders: usize) -> Option<usize> {
+    let mut counts = founders..names.len();
+    counts.find(|&count| owner == identity(name, &names[..count], founders).as_bytes())
+}
+
+fn numbers(cell: Option<Vec<u8>>) -> Vec<u64> {
+    let cell = cell.unwrap_or_default();
+    cell.as_chunks().0.iter().map(|number| u64::from_le_bytes(*number)).collect()
+}
+
+pub(crate) fn new_disk_id() -> u64 {
+    draw(DOMAIN_DISK)
 }
 
 /// Returns whether the incarnation `heard` is missing from a directory's recent `lives`, which

@@ -50,6 +50,18 @@ pub trait Door {
     /// subscribed to it.
     fn announce(&self, _client: &Self::Client, _news: &Self::Message, _out: &mut Vec<u8>) {}
 
+    /// Returns the version of the data that this door shares with the other members' doors. It is 0
+    /// until there is any.
+    fn shared_version(&self) -> u64 {
+        0
+    }
+
+    /// Encodes the shared data. It is not logged or stored, and reaches only connected members.
+    fn share(&self, _out: &mut Vec<u8>) {}
+
+    /// Replaces the data that another member has shared. `data` is empty once it has disconnected.
+    fn hear_shared(&self, _member: usize, _data: &[u8]) {}
+
     /// Returns the error for a client that is rejected because the connection limit is reached.
     fn full(&self) -> Vec<u8>;
 

@@ -6,10 +6,13 @@
 
 use std::borrow::Cow;
 
-use squall_node::binary::{Reader, put_u32, put_u64};
+use serde::{Deserialize, Serialize};
+use squall_node::binary::{Reader, put_bytes, put_u32, put_u64};
 use squall_node::clock::Hybrid;
 use squall_node::{Form, Outgoing, WireError};
-use squall_wire::{read_frame, write_frame};
+use squall_wire::{FRAME_BYTES_MAX, read_frame};
+
+use crate::list::MemberList;
 
 const MAGIC: u64 = u64::from_le_bytes(*b"squalltc");
 /// The prefix of a frame that rejects a hello.
@@ -50,6 +53,35 @@ pub(crate) struct Hello {
     pub(crate) lives: Vec<u64>,
     /// The ID (0 for none) and number of the latest incarnation seen from each member.
     pub(crate) heard: Vec<(u64, u32)>,
+    /// Older releases omit the notice, which amounts to feature level 0.
+    pub(crate) notice: Notice,
+}
+
+/// The name of the message that carries an updated [`Notice`].
+pub(crate) const NOTICE: &str = "squall-notice";
+/// The name of a message with a door's [shared data](crate::Door::share).
+pub(crate) const SHARED: &str = "squall-shared";
+
+/// The sender's knowledge of its cluster, as JSON.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Notice {
+    /// The sender's feature level, and the highest that it knows all members to support.
+    pub(crate) level: u32,
+    pub(crate) common_level: u32,
+    /// The ID of the backup that the sender was restored from, or 0.
+    pub(crate) origin: u64,
+    /// The member list, if it has ever changed.
+    pub(crate) list: Option<MemberList>,
+}
+
+impl Notice {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(self).expect("strings and numbers always serialize")
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
+        serde_json::from_slice(bytes).map_err(|error| WireError::Malformed(error.to_string()))
+    }
 }
 
 /// A decoded message frame.
@@ -93,12 +125,17 @@ pub(crate) fn portion(frames: &[u8], about: usize) -> usize {
 
 /// Appends a frame whose payload is written by `fill`. An oversized frame is dropped, since no peer
 /// would accept it; the limits on client requests keep frames well below that size.
-fn put(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
-    let mut payload = vec![0; 4];
-    fill(&mut payload);
-    let crc = crc32c::crc32c(&payload[4..]);
-    payload[..4].copy_from_slice(&crc.to_le_bytes());
-    write_frame(out, &payload).ok();
+pub(crate) fn put(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
+    let start = out.len();
+    out.extend_from_slice(&[0; 8]);
+    fill(out);
+    let length = out.len() - start - 4;
+    let Some(length) = u32::try_from(length).ok().filter(|_| length <= FRAME_BYTES_MAX) else {
+        return out.truncate(start);
+    };
+    let crc = crc32c::crc32c(&out[start + 8..]);
+    out[start..start + 4].copy_from_slice(&length.to_le_bytes());
+    out[start + 4..start + 8].copy_from_slice(&crc.to_le_bytes());
 }
 
 impl Hello {
@@ -123,6 +160,7 @@ impl Hello {
                 put_u64(out, life);
                 put_u32(out, incarnation);
             }
+            put_bytes(out, &self.notice.encode());
         });
     }
 
@@ -154,11 +192,15 @@ impl Hello {
             replaced: numbers(from)?,
             lives: Vec::new(),
             heard: Vec::new(),
+            notice: Notice::default(),
         };
         if !from.rest().is_empty() {
             hello.lives = numbers(from)?;
             let mut heard = || Ok((from.u64()?, from.u32()?));
             hello.heard = hello.disks.iter().map(|_| heard()).collect::<Result<_, WireError>>()?;
+        }
+        if !from.rest().is_empty() {
+            hello.notice = Notice::decode(from.bytes()?)?;
         }
         Ok(hello)
     }
@@ -245,6 +287,7 @@ mod tests {
             replaced,
             lives,
             heard,
+            notice: Notice { level: 1, ..Notice::default() },
         };
         hello.encode(&mut bytes);
         let said = Outgoing {

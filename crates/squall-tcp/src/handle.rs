@@ -1,5 +1,6 @@
 //! A handle through which other threads in the process control a member.
 
+use std::any::Any;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender, SyncSender};
@@ -8,6 +9,8 @@ use mio::Waker;
 use squall_node::{ActorId, View, Wire};
 
 use crate::MemberHandle;
+use crate::channel::Channel;
+use crate::list::MemberList;
 use crate::requests::Mailbox;
 use crate::secure::Security;
 
@@ -31,6 +34,19 @@ pub struct Status {
     pub sent: Vec<u64>,
 }
 
+/// A member's knowledge of the other members.
+#[derive(Clone, Debug)]
+pub struct Overview {
+    /// The member list, with the addresses and directories that this member uses.
+    pub list: MemberList,
+    /// This member's position in the list.
+    pub me: usize,
+    /// Whether this member is connected to each of them.
+    pub is_connected: Vec<bool>,
+    /// The [feature level](squall_node::FEATURE_LEVEL) of each.
+    pub levels: Vec<u32>,
+}
+
 #[derive(Debug)]
 pub(crate) enum Request {
     Status(Sender<Status>),
@@ -38,6 +54,10 @@ pub(crate) enum Request {
     Deafen(Vec<String>),
     Secure(Security),
     LimitMemory(usize),
+    Operators(SyncSender<Channel>),
+    Overview(Sender<Overview>),
+    Adopt(MemberList, Sender<()>),
+    Control(Box<dyn Any + Send>, Sender<Box<dyn Any + Send>>),
 }
 
 /// The receiving end of a member's handles.
@@ -52,6 +72,8 @@ pub(crate) struct Handles {
     pub(crate) silenced: BTreeSet<ActorId>,
     /// See [`Handle::secure`].
     pub(crate) security: Option<Security>,
+    /// See [`Handle::operators`].
+    pub(crate) operators: Option<SyncSender<Channel>>,
 }
 
 impl Handles {
@@ -59,7 +81,8 @@ impl Handles {
         let (requests, inbox) = mpsc::sync_channel(REQUESTS_MAX);
         let first = Handle { requests, waker, mailbox };
         let (sent, silenced) = (vec![0; members_count], BTreeSet::new());
-        Self { first, requests: inbox, is_followed: false, sent, silenced, security: None }
+        let (security, operators) = (None, None);
+        Self { first, requests: inbox, is_followed: false, sent, silenced, security, operators }
     }
 }
 
@@ -104,6 +127,42 @@ impl Handle {
     pub fn limit_memory(&self, bytes: usize) {
         // Ignore failure: a stopped member accepts no writes.
         self.ask(Request::LimitMemory(bytes));
+    }
+
+    /// Accepts operators' connections, and returns the queue in which they arrive. A connection is
+    /// closed if that queue is full.
+    #[must_use]
+    pub fn operators(&self) -> Receiver<Channel> {
+        let (accepted, operators) = mpsc::sync_channel(REQUESTS_MAX);
+        // On failure, the queue is already closed.
+        self.ask(Request::Operators(accepted));
+        operators
+    }
+
+    /// Returns the member's knowledge of the others, or `None` if it has stopped.
+    #[must_use]
+    pub fn overview(&self) -> Option<Overview> {
+        let (answer, overview) = mpsc::channel();
+        self.ask(Request::Overview(answer))?;
+        overview.recv().ok()
+    }
+
+    /// Stores and spreads a member list, unless the member has a later version. Returns `None` if
+    /// the member has stopped or cannot store it.
+    #[must_use]
+    pub fn adopt(&self, list: MemberList) -> Option<()> {
+        let (answer, done) = mpsc::channel();
+        self.ask(Request::Adopt(list, answer))?;
+        done.recv().ok()
+    }
+
+    /// Passes a request to [`Node::control`](squall_node::Node::control) and returns it afterwards,
+    /// or `None` if the member has stopped.
+    #[must_use]
+    pub fn control<T: Any + Send>(&self, request: T) -> Option<T> {
+        let (answer, done) = mpsc::channel();
+        self.ask(Request::Control(Box::new(request), answer))?;
+        done.recv().ok()?.downcast().ok().map(|request| *request)
     }
 
     fn ask(&self, request: Request) -> Option<()> {

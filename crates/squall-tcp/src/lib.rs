@@ -31,17 +31,24 @@
 //! a [`MemberHandle`] they send client requests to its node, so an in-process web server needs no
 //! socket to reach it.
 //!
+//! # Operators
+//!
+//! An operator's tool connects to the same port as the members, with the same TLS requirements, and
+//! its [`Channel`] is passed to another thread. That thread can replace the [`MemberList`], which
+//! then spreads to all members. It must make sure that no two lists have the same version.
+//!
 //! # Limitations
 //!
 //! - Without [`Handle::secure`], anyone who can reach a member's address can impersonate a member.
 //!   This is suitable only for a single machine or a trusted network.
-//! - Addresses cannot change while a member runs. Members that join later must be listed from the
-//!   start, or added when a member restarts.
+//! - A member's address cannot change while the others run.
 
 mod options;
 
+mod channel;
 mod connection;
 mod frame;
+mod list;
 
 mod client;
 mod directory;
@@ -50,6 +57,7 @@ mod links;
 mod memory;
 mod names;
 mod recorder;
+mod stopped;
 mod syncing;
 mod system;
 
@@ -59,10 +67,13 @@ mod secure;
 
 mod member;
 
+pub use channel::Channel;
 pub use door::{Closed, Door, Step, Takes};
-pub use handle::{Handle, Status};
+pub use handle::{Handle, Overview, Status};
+pub use list::{Listed, MEMBERS_MAX, MemberList, Standing};
 pub use member::Member;
 pub use memory::available_memory;
 pub use options::{Options, Peer, ServeError};
 pub use requests::MemberHandle;
 pub use secure::Security;
+pub use stopped::Stopped;

@@ -6,7 +6,10 @@ use std::net::SocketAddr;
 use mio::net::TcpStream;
 use mio::{Interest, Registry, Token};
 use squall_node::clock::Hybrid;
-use squall_node::{Duration, Form, Instant, Outgoing, PeerHint, Refusal, code, error_body};
+use squall_node::{
+    ActorId, Duration, EventNo, Form, Instant, Lineage, Outgoing, PeerHint, Refusal, code,
+    error_body,
+};
 
 use crate::connection::{Connection, Filled};
 use crate::frame::{self, Hello};
@@ -102,6 +105,11 @@ impl Link {
         self.security = Some(security);
     }
 
+    /// Counts the time without a connection from `now`, for a member that has just been added.
+    pub(crate) const fn expect_from(&mut self, now: Instant) {
+        self.lost_since = Some(now);
+    }
+
     /// Returns whether the link is connected and the peer appears to have accepted it.
     pub(crate) fn is_up(&self, now: Instant) -> bool {
         let is_accepted = self.patience == RETRY_MIN || now.since(self.up_since) >= ACCEPTED_AFTER;
@@ -137,6 +145,33 @@ impl Link {
             (self.calls, self.called) = (Vec::new(), 0);
         }
         self.hello = hello;
+    }
+
+    /// Sends the notice of the current hello on an established connection.
+    pub(crate) fn notify(&mut self, stamp: Hybrid) {
+        self.tell(frame::NOTICE, &self.hello.notice.encode(), stamp);
+    }
+
+    /// Sends a message that is meant for the peer's runtime.
+    pub(crate) fn tell(&mut self, name: &'static str, body: &[u8], stamp: Hybrid) {
+        let State::Up(connection) = &mut self.state else { return };
+        let notice = Outgoing {
+            to: ActorId(self.hello.to),
+            msg_id: None,
+            in_reply_to: None,
+            name: name.into(),
+            form: Form::Binary,
+            body: body.into(),
+            cause: EventNo(0),
+            lineage: Lineage(0),
+            held_from: None,
+        };
+        frame::put_message(connection.output(), &notice, stamp);
+    }
+
+    /// Returns whether the link is up, and has room for another message.
+    pub(crate) fn has_room(&self, now: Instant) -> bool {
+        self.is_up(now) && matches!(&self.state, State::Up(it) if it.waiting() < WAITING_BYTES_MAX)
     }
 
     /// Returns the time of the next connection attempt.
@@ -315,8 +350,6 @@ mod tests {
     use std::io::Read;
     use std::net::TcpListener;
 
-    use squall_node::{ActorId, EventNo, Lineage};
-
     use super::*;
 
     fn link() -> Link {
@@ -336,6 +369,7 @@ mod tests {
             replaced,
             lives,
             heard,
+            notice: frame::Notice::default(),
         };
         Link::new(String::new(), Token(0), hello)
     }

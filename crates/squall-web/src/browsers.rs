@@ -5,11 +5,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
 use axum::http::header::{
-    CONTENT_SECURITY_POLICY, HOST, HeaderMap, HeaderValue, ORIGIN, REFERRER_POLICY,
-    X_CONTENT_TYPE_OPTIONS,
+    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
+    ACCESS_CONTROL_REQUEST_HEADERS, ACCESS_CONTROL_REQUEST_METHOD, CONTENT_SECURITY_POLICY, HOST,
+    HeaderMap, HeaderValue, ORIGIN, REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
 };
+use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
@@ -36,7 +37,23 @@ pub(crate) async fn only_own_pages(
              start it with --announce HOST:PORT";
         return Error::new(StatusCode::MISDIRECTED_REQUEST, text).into_response();
     }
-    next.run(request).await
+    let Some(origin) = headers.get(ORIGIN).filter(|_| !is_from_us(headers)).cloned() else {
+        return next.run(request).await;
+    };
+    // A preflight request carries no credentials, so it must not reach the password check.
+    let method = headers.get(ACCESS_CONTROL_REQUEST_METHOD).cloned();
+    let asked = headers.get(ACCESS_CONTROL_REQUEST_HEADERS).cloned();
+    let mut response = match method.filter(|_| request.method() == Method::OPTIONS) {
+        Some(method) => {
+            let asked = asked.map(|asked| [(ACCESS_CONTROL_ALLOW_HEADERS, asked)]);
+            (StatusCode::NO_CONTENT, [(ACCESS_CONTROL_ALLOW_METHODS, method)], asked, ())
+                .into_response()
+        }
+        None => next.run(request).await,
+    };
+    response.headers_mut().insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+    response.headers_mut().append(VARY, HeaderValue::from_static("origin"));
+    response
 }
 
 /// Returns whether the request's `Host` is an IP address, `localhost` or `own`. Rejecting all other

@@ -188,6 +188,7 @@ pub enum Reply<'r> {
 
 /// Appends a reply, in RESP3 if `is_third` is set and otherwise in RESP2.
 pub fn write_reply(out: &mut Vec<u8>, reply: Reply<'_>, is_third: bool) {
+    let mut digits = itoa::Buffer::new();
     let mut line = |kind: u8, text: &str| {
         out.push(kind);
         // Replace line breaks, which would end the reply early.
@@ -197,14 +198,14 @@ pub fn write_reply(out: &mut Vec<u8>, reply: Reply<'_>, is_third: bool) {
     match reply {
         Reply::Simple(text) => line(b'+', text),
         Reply::Error(text) => line(b'-', text),
-        Reply::Integer(n) => line(b':', &n.to_string()),
-        Reply::Array(count) => line(b'*', &count.to_string()),
-        Reply::Map(count) if is_third => line(b'%', &count.to_string()),
-        Reply::Map(count) => line(b'*', &(2 * count).to_string()),
+        Reply::Integer(n) => line(b':', digits.format(n)),
+        Reply::Array(count) => line(b'*', digits.format(count)),
+        Reply::Map(count) if is_third => line(b'%', digits.format(count)),
+        Reply::Map(count) => line(b'*', digits.format(2 * count)),
         Reply::Null if is_third => line(b'_', ""),
         Reply::Null => line(b'$', "-1"),
         Reply::Bulk(bytes) => {
-            line(b'$', &bytes.len().to_string());
+            line(b'$', digits.format(bytes.len()));
             out.extend_from_slice(bytes);
             out.extend_from_slice(b"\r\n");
         }

@@ -3,17 +3,32 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use squall_cluster::operations::TlsArgs;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  squall backup monday.resp --at 127.0.0.1:7101      back up a running store
-  squall restore monday.resp --at 127.0.0.1:7201     restore into an empty store
-  redis-cli -p 6379 --pipe < monday.resp             restore into Redis";
+  squall backup monday.backup --at 127.0.0.1:13000   snapshot a running system, given a member
+  squall backup rescue.backup --data queue/n1        snapshot a stopped member
+  squall restore monday.backup --data restored       write the directories of a new cluster
+
+  squall backup monday.resp --at 127.0.0.1:7101      export the keys behind a Redis port
+  squall restore monday.resp --at 127.0.0.1:7201     import them into an empty store
+  redis-cli -p 6379 --pipe < monday.resp             import them into Redis";
 
 #[derive(Debug, Args)]
 pub(crate) struct BackupArgs {
     /// Backup file to create. It must not already exist.
     pub(crate) file: PathBuf,
+    /// Address (HOST:PORT) of any member, as in --members. With a Redis client address instead, the
+    /// keys are exported as Redis commands.
+    #[arg(long, value_name = "ADDR", required_unless_present = "data")]
+    pub(crate) at: Option<String>,
+    /// Read the directory of one stopped member, such as queue/n1. This needs no majority, but
+    /// misses the writes that the member did not receive.
+    #[arg(long, value_name = "DIR", conflicts_with = "at")]
+    pub(crate) data: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) members_tls: TlsArgs,
     #[command(flatten)]
     pub(crate) store: StoreArgs,
 }
@@ -22,18 +37,29 @@ pub(crate) struct BackupArgs {
 pub(crate) struct RestoreArgs {
     /// Backup file created by `squall backup`.
     pub(crate) file: PathBuf,
+    /// Data directory of the new cluster, as for `squall run` [default: the system's name].
+    #[arg(long, value_name = "DIR", conflicts_with = "at")]
+    pub(crate) data: Option<PathBuf>,
+    /// Comma-separated names of the new cluster's members.
+    #[arg(long, value_name = "LIST", value_delimiter = ',', conflicts_with = "at")]
+    #[arg(default_value = "n1,n2,n3")]
+    pub(crate) members: Vec<String>,
+    /// Restore only this member's directory.
+    #[arg(long, value_name = "NAME", conflicts_with = "at")]
+    pub(crate) me: Option<String>,
+    /// Import the keys through this Redis client address (HOST:PORT).
+    #[arg(long, value_name = "ADDR", help_heading = "Redis commands")]
+    pub(crate) at: Option<String>,
+    /// Import even if the store is not empty. Existing keys with the same names are overwritten.
+    #[arg(long, requires = "at", help_heading = "Redis commands")]
+    pub(crate) merge: bool,
     #[command(flatten)]
     pub(crate) store: StoreArgs,
-    /// Restore even if the store is not empty. Existing keys with the same names are overwritten.
-    #[arg(long)]
-    pub(crate) merge: bool,
 }
 
 #[derive(Debug, Args)]
+#[command(next_help_heading = "Redis commands")]
 pub(crate) struct StoreArgs {
-    /// Redis client address (HOST:PORT) of any member of the store.
-    #[arg(long, value_name = "ADDR")]
-    pub(crate) at: String,
     /// Authenticate with the first password in this file.
     #[arg(long, value_name = "FILE")]
     pub(crate) passwords: Option<PathBuf>,

@@ -76,10 +76,13 @@ pub(crate) enum Verb {
     /// Start a system that serves real clients.
     #[command(before_help = squall_cluster::EXAMPLES, mut_arg("system", crate::systems::describe))]
     Run(Box<crate::systems::RunCommand>),
-    /// Back up all keys of a running store to a file.
+    /// List, add or remove the members of a running system.
+    #[command(before_help = squall_cluster::operations::MEMBER_EXAMPLES)]
+    Member(squall_cluster::operations::MemberArgs),
+    /// Back up a system to a file.
     #[command(before_help = backup::EXAMPLES)]
     Backup(BackupArgs),
-    /// Restore keys from a backup.
+    /// Restore a system from a backup.
     #[command(before_help = backup::EXAMPLES)]
     Restore(RestoreArgs),
     /// Show a run in a browser, or export it as a single file.
@@ -105,6 +108,9 @@ pub(crate) enum Verb {
     /// Clean up the remaining child processes after squall exits.
     #[command(name = "__guard", hide = true)]
     Guard,
+    /// Run the Lua scripts of a member.
+    #[command(name = "__scripts", hide = true)]
+    Scripts,
     /// Hold one machine of a cluster of real servers.
     #[command(name = "__holder", hide = true)]
     Holder { role: String },

@@ -122,6 +122,7 @@ fn third_party_clients_can_chat_through_any_member() {
         let (status, error) = curl(&[&address, "-d", r#"{"sender": "ada", "content": "hi"}"#]);
         assert_eq!(status, "403", "{error}");
         fs::write(folder.join("away.py"), AWAY).unwrap();
+        assert_eq!(curl(&[&format!("{address}/1"), "-X", "DELETE"]).0, "403");
         assert!(succeeds(&format!("python3 away.py ws://{first}/ws ws://{second}/ws"), &folder));
     } else {
         skip("websockets is not installed");

@@ -24,6 +24,8 @@ const TYPING_AGAIN_MS = 5_000;
 const OLDER = 100;
 /** Before a message is said again that could not be kept, ms. */
 const AGAIN_MS = 500;
+/** The close code for an expired token. */
+const EXPIRED = 1008;
 const FIRST_ROOM = 'lobby';
 /** Where two guests show what numbers are for. */
 const GUESTS = 'two-guests';
@@ -109,8 +111,10 @@ let receiver = '';
 /** The name that was asked for last, and those for which other servers had a proof. */
 let wanted = '';
 /** @type {Set<string>} */ const proved = new Set();
-const address = () =>
-  `${location.protocol === 'https:' ? 'wss' : 'ws'}://${servers[at % servers.length]}/ws`;
+/** The token of a protected chat, as a query. It stays in the URL, so that a reload works. */
+const signedIn = new URLSearchParams(location.search).has('access_token') ? location.search : '';
+const scheme = location.protocol === 'https:' ? 'wss' : 'ws';
+const address = () => `${scheme}://${servers[at % servers.length]}/ws${signedIn}`;
 function hello(name = user) {
   wanted = name;
   // All that were said to it alone are shown again when the page is new.
@@ -142,12 +146,15 @@ function connect() {
   current.onmessage = ({ data }) => hear(JSON.parse(data));
   current.onopen = () => {
     tell(`connected to ${server}`);
-    if (user) hello();
+    if (user && !signedIn) hello();
     for (const [name, known] of rooms) enter(name, known);
     sending = '';
     beat();
   };
-  current.onclose = () => lose(`lost the connection to ${server}`);
+  current.onclose = ({ code }) => {
+    if (code === EXPIRED) complain('Your session has expired. Sign in again.');
+    lose(`lost the connection to ${server}`);
+  };
 }
 
 /** Asks the server whether it is there, and reaches the others. */
@@ -231,7 +238,7 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
     if (!data.token) {
       guest = data.user;
       // A guest keeps its name at other servers: else what it says again would be there twice.
-      if (!user) hello((own = guest));
+      if (!user || signedIn) hello((own = guest));
       return;
     }
     // Whoever comes back at another server has not asked for this name now.
@@ -267,6 +274,12 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
   message(data) {
     // Sequence 0 is the server's prompt for a name, which a slow browser can still receive.
     if (data.sequence !== 0) take(data.room, data);
+  },
+  deleted({ room: name, sequence }) {
+    const message = rooms.get(name)?.messages.get(sequence);
+    if (!message?.content) return;
+    message.content = '';
+    if (name === room) redraw();
   },
   private({ from, content, timestamp, sequence }) {
     lastPrivate[user] = sequence;
@@ -340,7 +353,8 @@ const hear = ({ type, data }) => HEARD[type]?.(data);
 /** @param {Message} message @param {string} note */
 function line({ user: from, content, timestamp }, note = '') {
   const time = new Date(timestamp).toLocaleTimeString([], { hour: '2-digit', minute: '2-digit' });
-  return element('li', element('time', time), element('b', from), content, element('small', note));
+  const text = content || element('i', 'This message was deleted.');
+  return element('li', element('time', time), element('b', from), text, element('small', note));
 }
 
 /** Shows a private message in its place among the others.
@@ -675,5 +689,6 @@ for (const [id, place, content] of JSON.parse(sessionStorage.getItem('waiting') 
 if (own === before[0]) keepProof(...before, false);
 onhashchange = () => open(asked());
 $('#who').user.value = user.startsWith(GUEST) ? '' : user;
+$('#who').hidden = $('#talk').hidden = signedIn !== '';
 connect();
 open(room);

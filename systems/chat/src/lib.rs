@@ -16,6 +16,7 @@ mod words;
 
 mod rules;
 
+mod deletion;
 mod names;
 mod room;
 mod space;

@@ -154,6 +154,16 @@ impl Room {
         (self.messages.len() as u64, last.map_or(0, |(_, message)| message.at_ms))
     }
 
+    /// Removes the content of a message.
+    pub(crate) fn erase(&mut self, sequence: u64) {
+        if let Some((_, message)) = self.messages.get(&sequence) {
+            self.keep(
+                sequence,
+                Arc::new(Message { content: String::new(), ..Message::clone(message) }),
+            );
+        }
+    }
+
     /// Removes all messages. Sequence numbers continue where they left off.
     pub(crate) fn clear(&mut self) {
         (self.messages, self.ids, self.bytes) = (Table::default(), Table::default(), 0);

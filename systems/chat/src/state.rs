@@ -8,6 +8,7 @@ use squall_node::binary::put_bytes;
 use squall_node::{Refusal, View, WireError, code, hash_bytes, hash_text, mix};
 use squall_replica::{Applied, Source, State, Table, not_yet};
 
+use crate::deletion::{DELETION_EDITION, DELETIONS, sequence_in};
 use crate::names::{DIGEST, DIGEST_EDITION, GUEST, HAS_DIGEST, Names, PRIVATE};
 use crate::room::{Behavior, Room, RoomSnapshot, seats, weight};
 use crate::rules::Rule;
@@ -38,9 +39,9 @@ const ROOMS_ENDED: usize = ROOMS_MAX / 16;
 /// the entry in which the last live member announces support for it. A member with old data
 /// switches at the same entry.
 ///
-/// From edition 3 on, tokens are stored as SHA-256 digests. That edition also waits for members
-/// that are down, since they could not apply its entries.
-pub const EDITION: u64 = 3;
+/// From edition 3 on, tokens are stored as SHA-256 digests, and from edition 4 on, messages can be
+/// deleted. These editions also wait for members that are down, which could not apply them.
+pub const EDITION: u64 = 4;
 /// A server announces its group's size in the bits of its edition from this position up. Older
 /// versions interpret the value as a newer edition, which it is.
 pub(crate) const GROUP_SIZE_SHIFT: u32 = 32;
@@ -251,6 +252,21 @@ impl Chat {
         Ok(Answer::Done)
     }
 
+    fn delete(&mut self, name: &str, sequence: u64) -> Result<Answer, Refusal> {
+        let message = self.rooms.get(name).and_then(|(_, room)| room.messages.get(&sequence));
+        let (_, message) =
+            message.ok_or_else(|| refused(code::KEY_DOES_NOT_EXIST, "no such message"))?;
+        if !message.content.is_empty() {
+            let (room, content) = (DELETIONS.to_owned(), format!("{name} {sequence}"));
+            let notice = Say { room, user: String::new(), content, id: String::new(), at_ms: 0 };
+            let behavior = self.behavior;
+            self.with(DELETIONS, |room| room.say(&notice, 0, behavior))?;
+            self.with(name, |room| room.erase(sequence))?;
+            self.topics.push(room_topic(DELETIONS));
+        }
+        Ok(Answer::Done)
+    }
+
     fn move_in(
         &mut self,
         room: &str,
@@ -331,7 +347,12 @@ impl State for Chat {
                 Ok(Answer::Done)
             }
             Command::Say(say) => self.say(say),
-            Command::Clear { room, user } => self.clear(room, user),
+            Command::Clear { room, user } => match sequence_in(user) {
+                Some(sequence) if self.behavior.edition >= DELETION_EDITION => {
+                    self.delete(room, sequence)
+                }
+                _ => self.clear(room, user),
+            },
         }
     }
 

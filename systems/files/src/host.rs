@@ -1,6 +1,6 @@
 //! A store's surroundings on a real member: its node, its disk and Tokio's clock.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time;
 
 use futures_util::FutureExt;
@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use squall_node::{Duration, Instant, Refusal, code};
 use squall_shards::index::{Exchange, Request, Response};
 use squall_shards::member::Message;
-use squall_shards::{Bytes, Host, ShardError, ShardName, ShardRequest};
+use squall_shards::{Bytes, Host, Membership, ShardError, ShardName, ShardRequest};
 use squall_tcp::MemberHandle;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::task::spawn_blocking;
@@ -27,6 +27,7 @@ pub(crate) struct RealHost(Arc<Shared>);
 
 struct Shared {
     me: u8,
+    membership: Arc<Mutex<Membership>>,
     node: MemberHandle<Message>,
     disk: Arc<Disk>,
     /// One permit for each byte that may be sent to each member. This member's own is for
@@ -38,10 +39,15 @@ struct Shared {
 }
 
 impl RealHost {
-    pub(crate) fn new(me: u8, node: MemberHandle<Message>, disk: Arc<Disk>, log: fn(&str)) -> Self {
+    pub(crate) fn new(
+        (me, membership): (u8, Arc<Mutex<Membership>>),
+        node: MemberHandle<Message>,
+        disk: Arc<Disk>,
+        log: fn(&str),
+    ) -> Self {
         let room = (0..=u8::MAX).map(|_| Semaphore::new(IN_FLIGHT_BYTES_MAX)).collect();
         let (operations, started) = (Semaphore::new(OPERATIONS_MAX), time::Instant::now());
-        Self(Arc::new(Shared { me, node, disk, room, operations, started, log }))
+        Self(Arc::new(Shared { me, membership, node, disk, room, operations, started, log }))
     }
 
     /// Serves the other members' requests until the node stops.
@@ -108,6 +114,10 @@ impl Host for RealHost {
 
     fn is_nearly_full(&self) -> bool {
         self.0.disk.is_nearly_full()
+    }
+
+    fn membership(&self) -> Option<Membership> {
+        Some(self.0.membership.lock().unwrap_or_else(PoisonError::into_inner).clone())
     }
 
     fn sleep(&self, time: Duration) -> BoxFuture<'_, ()> {

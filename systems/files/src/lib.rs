@@ -6,19 +6,20 @@
 //!                                └→ node → index, or → node → disk   (of another member)
 //! ```
 
+mod contents;
 mod disk;
 mod host;
 mod node;
 mod page;
 mod s3;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::thread;
 
 use squall_cluster::{Descriptor, Door, Failure, Start, listen, serve_failure, stop};
 use squall_node::Duration;
-use squall_shards::{Config, Store};
-use squall_tcp::{Closed, Handle, Member};
+use squall_shards::{Config, Membership, Store};
+use squall_tcp::{Closed, Handle, Member, MemberList};
 use tokio::runtime::Builder;
 use tokio::sync::mpsc;
 
@@ -33,6 +34,7 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     panel: Some(page::PANEL),
     setup: Some(setup),
     needs_passwords: true,
+    restore: Some(contents::restore),
     ..Descriptor::new("files", "file storage for S3 clients", &[Door::http(9000)], serve)
 };
 
@@ -62,7 +64,7 @@ fn setup(port: u16) -> String {
 }
 
 fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
-    let Start { options, entry, passwords, .. } = start;
+    let Start { options, entry, passwords, contents, .. } = start;
     let credentials = Credentials::new(&passwords, options.clients)?;
     let too_many = |_| Failure::usage("files supports at most 255 members");
     let members = u8::try_from(options.members.len()).map_err(too_many)?;
@@ -75,10 +77,17 @@ fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let member = member.map_err(serve_failure)?;
 
     let disk = Arc::new(Disk::open(data.join("shards"), log)?);
-    let host = RealHost::new(config.me, member.requests(), Arc::clone(&disk), log);
+    let founders = || Membership { active: (0..members).collect(), retired: Vec::new() };
+    let list = MemberList::load(&data).map_err(serve_failure)?;
+    let membership =
+        Arc::new(Mutex::new(list.as_ref().map_or_else(founders, contents::membership)));
+    let place = (config.me, Arc::clone(&membership));
+    let host = RealHost::new(place, member.requests(), Arc::clone(&disk), log);
     let store = Store::new(host.clone(), config);
     let runtime = Builder::new_current_thread().enable_time().build()?;
     runtime.spawn(Arc::clone(&store).keep_up());
+    contents
+        .get_or_init(|| Box::new(contents::Files(Arc::clone(&store), runtime.handle().clone())));
     thread::Builder::new()
         .name("shards".into())
         .spawn(move || runtime.block_on(host.serve(incoming)))?;
@@ -86,6 +95,7 @@ fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let router = s3::router(Server::new(store, disk, credentials, names));
     let web = squall_web::start_raw(listen(address).map_err(serve_failure)?, router, entry.tls)?;
     ready(member.handle());
+    contents::follow(member.handle(), membership);
     let ended = member.run(stop::flag());
     drop(web);
     ended.map_err(serve_failure)

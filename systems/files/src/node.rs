@@ -1,6 +1,7 @@
 //! A real member's node. It runs the index, and carries shards over the members' connections, which
 //! gives them the same authentication and the same partitions. It never touches a shard's file.
 
+use std::any::Any;
 use std::collections::BTreeMap;
 
 use squall_node::{
@@ -129,6 +130,10 @@ impl Node for FilesNode {
             Input::Stop => ctx.stop_inner(index),
             _ => {}
         }
+    }
+
+    fn control(&mut self, ctx: &mut Cx<'_>, request: &mut dyn Any) {
+        self.index.iter_mut().for_each(|index| ctx.control_inner(index, request));
     }
 
     fn limit_memory(&mut self, bytes: usize) {

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use squall_node::{Form, Refusal, Wire, WireError, code};
-use squall_replica::{Ask, Service, Urgency};
+use squall_replica::{Ask, Service, Urgency, needs_upgrade};
 
 use crate::code::{Code, choice, whole};
 use crate::{Answer, Command, Query, Queue, Reserve, job_topic, kind_topic, tube_topic};
@@ -118,6 +118,15 @@ impl Service for Doors {
     /// A lease must not expire while its worker is unable to report a result.
     fn pauses_when_full() -> bool {
         true
+    }
+
+    fn adapt_to_older_members(request: &mut Word) -> Result<(), Refusal> {
+        match request {
+            Word::Query(query) | Word::Command(Command::Look(query)) if query.is_added() => {
+                Err(needs_upgrade())
+            }
+            _ => Ok(()),
+        }
     }
 
     fn answer(answer: Answer) -> Word {

@@ -3,6 +3,8 @@
 
 use squall_wire::resp::{Reply, write_reply};
 
+use crate::words::added::SCRIPT;
+
 /// The key positions in a request: first, last and step. The command name is at position 0, and
 /// negative positions count from the end.
 type Keys = (i64, i64, i64);
@@ -13,10 +15,13 @@ const TWO: Keys = (1, 2, 1);
 const ALL: Keys = (1, -1, 1);
 const BUT_LAST: Keys = (1, -2, 1);
 const PAIRS: Keys = (1, -1, 2);
+const FROM_SECOND: Keys = (2, -1, 1);
+
+type Command = (&'static str, i64, bool, Keys);
 
 /// Each command's name, arity (negative for a minimum), write flag and key positions. These match
 /// Redis 7, except for `cas` and `delifeq`, which Redis 7 lacks.
-const COMMANDS: &[(&str, i64, bool, Keys)] = &[
+const COMMANDS: &[Command] = &[
     ("append", 3, true, ONE),
     ("blmove", 6, true, TWO),
     ("blpop", -3, true, BUT_LAST),
@@ -141,8 +146,39 @@ const COMMANDS: &[(&str, i64, bool, Keys)] = &[
     ("zscore", 3, false, ONE),
 ];
 
-fn find(name: &[u8]) -> Option<&'static (&'static str, i64, bool, Keys)> {
-    COMMANDS.iter().find(|(known, ..)| name.eq_ignore_ascii_case(known.as_bytes()))
+/// The commands of feature level 1.
+const ADDED: &[Command] = &[
+    ("bitcount", -2, false, ONE),
+    ("bitfield", -2, true, ONE),
+    ("bitfield_ro", -2, false, ONE),
+    ("bitop", -4, true, FROM_SECOND),
+    ("bitpos", -3, false, ONE),
+    ("blmpop", -5, true, NONE),
+    ("bzmpop", -5, true, NONE),
+    ("copy", -3, true, TWO),
+    ("eval_ro", -3, false, NONE),
+    ("evalsha_ro", -3, false, NONE),
+    ("getbit", 3, false, ONE),
+    ("hrandfield", -2, false, ONE),
+    ("lcs", -3, false, TWO),
+    ("lmpop", -4, true, NONE),
+    ("publish", 3, true, NONE),
+    ("setbit", 4, true, ONE),
+    ("sintercard", -3, false, NONE),
+    ("zdiff", -3, false, NONE),
+    ("zdiffstore", -4, true, ONE),
+    ("zinter", -3, false, NONE),
+    ("zintercard", -3, false, NONE),
+    ("zinterstore", -4, true, ONE),
+    ("zmpop", -4, true, NONE),
+    ("zrandmember", -2, false, ONE),
+    ("zrangestore", -5, true, TWO),
+    ("zunion", -3, false, NONE),
+    ("zunionstore", -4, true, ONE),
+];
+
+fn find(name: &[u8]) -> Option<&'static Command> {
+    COMMANDS.iter().chain(ADDED).find(|(known, ..)| name.eq_ignore_ascii_case(known.as_bytes()))
 }
 
 /// Returns whether the table has a command with this name.
@@ -150,17 +186,47 @@ pub(crate) fn knows(name: &str) -> bool {
     find(name.as_bytes()).is_some()
 }
 
+/// Returns whether a command, given in lowercase, belongs to feature level 1.
+pub(crate) fn is_added(name: &[u8]) -> bool {
+    ADDED.iter().any(|(known, ..)| name == known.as_bytes())
+}
+
+/// Returns whether a command of feature level 1 is a write, or `None` if it is unknown or cannot
+/// have this many words.
+pub(crate) fn added_writes(name: &str, words: usize) -> Option<bool> {
+    let (_, arity, writes, _) = ADDED.iter().find(|(known, ..)| name == *known)?;
+    let words = i64::try_from(words).unwrap_or(i64::MAX);
+    (words == *arity || *arity < 0 && words >= -arity).then_some(*writes)
+}
+
+/// Returns the position of the argument that counts the keys after it, if a command has one.
+fn count_position(name: &[u8]) -> Option<usize> {
+    match &*name.to_ascii_lowercase() {
+        b"lmpop" | b"sintercard" | b"zdiff" | b"zinter" | b"zintercard" | b"zmpop" | b"zunion" => {
+            Some(1)
+        }
+        b"blmpop" | b"bzmpop" | b"zdiffstore" | b"zinterstore" | b"zunionstore" => Some(2),
+        b"eval" | b"eval_ro" | b"evalsha" | b"evalsha_ro" => Some(2),
+        name => (name == SCRIPT.as_bytes()).then_some(3),
+    }
+}
+
 /// Returns the keys of a request whose first word is the command name.
 pub fn keys_of(words: &[Vec<u8>]) -> Vec<&[u8]> {
-    let known = words.first().and_then(|name| find(name));
-    let (first, last, step) = known.map_or(ONE, |(.., keys)| *keys);
+    let name = words.first().map_or(&[][..], Vec::as_slice);
+    let counted = count_position(name);
+    let unknown = if counted.is_some() { NONE } else { ONE };
+    let (first, last, step) = find(name).map_or(unknown, |(.., keys)| *keys);
     let length = i64::try_from(words.len()).unwrap_or(i64::MAX);
     let place = |at: i64| usize::try_from(if at < 0 { length + at } else { at }).unwrap_or(0);
-    if first == 0 {
-        return Vec::new();
+    let mut keys = Vec::new();
+    if first > 0 {
+        keys.extend(words.iter().take(place(last) + 1).skip(place(first)).step_by(place(step)));
     }
-    let keys = words.iter().take(place(last) + 1).skip(place(first)).step_by(place(step));
-    keys.map(Vec::as_slice).collect()
+    if let Some((count, rest)) = counted.and_then(|at| words.get(at..)?.split_first()) {
+        keys.extend(rest.iter().take(String::from_utf8_lossy(count).parse().unwrap_or(0)));
+    }
+    keys.into_iter().map(Vec::as_slice).collect()
 }
 
 /// Returns the command tips, which specify how cluster clients route a command and combine its
@@ -187,10 +253,16 @@ pub(crate) fn list(args: &[&[u8]], is_third: bool) -> Vec<u8> {
     let mut say = |reply: Reply<'_>| write_reply(&mut out, reply, is_third);
     let what = args.first().map(|what| what.to_ascii_lowercase());
     let asked: Vec<_> = match what.as_deref() {
-        None => COMMANDS.iter().map(Some).collect(),
+        None => COMMANDS.iter().chain(ADDED).map(Some).collect(),
         Some(b"info") => args[1..].iter().map(|name| find(name)).collect(),
         Some(b"count") => {
-            say(Reply::Integer(i64::try_from(COMMANDS.len()).unwrap_or(i64::MAX)));
+            say(Reply::Integer(i64::try_from(COMMANDS.len() + ADDED.len()).unwrap_or(i64::MAX)));
+            return out;
+        }
+        Some(b"getkeys") => {
+            let words: Vec<_> = args[1..].iter().map(|word| word.to_vec()).collect();
+            say(Reply::Array(keys_of(&words).len()));
+            keys_of(&words).into_iter().for_each(|key| say(Reply::Bulk(key)));
             return out;
         }
         // Other subcommands, such as `DOCS`, only serve interactive help.
@@ -205,8 +277,12 @@ pub(crate) fn list(args: &[&[u8]], is_third: bool) -> Vec<u8> {
         say(Reply::Array(10));
         say(Reply::Bulk(name.as_bytes()));
         say(Reply::Integer(*words));
-        say(Reply::Array(1));
+        let is_movable = count_position(name.as_bytes()).is_some();
+        say(Reply::Array(1 + usize::from(is_movable)));
         say(Reply::Simple(if *changes { "write" } else { "readonly" }));
+        if is_movable {
+            say(Reply::Simple("movablekeys"));
+        }
         [first, last, step].into_iter().for_each(|place| say(Reply::Integer(*place)));
         // ACL categories, tips, key specifications and subcommands.
         say(Reply::Array(0));

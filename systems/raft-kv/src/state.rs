@@ -1,7 +1,7 @@
 //! The replicated state: all keys and their values.
 
 use squall_node::{Refusal, WireError};
-use squall_replica::{Applied, Ask, Service, Source, State};
+use squall_replica::{Applied, Ask, Service, Source, State, needs_upgrade};
 
 use crate::message::Word;
 use crate::store::{no_request, only_removes, waits};
@@ -75,6 +75,12 @@ impl Service for Kv {
                 )
         );
         is_certain.then_some(Word::Done(true))
+    }
+
+    fn adapt_to_older_members(request: &mut Word) -> Result<(), Refusal> {
+        #[cfg(feature = "doors")]
+        crate::redis::replace_lock_scripts(request);
+        if request.is_added() { Err(needs_upgrade()) } else { Ok(()) }
     }
 
     fn answer(answer: Word) -> Word {

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use squall_cluster::{ClientProfile, Descriptor, Door, Failure, Start};
 use squall_raft_kv::cluster::{CLIENTS, SingleReplicaRequest, serve_redis};
+use squall_replica::groups::Layout;
 use squall_tcp::Handle;
 
 use crate::server::{Cluster, Levels, serve as serve_member};
@@ -24,7 +25,7 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     },
     check_levels: Some(|choices| levels(choices).map(drop)),
     announces: true,
-    grows: true,
+    layout: Some(Layout::usual()),
     ..Descriptor::new("store", "a sharded key-value store for Redis Cluster clients", DOORS, serve)
 };
 

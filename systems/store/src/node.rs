@@ -49,6 +49,10 @@ impl Service for Spreading {
         Kv::answer_in_advance(request)
     }
 
+    fn adapt_to_older_members(request: &mut Word) -> Result<(), Refusal> {
+        Kv::adapt_to_older_members(request)
+    }
+
     fn answer(answer: Word) -> Word {
         answer
     }

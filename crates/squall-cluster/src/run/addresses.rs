@@ -35,16 +35,11 @@ pub(super) fn peers(list: &[String]) -> Result<Vec<Peer>, Failure> {
 
 /// Parses a member in the form `NAME=HOST:PORT`. The only member may use any free loopback port,
 /// since no other member connects to it.
-fn peer(text: &str, is_alone: bool) -> Result<Peer, Failure> {
+pub(crate) fn peer(text: &str, is_alone: bool) -> Result<Peer, Failure> {
     let (name, at) = text.split_once('=').ok_or_else(|| {
         Failure::usage(format!("expected a member as NAME=HOST:PORT, found {text:?}"))
     })?;
-    // The name is also used as a directory name.
-    let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"-_.".contains(&b);
-    if name.is_empty() || name.starts_with(['.', '-']) || !name.bytes().all(is_fit) {
-        let text = format!("invalid member name {name:?}: use letters, digits and hyphens");
-        return Err(Failure::usage(text));
-    }
+    check_name(name)?;
     // Other members may not exist yet, so their host names are resolved on each connection attempt.
     let port = at.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
     match port {
@@ -54,6 +49,16 @@ fn peer(text: &str, is_alone: bool) -> Result<Peer, Failure> {
         ))),
         Some(_) => Ok(Peer { name: name.to_owned(), address: at.to_owned() }),
     }
+}
+
+/// Validates a member's name, which is also used as a directory name.
+pub(crate) fn check_name(name: &str) -> Result<(), Failure> {
+    let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"-_.".contains(&b);
+    if name.is_empty() || name.starts_with(['.', '-']) || !name.bytes().all(is_fit) {
+        let text = format!("invalid member name {name:?}: use letters, digits and hyphens");
+        return Err(Failure::usage(text));
+    }
+    Ok(())
 }
 
 /// Binds a listener for clients.

@@ -116,6 +116,9 @@ fn launches(system: &System, args: &RunArgs, ports: &[Ports]) -> Result<Vec<Laun
         if let Some(name) = &args.recover {
             command.extend(["--recover".into(), name.into()]);
         }
+        if !args.allow_origin.is_empty() {
+            command.extend(["--allow-origin".into(), args.allow_origin.join(",").into()]);
+        }
         if let Some(founders) = args.founders {
             command.extend(["--founders".into(), founders.to_string().into()]);
         }

@@ -16,6 +16,8 @@ use squall_terminal::out::remark;
 
 /// Minimum password length in bytes, since anyone who can reach a member can make many guesses.
 const PASSWORD_BYTES_MIN: usize = 16;
+/// Minimum key length for HS256 (RFC 7518, section 3.2).
+const JWT_SECRET_BYTES_MIN: usize = 32;
 
 /// Loads the TLS certificate named by the flags. `lines` are the passwords.
 pub(super) fn entry(args: &RunArgs, lines: &[String]) -> Result<Entry, Failure> {
@@ -26,7 +28,10 @@ pub(super) fn entry(args: &RunArgs, lines: &[String]) -> Result<Entry, Failure> 
         ),
         _ => None,
     };
-    let pages = args.announce.as_deref().map(own_origin);
+    let (own, allowed) = (args.announce.as_deref().map(own_origin), args.allow_origin.clone());
+    let pages: Option<Arc<Pages>> = Some(Arc::new(move |origin| {
+        allowed.iter().any(|it| it == origin) || own.as_ref().is_some_and(|own| own(origin))
+    }));
     let Some(path) = &args.passwords else { return Ok(Entry { knows: None, tls, pages }) };
     if lines.iter().any(|line| line.len() < PASSWORD_BYTES_MIN) {
         let text = format!("passwords must be at least {PASSWORD_BYTES_MIN} characters long");
@@ -69,6 +74,17 @@ pub fn passwords(path: &Path) -> Result<Vec<String>, Failure> {
     } else {
         Ok(lines)
     }
+}
+
+/// Reads the secrets in `--jwt-secrets`, which has the same format as a file of passwords.
+pub(super) fn jwt_secrets(args: &RunArgs) -> Result<Vec<String>, Failure> {
+    let Some(path) = &args.jwt_secrets else { return Ok(Vec::new()) };
+    let secrets = passwords(path)?;
+    if secrets.iter().any(|secret| secret.len() < JWT_SECRET_BYTES_MIN) {
+        let text = format!("secrets must be at least {JWT_SECRET_BYTES_MIN} characters long");
+        return Err(Failure::configuration(format!("{}: {text}", path.display())));
+    }
+    Ok(secrets)
 }
 
 /// Loads the certificates with which members authenticate each other, if configured.

@@ -1,22 +1,25 @@
 //! Runs a single member in this process.
 
 use std::net::SocketAddr;
-use std::sync::OnceLock;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 use squall_node::DiskError;
-use squall_tcp::{Handle, Options, ServeError};
+use squall_tcp::{Handle, MemberList, Options, Peer, Security, ServeError};
 
-use super::addresses::{address, listen, peers};
-use super::entry::{check, entry, passwords, security};
+use super::addresses::{address, check_name, listen, peers};
+use super::entry::{check, entry, jwt_secrets, passwords, security};
 use super::monitoring::{Monitor, Subject};
 use super::{Door, Start, System, channel, is_among};
 use crate::args::RunArgs;
+use crate::operations;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::remark;
 
 /// Configures the member named `me` and runs it until it stops.
 pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failure> {
-    let members = peers(&args.members)?;
+    let (data, security) = (system.data(args).join(me), security(args)?);
+    let (members, founders) = members(system, args, (me, &data), security.as_ref())?;
     let names: Vec<_> = members.iter().map(|peer| peer.name.clone()).collect();
     let place = names.iter().position(|name| name == me).ok_or_else(|| {
         Failure::usage(format!("--me {me} is not listed in --members: {}", names.join(", ")))
@@ -35,31 +38,19 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     let open = system.doors.iter().zip(doors.iter().copied());
     let open: Vec<_> = open.chain(metrics.map(|address| (&METRICS, address))).collect();
     check(args, &entry, &open, own)?;
-    let data = system.data(args).join(me);
     let memory_limit = memory_limit(args, 1).filter(|bytes| *bytes > 0);
-    let subject = Subject { members: names.clone(), data: data.clone(), memory_limit };
+    let subject = Subject { data: data.clone(), memory_limit };
     let listener = metrics.map(listen).transpose().map_err(serve_failure)?;
     let mut monitor = listener.map(|listener| Monitor { listener, entry: entry.clone(), subject });
     let mut watched = None;
-    let options = Options {
-        members,
-        me: place,
-        clients: doors[0],
-        data,
-        recovers: args.recover.as_deref() == Some(me),
-        trace: args.trace.clone(),
-        fail_sync: args.fail_sync,
-        remark: log,
-    };
-    NAME.get_or_init(|| me.to_owned());
-    let security = security(args)?;
+    let options = options(args, (members, place), doors[0], data);
+    let contents = Arc::new(OnceLock::new());
     let mut ready = |handle: Handle| {
-        if let Some(bytes) = memory_limit {
-            handle.limit_memory(usize::try_from(bytes).unwrap_or(usize::MAX));
-        }
-        if let Some(security) = &security {
-            handle.secure(security.clone());
-        }
+        memory_limit
+            .iter()
+            .for_each(|&it| handle.limit_memory(it.try_into().unwrap_or(usize::MAX)));
+        security.iter().for_each(|security| handle.secure(security.clone()));
+        operations::serve(system, handle.clone(), Arc::clone(&contents));
         if let Some(monitor) = monitor.take() {
             match monitor.serve(handle.clone()) {
                 Ok(running) => watched = Some(running),
@@ -76,12 +67,58 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
             channel::serve_parent(Box::new(channel::Replica(handle, names.clone())));
         }
     };
-    let founders = args.founders.map_or(names.len(), usize::from);
-    let levels = args.level.clone();
-    let start = Start { options, doors, announced, entry, passwords, founders, levels };
+    let (levels, jwt_secrets, contents) =
+        (args.level.clone(), jwt_secrets(args)?, contents.clone());
+    let start = Start {
+        options,
+        doors,
+        announced,
+        entry,
+        passwords,
+        founders,
+        levels,
+        jwt_secrets,
+        contents,
+    };
     let ended = (system.serve)(start, &mut ready);
     drop(watched);
     ended.map(|()| 0)
+}
+
+fn options(
+    args: &RunArgs,
+    (members, me): (Vec<Peer>, usize),
+    clients: SocketAddr,
+    data: PathBuf,
+) -> Options {
+    NAME.get_or_init(|| members[me].name.clone());
+    let recovers = args.recover.as_ref() == Some(&members[me].name);
+    let (trace, fail_sync) = (args.trace.clone(), args.fail_sync);
+    Options { members, me, clients, data, recovers, trace, fail_sync, remark: log }
+}
+
+/// Returns all members and the number of founders. They come from the data directory if the
+/// membership has changed, and otherwise from the flags.
+fn members(
+    system: &System,
+    args: &RunArgs,
+    (me, data): (&str, &Path),
+    security: Option<&Security>,
+) -> Result<(Vec<Peer>, usize), Failure> {
+    check_name(me)?;
+    let given = peers(&args.members)?;
+    let list = match (MemberList::load(data).map_err(serve_failure)?, &args.join) {
+        (Some(list), _) => list,
+        (None, Some(at)) => {
+            let recovers = args.recover.as_deref() == Some(me);
+            operations::join(system, (me, data), (at, security), recovers)?
+        }
+        (None, None) => {
+            let founders = args.founders.map_or(given.len(), usize::from);
+            return Ok((given, founders));
+        }
+    };
+    Ok((list.peers(&given).map_err(serve_failure)?, list.founders))
 }
 
 /// Returns the memory limit for each of `count` members that share this machine. The default leaves

@@ -29,7 +29,7 @@ const PROBE_MAX: Duration = Duration::from_secs(2);
 /// Returns the default data directory, which is named after the system unless that directory holds
 /// a program. `squall new` uses the same name, so resetting the data would otherwise delete the
 /// program. A data directory contains only member directories, with arbitrary names.
-fn default_data_dir(at: &Path, system: &str) -> PathBuf {
+pub(crate) fn default_data_dir(at: &Path, system: &str) -> PathBuf {
     let inside = at.join(system).read_dir().into_iter().flatten().flatten();
     let inside: Vec<PathBuf> = inside.map(|entry| entry.path()).collect();
     let has_program = inside.iter().any(|path| path.is_file());
@@ -85,21 +85,13 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
     if args.probe {
         return probe(&args.listen);
     }
+    if args.jwt_secrets.is_some() && !system.accepts_tokens {
+        return Err(Failure::usage(format!("--jwt-secrets: {name} does not accept tokens")));
+    }
     if let Some(founders) = args.founders {
         check_founders(system, args, founders)?;
     }
-    match system.check_levels {
-        Some(check) => check(&args.level)?,
-        None if args.level.is_empty() => {}
-        None => {
-            let others = systems.iter().filter(|other| other.check_levels.is_some());
-            let others = others.map(|other| other.name).collect::<Vec<_>>().join(", ");
-            return Err(Failure::usage(format!(
-                "--level: {} has no consistency levels; only {others} does",
-                system.name
-            )));
-        }
-    }
+    check_levels(systems, system, &args.level)?;
     for (name, count) in [("--port", args.port.len()), ("--listen", args.listen.len())] {
         if count > system.doors.len() {
             let known: Vec<_> = system.doors.iter().map(|door| door.protocol).collect();
@@ -123,10 +115,25 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
     }
 }
 
+fn check_levels(systems: &[&System], system: &System, levels: &[String]) -> Result<(), Failure> {
+    match system.check_levels {
+        Some(check) => check(levels),
+        None if levels.is_empty() => Ok(()),
+        None => {
+            let others = systems.iter().filter(|other| other.check_levels.is_some());
+            let others = others.map(|other| other.name).collect::<Vec<_>>().join(", ");
+            Err(Failure::usage(format!(
+                "--level: {} has no consistency levels; only {others} does",
+                system.name
+            )))
+        }
+    }
+}
+
 /// Validates the number of founding members.
 fn check_founders(system: &System, args: &RunArgs, founders: u16) -> Result<(), Failure> {
-    if !system.grows {
-        let text = format!("--founders: {} does not support membership changes", system.name);
+    if system.layout.is_none() {
+        let text = format!("--founders: to grow {}, use `squall member add`", system.name);
         return Err(Failure::usage(text));
     }
     let all = if args.me.is_some() { args.members.len() } else { args.node_count.into() };

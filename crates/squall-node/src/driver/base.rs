@@ -14,9 +14,9 @@ use super::{Arrival, Identity, Moment, Rules, Token};
 use crate::ctx::name_of;
 use crate::effect::SPARE_BYTES_MAX;
 use crate::{
-    ActorId, Bytes, Duration, Effect, Effects, EventNo, Form, Instant, Lineage, Outgoing, Position,
-    QuorumResult, Random, Refusal, Roster, Sender, Wire, WireError, code, draw_key, error_body,
-    hash_text, mix, splice_ids, word,
+    ActorId, Bytes, Cluster, Duration, Effect, Effects, EventNo, Form, Instant, Lineage, Outgoing,
+    Position, QuorumResult, Random, Refusal, Roster, Sender, Wire, WireError, code, draw_key,
+    error_body, hash_text, mix, splice_ids, word,
 };
 
 /// The release condition of a message that does not wait for all writes up to the end of its step.
@@ -50,6 +50,7 @@ pub(crate) struct Base {
     pub(crate) me: ActorId,
     pub(crate) roster: Arc<Roster>,
     pub(crate) members: Arc<[ActorId]>,
+    pub(crate) cluster: Arc<Cluster>,
     pub(crate) incarnation: u32,
     pub(crate) rules: Rules,
 
@@ -145,6 +146,7 @@ impl Base {
             me,
             roster,
             members,
+            cluster: Arc::default(),
             incarnation,
             rules,
             at,
@@ -176,6 +178,14 @@ impl Base {
             scratch: Vec::new(),
             was_last_message_large: false,
         }
+    }
+
+    pub(super) fn reconfigure(&mut self, names: &[&str], cluster: Cluster) {
+        let ids = || (0..).map(ActorId).zip(names);
+        for (id, name) in ids().skip(self.members.len()) {
+            Arc::make_mut(&mut self.roster).rename(id, name);
+        }
+        (self.members, self.cluster) = (ids().map(|(id, _)| id).collect(), Arc::new(cluster));
     }
 
     /// Begins a step whose first effect will have index `first`.

@@ -2,10 +2,11 @@
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
+use core::any::Any;
 use core::fmt;
 
 use super::{Driver, DriverInput, Identity, Moment, Rules, Stepped};
-use crate::{ActorId, Disk, Effects, Node, View};
+use crate::{ActorId, Cluster, Disk, Effects, Node, View};
 
 /// The interface between a runtime and a [`Driver`] of any node type.
 pub trait Drive {
@@ -32,6 +33,12 @@ pub trait Drive {
 
     /// See [`Node::limit_memory`].
     fn limit_memory(&mut self, bytes: usize);
+
+    /// See [`Driver::control`]. By default, the request is ignored.
+    fn control(&mut self, _: Moment, _: &mut dyn Any, _: &mut dyn Disk, _: &mut Effects) {}
+
+    /// See [`Driver::reconfigure`]. By default, the change is ignored.
+    fn reconfigure(&mut self, _names: &[&str], _cluster: Cluster) {}
 
     /// Returns an independent copy, or `None` if the node cannot be cloned.
     fn fork(&self) -> Option<Box<dyn Drive>> {
@@ -74,6 +81,20 @@ macro_rules! forward {
 
 impl<N: Node> Drive for Driver<N> {
     forward!(self => Self, *self);
+
+    fn control(
+        &mut self,
+        at: Moment,
+        request: &mut dyn Any,
+        disk: &mut dyn Disk,
+        fx: &mut Effects,
+    ) {
+        Self::control(self, at, request, disk, fx);
+    }
+
+    fn reconfigure(&mut self, names: &[&str], cluster: Cluster) {
+        Self::reconfigure(self, names, cluster);
+    }
 
     fn limit_memory(&mut self, bytes: usize) {
         self.node.limit_memory(bytes);

@@ -13,6 +13,7 @@ mod erased;
 mod nested;
 mod rows;
 
+use ::core::any::Any;
 use ::core::fmt;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -22,8 +23,8 @@ pub(crate) use self::core::Core;
 pub use self::erased::{Drive, Launcher};
 pub use self::nested::{Nested, Nests};
 use crate::{
-    ActorId, Ctx, Disk, DiskEvent, Effect, Effects, EventNo, Field, Form, Input, Instant, Lineage,
-    Node, PeerHint, Position, Roster, Sender, View, Wire,
+    ActorId, Cluster, Ctx, Disk, DiskEvent, Effect, Effects, EventNo, Field, Form, Input, Instant,
+    Lineage, Node, PeerHint, Position, Roster, Sender, View, Wire,
 };
 
 /// The time, cause and random key of a step.
@@ -175,6 +176,31 @@ impl<N: Node> Driver<N> {
         self.handle(Input::Message { from, body }, disk, fx);
         self.end(before, disk, fx);
         Stepped::Taken
+    }
+
+    /// Like [`Driver::step`], but passes a request to [`Node::control`].
+    pub fn control(
+        &mut self,
+        at: Moment,
+        request: &mut dyn Any,
+        disk: &mut dyn Disk,
+        fx: &mut Effects,
+    ) -> Stepped {
+        if self.halted {
+            return Stepped::Stale;
+        }
+        let before = fx.list.len();
+        self.core.begin(at, before);
+        self.node.control(&mut Ctx { core: &mut self.core, disk, fx }, request);
+        self.core.settle();
+        self.end(before, disk, fx);
+        Stepped::Taken
+    }
+
+    /// Updates the member list. The members' ids are their positions in `names`, so the roster must
+    /// have reserved the ids of new members.
+    pub fn reconfigure(&mut self, names: &[&str], cluster: Cluster) {
+        self.core.reconfigure(names, cluster);
     }
 
     /// Ends a step whose first effect has index `before`.

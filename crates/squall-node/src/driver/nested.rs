@@ -8,6 +8,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::any::Any;
 use core::fmt;
 use core::mem;
 
@@ -32,6 +33,8 @@ pub struct Nested<N: Node> {
     number: u16,
     /// The prefix of the inner node's file names.
     prefix: String,
+    /// A buffer for the name of the file being written.
+    path: String,
     /// The number of steps so far. It gives each step different draws, even within one step of the
     /// host.
     steps: u64,
@@ -50,7 +53,8 @@ impl<N: Node> Nested<N> {
     pub fn new(node: N, number: u16, identity: Identity) -> Self {
         let driver = Driver::new(node, identity, Rules::default());
         let (prefix, fx) = (format!("g{number}-"), Effects::default());
-        Self { driver, number, prefix, steps: 0, syncing: None, answers: Vec::new(), fx }
+        let (path, answers) = (String::new(), Vec::new());
+        Self { driver, number, prefix, path, steps: 0, syncing: None, answers, fx }
     }
 
     /// Takes the replies that the inner node has sent to its host since the last call.
@@ -100,6 +104,11 @@ impl<O: Nests> Ctx<'_, O> {
         });
     }
 
+    /// Passes an operator's request to an inner node; see [`Node::control`].
+    pub fn control_inner<N: Node>(&mut self, inner: &mut Nested<N>, request: &mut dyn Any) {
+        self.run_inner(inner, |driver, at, disk, fx| driver.control(at, request, disk, fx));
+    }
+
     /// Fires a timer of an inner node.
     pub fn ring_inner<N: Node>(&mut self, inner: &mut Nested<N>, token: Token) {
         self.step_inner(inner, DriverInput::Timer(token));
@@ -127,17 +136,25 @@ impl<O: Nests> Ctx<'_, O> {
         inner: &mut Nested<N>,
         act: impl FnOnce(&mut Driver<N>, Moment, &mut dyn Disk, &mut Effects) -> Stepped,
     ) {
-        let Nested { driver, number, prefix, steps, syncing, answers, fx } = inner;
+        let Nested { driver, number, prefix, path, steps, syncing, answers, fx } = inner;
         *steps += 1;
         let lineage = self.core.at.lineage.child(u64::from(*number) << 48 ^ *steps);
         let at = Moment { lineage, ..self.core.at };
         fx.clear();
         (fx.observing, fx.agreeing) = (self.fx.observing, self.fx.agreeing);
-        let mut disk = Part { disk: self.disk, prefix, writes: 0 };
-        // Lend the host's roster to the inner node.
+        let mut disk = Part { disk: self.disk, prefix, path, writes: 0 };
+        if !Arc::ptr_eq(&driver.core.cluster, &self.core.cluster) {
+            driver.core.cluster = Arc::clone(&self.core.cluster);
+            if self.core.cluster.version > 0 {
+                driver.core.members = Arc::clone(&self.core.members);
+            }
+        }
+        // Lend the host's roster and spare buffers to the inner node.
         mem::swap(&mut self.core.roster, &mut driver.core.roster);
+        mem::swap(&mut self.fx.spare, &mut fx.spare);
         act(driver, at, &mut disk, fx);
         driver.flush(fx);
+        mem::swap(&mut self.fx.spare, &mut fx.spare);
         mem::swap(&mut self.core.roster, &mut driver.core.roster);
         self.core.written.0 += disk.writes;
         self.fx.reads.calls = self.fx.reads.calls.saturating_add(fx.reads.calls);
@@ -183,6 +200,7 @@ impl<O: Nests> Ctx<'_, O> {
 struct Part<'d> {
     disk: &'d mut dyn Disk,
     prefix: &'d str,
+    path: &'d mut String,
     /// The number of successful writes.
     writes: u64,
 }
@@ -193,7 +211,9 @@ impl Part<'_> {
         name: &str,
         act: impl FnOnce(&mut dyn Disk, &str) -> Result<T, DiskError>,
     ) -> Result<T, DiskError> {
-        let done = act(self.disk, &[self.prefix, name].concat());
+        self.path.clear();
+        self.path.extend([self.prefix, name]);
+        let done = act(self.disk, self.path);
         self.writes += u64::from(done.is_ok());
         done
     }
@@ -251,7 +271,7 @@ where
         let Self { number, steps, syncing, .. } = *self;
         let (driver, prefix) = (self.driver.clone(), self.prefix.clone());
         let (answers, fx) = (self.answers.clone(), Effects::default());
-        Self { driver, number, prefix, steps, syncing, answers, fx }
+        Self { driver, number, prefix, path: String::new(), steps, syncing, answers, fx }
     }
 }
 

@@ -12,6 +12,7 @@ mod level;
 mod message;
 mod mistake;
 mod moves;
+mod operations;
 mod pending;
 mod places;
 mod quorums;
@@ -24,11 +25,12 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::any::Any;
 use core::fmt;
 
 use squall_node::{
-    ActorId, Arrival, Ctx, Duration, Form, Input, Instant, Nested, Nests, Never, Node, Outgoing,
-    Refusal, Sender, Token, View, Wire, code, scan_error,
+    ActorId, Arrival, Ctx, Duration, FEATURE_LEVEL, Form, Input, Instant, Nested, Nests, Never,
+    Node, Outgoing, Refusal, Sender, Token, View, Wire, code, scan_error,
 };
 use squall_raft::Term;
 
@@ -38,6 +40,7 @@ pub use self::layout::{Layout, SLOTS};
 pub use self::level::{Level, Levels};
 pub use self::message::{Carried, Message, News};
 pub use self::mistake::Mistake;
+pub use self::operations::voting_groups;
 use self::pending::Pending;
 pub use self::places::{Move, Places};
 use self::quorums::Quorums;
@@ -276,7 +279,18 @@ impl<S: Spread> Groups<S> {
     }
 
     /// Routes a client request according to its slot and level.
-    fn ask(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, request: S::Message, level: Level) {
+    fn ask(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        from: Sender,
+        mut request: S::Message,
+        level: Level,
+    ) {
+        if ctx.cluster().level < FEATURE_LEVEL
+            && let Err(refusal) = S::adapt_to_older_members(&mut request)
+        {
+            return ctx.refuse(from, refusal.code, refusal.text);
+        }
         let slot = match S::slot(&request) {
             Ok(Some(slot)) => slot,
             Ok(None) => return self.ask_all(ctx, from, request),
@@ -526,6 +540,7 @@ impl<S: Spread> Node for Groups<S> {
             }
             Input::Timer(Alarm::News) => {
                 self.checked = ctx.now();
+                self.follow_member_list(ctx);
                 self.look(ctx);
                 self.note_led_groups(ctx.now());
                 self.stir(ctx);
@@ -550,6 +565,12 @@ impl<S: Spread> Node for Groups<S> {
             self.gather(ctx);
         }
         self.release_held(ctx);
+    }
+
+    fn control(&mut self, ctx: &mut Ctx<'_, Self>, request: &mut dyn Any) {
+        if let Some(control) = request.downcast_mut() {
+            self.operate(ctx, control);
+        }
     }
 
     fn limit_memory(&mut self, bytes: usize) {

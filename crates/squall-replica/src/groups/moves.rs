@@ -15,7 +15,7 @@ use crate::message::{Message as Word, Wish};
 use crate::node::{Replicated, SHUFFLES};
 
 /// The cell that stores the placement table.
-const CELL: &str = "places";
+pub(super) const CELL: &str = "places";
 /// Grace period in which a group that has left this member still responds to earlier requests.
 const GRACE_PERIOD: Duration = Duration::from_secs(2);
 /// Retry interval for a failed leadership transfer. It is long because a group rejects commands
@@ -48,7 +48,7 @@ impl<S: Spread> Groups<S> {
 
     /// Returns the founding members of the cluster.
     fn founders<'c>(&self, ctx: &'c Ctx<'_, Self>) -> &'c [ActorId] {
-        let all = ctx.members();
+        let all = ctx.founders();
         &all[..self.founders.min(all.len())]
     }
 

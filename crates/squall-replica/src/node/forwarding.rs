@@ -164,12 +164,22 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Gives up on the leader. Forwarded commands end with an unknown outcome. Local reads wait for
-    /// the next leader, and reads from other members are sent back.
+    /// Gives up on the leader. Local reads wait for the next leader, and reads from other members
+    /// are sent back. If requests may wait, forwarded commands are sent again, and their sessions
+    /// prevent a second effect. Otherwise they end with an unknown outcome.
     pub(super) fn lose_leader(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         self.asked = None;
-        for Waiting { from, .. } in core::mem::take(&mut self.handed).into_values() {
-            self.answer(ctx, from, Err(unknown("contact with the leader was lost")));
+        for (number, asked) in core::mem::take(&mut self.handed) {
+            let Waiting { from, forward: Forward { id, is_async, .. }, .. } = &asked;
+            // Blocking requests have their own retries, and asynchronous ones are answered early.
+            let has_session = id.number.is_some() && !is_async && !self.waits.has(*from);
+            if self.queues_during_transfer && has_session {
+                self.requeue_reads_after(id);
+                self.resent.insert(*from);
+                self.waiting.insert(number, asked);
+            } else {
+                self.answer(ctx, *from, Err(unknown("contact with the leader was lost")));
+            }
         }
         self.ready_reads.clear();
         let numbers: Vec<u64> = self.reads.keys().copied().collect();

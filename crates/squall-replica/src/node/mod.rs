@@ -1,10 +1,13 @@
 //! The node that hosts a Raft member and serves client requests.
 
+mod apply;
 mod clients;
 mod clock;
 mod contact;
+mod evaluation;
 mod forwarding;
 mod memory;
+mod operations;
 mod order;
 mod reads;
 mod snapshots;
@@ -16,33 +19,37 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::any::Any;
 use core::fmt;
 
 use squall_node::{
-    ActorId, Ctx, Duration, Input, Instant, Node, PeerHint, Refusal, Sender, View, WireError, code,
-    hash_text,
+    ActorId, Ctx, Duration, FEATURE_LEVEL, Input, Instant, Node, PeerHint, Refusal, Sender, View,
+    code,
 };
-use squall_raft::{Config, Entry, EntryId, Index, Kind, Members, Raft, Term};
+use squall_raft::{Config, EntryId, Index, Members, Raft, Term, Timer};
 
 use self::clients::Clients;
 pub(crate) use self::clients::name as name_of_client;
 pub use self::clock::Alarm;
 use self::clock::Clock;
 pub(crate) use self::contact::Contact;
+use self::evaluation::Evaluator;
 use self::forwarding::{NO_ANSWER, Waiting, try_again};
 pub(crate) use self::memory::Limit;
 use self::memory::Memory;
 pub use self::memory::OUT_OF_MEMORY;
+use self::operations::Exports;
 use self::reads::Reading;
 use self::snapshots::Snapshots;
 pub use self::space::is_disk_full;
 use self::waits::Waits;
 pub use self::waits::{TOPICS_MAX, WAIT_MAX, WAITS_MAX};
 use self::writes::Writing;
+use crate::control::Control;
 use crate::message::{Message, Wish};
-use crate::record::{Departure, Event, Forward, Record, RequestId, Turn};
+use crate::record::{Forward, RequestId, Turn};
 use crate::service::{Ask, Service};
-use crate::sessions::{Outcome, Sessions, unknown};
+use crate::sessions::Sessions;
 use crate::state::{Owner, State};
 
 /// Maximum bytes of entries applied in one step.
@@ -154,6 +161,8 @@ struct Group<S: Service> {
     reads_of: BTreeSet<(u64, u64, u64)>,
     ready_reads: BTreeSet<(Index, u64)>,
     handed: BTreeMap<u64, Waiting<S>>,
+    /// The unanswered commands that an earlier leader may have accepted.
+    resent: BTreeSet<Sender>,
     asked: Option<ActorId>,
     /// When the connection to the leader broke. The leader counts as reachable again after its next
     /// message.
@@ -164,7 +173,7 @@ struct Group<S: Service> {
     /// the meantime.
     leaderless: Option<Instant>,
     waiting: BTreeMap<u64, Waiting<S>>,
-    /// Whether requests are also queued during a leadership transfer.
+    /// Whether requests are also queued during a leadership transfer, and after a leader is lost.
     queues_during_transfer: bool,
     /// This member's name.
     name: String,
@@ -185,6 +194,10 @@ struct Group<S: Service> {
     memory: Option<Memory>,
     /// Present only if stale reads depend on it.
     contact: Option<Contact>,
+    evaluator: Evaluator<S>,
+    exports: Exports<S>,
+    /// Whether this member has tried to transfer leadership because it is leaving.
+    has_abdicated: bool,
 }
 
 impl<S: Service> Replicated<S> {
@@ -293,12 +306,18 @@ impl<S: Service> Replicated<S> {
             && (self.announces_always || group.raft.is_leader())
         {
             ctx.announce(&Message::Client(S::answer(news)));
+            // The followers' subscribers should not have to wait for the next heartbeat.
+            group.raft.tell_commit(ctx);
         }
     }
 
     /// Starts participating in the group. Everything on the disk must be durable by now.
     fn open(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let all = || Members::voting(ctx.members());
+        // A member that has lost its disk recovers from the current members.
+        let all = || match self.options.recovers {
+            true => Members::voting(&operations::active(ctx)),
+            false => Members::voting(ctx.founders()),
+        };
         let members = self.founders.clone().unwrap_or_else(all);
         let me = ctx.me();
         let raft = Raft::open(ctx, me, self.options.raft.clone(), &members);
@@ -320,6 +339,7 @@ impl<S: Service> Replicated<S> {
             reads_of: BTreeSet::new(),
             ready_reads: BTreeSet::new(),
             handed: BTreeMap::new(),
+            resent: BTreeSet::new(),
             asked: None,
             cut: None,
             count: 0,
@@ -338,6 +358,9 @@ impl<S: Service> Replicated<S> {
             contact: self.guards_stale_reads.then(|| Contact::new(ctx.now())),
             shuffled: ctx.now(),
             memory: self.memory_limit.clone().map(Memory::new),
+            evaluator: Evaluator::new(),
+            exports: Exports::new(),
+            has_abdicated: false,
         };
         if group.raft.snapshot().last != EntryId::default() {
             group.restore(ctx, self.options.raft.append_bytes);
@@ -394,12 +417,14 @@ impl<S: Service> Node for Replicated<S> {
                     group.hear(from.actor, ctx.now());
                 }
                 group.contact.iter_mut().for_each(|it| it.hear(from.actor, ctx.now()));
-                let input = squall_raft::Input::Message { from: from.actor, message };
-                group.raft.step(ctx, input);
+                group.raft.step(ctx, squall_raft::Input::Message { from: from.actor, message });
             }
             Input::Timer(Alarm::Piece) => group.read_more(ctx, self.options.raft.append_bytes),
             Input::Timer(Alarm::Raft(timer)) => {
                 group.raft.step(ctx, squall_raft::Input::Timer(timer));
+                if matches!(timer, Timer::Beat(_)) {
+                    group.after_heartbeat(ctx, self.founders.is_none());
+                }
             }
             // `end_step` handles whatever is due.
             Input::Timer(Alarm::Due) => group.clock.mark_fired(),
@@ -428,6 +453,13 @@ impl<S: Service> Node for Replicated<S> {
             Input::Start | Input::Quorum { .. } | Input::Disk(_) | Input::Stop => {}
         }
         self.end_step(ctx);
+    }
+
+    fn control(&mut self, ctx: &mut Ctx<'_, Self>, request: &mut dyn Any) {
+        if let (Some(group), Some(control)) = (&mut self.group, request.downcast_mut::<Control>()) {
+            control.response = Some(group.operate(ctx, &control.request));
+            self.end_step(ctx);
+        }
     }
 
     fn limit_memory(&mut self, bytes: usize) {
@@ -462,6 +494,14 @@ impl<S: Service> Group<S> {
         Forward { id, seat, is_async: false, request }
     }
 
+    /// Does a leader's periodic work. A group that spans the cluster follows the member list.
+    fn after_heartbeat(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, spans_cluster: bool) {
+        self.evaluator.busy = Duration::ZERO;
+        if spans_cluster && ctx.cluster().version > 0 && self.raft.is_leader() {
+            self.follow_member_list(ctx);
+        }
+    }
+
     /// Handles a broken connection to another member.
     fn member_gone(
         &mut self,
@@ -486,10 +526,15 @@ impl<S: Service> Group<S> {
     fn request(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        asked: Waiting<S>,
+        mut asked: Waiting<S>,
         patience: Option<Duration>,
     ) {
         let (from, since) = (asked.from, asked.since);
+        if ctx.cluster().level < FEATURE_LEVEL
+            && let Err(refusal) = S::adapt_to_older_members(&mut asked.forward.request)
+        {
+            return self.answer(ctx, from, Err(refusal));
+        }
         if patience.is_some_and(|patience| ctx.now().since(since) >= patience) {
             return self.answer(ctx, from, Err(try_again(NO_ANSWER)));
         }
@@ -561,6 +606,7 @@ impl<S: Service> Group<S> {
         self.run_clock(ctx.now());
         if self.applied < self.raft.commit() && !self.keeping.is_reading() {
             self.apply(ctx);
+            self.evaluator.applied(self.applied);
             self.touch(ctx);
         }
         if let Some(memory) = &mut self.memory {
@@ -571,6 +617,8 @@ impl<S: Service> Group<S> {
         for (token, index) in self.raft.take_confirmed() {
             if let Some(reading) = self.reads.get(&token) {
                 self.ready_reads.insert((index.max(reading.after), token));
+            } else {
+                self.confirm_export(token, index);
             }
         }
         self.answer_reads(ctx);
@@ -627,71 +675,6 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Applies committed entries in order and responds to their clients. It yields to other inputs
-    /// during a long backlog, such as after a restart.
-    fn apply(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
-        let next = self.applied.next();
-        let entries = match self.raft.entries(ctx, next, APPLY_BYTES) {
-            Ok(entries) => entries,
-            Err(error) => return ctx.halt(format!("cannot read entry {}: {error}", next.0)),
-        };
-        for entry in entries {
-            entry.claim_applied(ctx);
-            if let Err(error) = self.apply_one(ctx, &entry) {
-                return ctx
-                    .halt(format!("entry {} is not a valid command: {error}", entry.id.index.0));
-            }
-            self.applied = entry.id.index;
-            self.keeping.fresh_bytes += entry.data.len() as u64;
-        }
-        self.raft.applied(self.applied);
-        if self.applied < self.raft.commit() {
-            ctx.arm(Duration::ZERO, Alarm::Piece);
-        }
-    }
-
-    fn apply_one(
-        &mut self,
-        ctx: &mut Ctx<'_, Replicated<S>>,
-        entry: &Entry,
-    ) -> Result<(), WireError> {
-        let writing = self.writes.remove(&entry.id.index);
-        let outcome = match entry.kind {
-            Kind::Command => {
-                let record = Record::decode(&entry.data)?;
-                if let Event::Command { id, .. } = &record.event {
-                    let client = hash_text(&id.owner.client);
-                    self.answer_before(ctx, client, id.number.unwrap_or(0));
-                    if self.latest.get(&client) == Some(&entry.id.index) {
-                        self.latest.remove(&client);
-                    }
-                } else if let Event::Departure(Departure::Client { owner, .. }) = &record.event {
-                    self.has_left(owner);
-                }
-                let outcome = self.state.apply(entry.id.index, &record);
-                self.set_clock(ctx.now());
-                outcome
-            }
-            Kind::Noop | Kind::Members => Outcome::Old,
-        };
-        let Some(Writing { placed, from, .. }) = writing else { return Ok(()) };
-        // Another entry was committed at this index, so the request will never take effect.
-        if placed != entry.id {
-            self.has_lost_its_place(ctx, from);
-            return Ok(());
-        }
-        let answer = match outcome {
-            Outcome::First(answer) => answer,
-            Outcome::Again(answer) => {
-                ctx.reached("replica: a duplicate request gets its original response");
-                answer
-            }
-            Outcome::Old => Err(unknown("the client has since sent a newer request")),
-        };
-        self.reply(ctx, from, answer);
-        Ok(())
-    }
-
     /// Sends the state's response. It reflects committed data, so it need not wait for the local
     /// disk.
     fn reply(
@@ -743,6 +726,7 @@ where
             reads_of: self.reads_of.clone(),
             ready_reads: self.ready_reads.clone(),
             handed: self.handed.clone(),
+            resent: self.resent.clone(),
             asked: self.asked,
             cut: self.cut,
             count: self.count,
@@ -761,6 +745,9 @@ where
             contact: self.contact.clone(),
             shuffled: self.shuffled,
             memory: self.memory.clone(),
+            evaluator: Evaluator::new(),
+            exports: Exports::new(),
+            has_abdicated: false,
         }
     }
 }

@@ -49,6 +49,14 @@ impl<S: Service> Group<S> {
         let client = hash_text(&forward.id.owner.client);
         let after = self.latest.get(&client).copied().unwrap_or(Index::ZERO);
         let (is_handed, number) = (patience.is_none(), forward.id.number.unwrap_or(0));
+        // A group of one member needs no confirmation, and so no record of the read.
+        if let (Some(index), Some(query), false) = (self.raft.read_alone(), &query, is_handed)
+            && index.max(after).max(self.tick_for_read(ctx)) <= self.applied
+            && self.state.last_of(&forward.id.owner.client) <= number
+        {
+            let answer = self.state.state.query_now(query);
+            return self.reply(ctx, from, answer);
+        }
         let reading = Reading { from, is_handed, client, number, forward, query, after, since };
         self.read(ctx, reading, patience);
     }

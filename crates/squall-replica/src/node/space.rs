@@ -38,13 +38,13 @@ impl<S: Service> Group<S> {
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         bytes: usize,
-        request: &S::Message,
+        (may_free, urgency): (bool, Urgency),
     ) -> Option<&'static str> {
         if !self.raft.is_leader() {
             return None;
         }
         let room = self.raft.room();
-        let is_helpful = S::may_free_space(request) && bytes <= SHORT_BYTES;
+        let is_helpful = may_free && bytes <= SHORT_BYTES;
         if room == Room::None || room == Room::Reserve && !is_helpful {
             ctx.reached("replica: a command is rejected because most disks are full");
             if room == Room::None && self.raft.commit() < self.raft.status().last.index {
@@ -55,7 +55,7 @@ impl<S: Service> Group<S> {
             return Some(OTHER_DISKS);
         }
         let is_scarce = room == Room::Reserve || self.raft.is_full();
-        match S::urgency(request) {
+        match urgency {
             Urgency::Urgent => return None,
             Urgency::Deferrable if is_scarce => {
                 self.probe_space(ctx);

@@ -326,6 +326,10 @@ impl<S: Service> Group<S> {
         to: Sender,
         mut answer: Answer<S>,
     ) {
+        // The first copy may have taken effect, whatever became of this one.
+        if self.resent.remove(&to) && answer.as_ref().is_err_and(|it| !it.is_of_the_state()) {
+            answer = Err(unknown("contact with the leader was lost"));
+        }
         if !self.waits.all.is_empty() {
             match self.waits.take(to, answer) {
                 Some(other) => answer = other,

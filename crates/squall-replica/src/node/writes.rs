@@ -33,16 +33,25 @@ impl<S: Service> Group<S> {
         if S::State::KNOWS_OWNERS && patience.is_some() {
             self.clients.changes(from.actor);
         }
-        let (id, may_free) = (forward.id.clone(), S::may_free_space(&forward.request));
-        let is_limited = self.raft.is_leader() && self.memory.is_some() && !may_free;
-        let growth = if is_limited { self.state.state.growth(&command) } else { 0 };
+        let (id, time_ms) = (forward.id.clone(), self.time_ms(ctx.now()));
+        let (mut may_free, mut growth) = (S::may_free_space(&forward.request), 0);
         if self.raft.is_leader() {
             self.state.state.prepare(&mut command);
+            if S::State::needs_evaluation(&command) && !self.raft.is_handing_over() {
+                match self.evaluate(ctx, &mut command, time_ms) {
+                    Ok(found) => (may_free, growth) = (found.may_free_space, found.growth),
+                    Err(refusal) => return self.answer(ctx, from, Err(refusal)),
+                }
+            } else if self.memory.is_some() && !may_free {
+                growth = self.state.state.growth(&command);
+            }
         }
-        let event = Event::Command { id, seat: forward.seat, command };
-        let record = Record { time_ms: self.time_ms(ctx.now()), event };
-        let record = record.encode();
-        if let Some(refusal) = self.lacks_space(ctx, record.len(), &forward.request) {
+        let is_limited = self.raft.is_leader() && !may_free;
+        let is_guarded = S::State::is_unknown_to_older_members(&command);
+        let record = Record { time_ms, event: Event::Command { id, seat: forward.seat, command } };
+        let record = if is_guarded { record.encode_guarded() } else { record.encode() };
+        let urgency = S::urgency(&forward.request);
+        if let Some(refusal) = self.lacks_space(ctx, record.len(), (may_free, urgency)) {
             return self.answer(ctx, from, Err(try_again(refusal)));
         }
         let growth = growth.saturating_add(record.len());
@@ -58,9 +67,22 @@ impl<S: Service> Group<S> {
         if let (Some(memory), Ok(placed)) = (memory, &placed) {
             memory.reserve(placed.index, growth);
         }
-        let refusal = match placed {
-            Ok(placed) => return self.note_write(ctx, (from, &forward), placed),
-            Err(Denied::NotLeader(_)) => match (self.leader(ctx.me()), patience) {
+        match placed {
+            Ok(placed) => self.note_write(ctx, (from, &forward), placed),
+            Err(why) => self.redirect_write(ctx, Waiting::new(from, forward, since), why, patience),
+        }
+    }
+
+    /// Forwards, queues or refuses a request whose command could not be proposed.
+    fn redirect_write(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        Waiting { from, forward, since, .. }: Waiting<S>,
+        why: Denied,
+        patience: Option<Duration>,
+    ) {
+        let refusal = match why {
+            Denied::NotLeader(_) => match (self.leader(ctx.me()), patience) {
                 (Some(leader), Some(patience)) if leader != ctx.me() => {
                     let left = since + patience;
                     let (number, forward) = self.ask(ctx, leader, forward, left);
@@ -74,16 +96,16 @@ impl<S: Service> Group<S> {
                 (_, Some(_)) => NO_LEADER,
                 (_, None) => return ctx.reply_after(Position(0), from, &Message::Elsewhere),
             },
-            Err(Denied::Transferring) if self.queues_during_transfer => match patience {
+            Denied::Transferring if self.queues_during_transfer => match patience {
                 Some(_) => return self.wait_for_leader(Waiting::new(from, forward, since)),
                 None => return ctx.reply_after(Position(0), from, &Message::Elsewhere),
             },
-            Err(Denied::Transferring) => "the leader is transferring leadership: try again",
-            Err(Denied::Full) => {
+            Denied::Transferring => "the leader is transferring leadership: try again",
+            Denied::Full => {
                 self.has_no_space(ctx);
                 space::OWN_DISK
             }
-            Err(_) => "too many requests are pending: try again later",
+            _ => "too many requests are pending: try again later",
         };
         self.answer(ctx, from, Err(try_again(refusal)));
     }

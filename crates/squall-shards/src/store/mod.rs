@@ -17,7 +17,7 @@ use squall_node::{Duration, Instant};
 pub use self::download::Download;
 pub use self::upload::{Upload, Written};
 use crate::index::{Command, Query, Rejection, Request, Response, Writer};
-use crate::{ExtentId, Host, Scheme, ShardError, ShardRequest};
+use crate::{ExtentId, Host, Membership, Scheme, ShardError, ShardRequest};
 
 /// How often a waiting request checks whether its member is considered down.
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
@@ -27,7 +27,7 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(200);
 pub struct Config {
     /// This member's position among all members.
     pub me: u8,
-    /// The number of members.
+    /// The number of members when this one started.
     pub members: u8,
     /// The size of an extent.
     pub extent_bytes: u32,
@@ -47,6 +47,14 @@ pub struct Config {
     pub background_rate: u64,
     /// The number of extents that a pass works on at once.
     pub repairs_max: usize,
+}
+
+impl Config {
+    /// Returns the code for an extent of this size on this many members.
+    pub(crate) fn scheme(&self, members: usize, size: usize) -> Scheme {
+        let coded = Scheme::of(u8::try_from(members).unwrap_or(u8::MAX));
+        if size < self.small_bytes { Scheme { data: 1, ..coded } } else { coded }
+    }
 }
 
 /// The reason why an operation failed.
@@ -196,14 +204,44 @@ impl Store {
         result
     }
 
+    /// Waits before another attempt.
+    pub(crate) async fn pause(&self) {
+        self.host.sleep(self.config.ping_interval).await;
+    }
+
     fn is_down(&self, member: u8) -> bool {
         self.state().down.contains(&member)
     }
 
+    fn membership(&self) -> Membership {
+        let fixed =
+            || Membership { active: (0..self.config.members).collect(), retired: Vec::new() };
+        self.host.membership().unwrap_or_else(fixed)
+    }
+
     /// Returns the code for an extent of this size while all members are up.
     fn scheme(&self, size: usize) -> Scheme {
-        let coded = Scheme::of(self.config.members);
-        if size < self.config.small_bytes { Scheme { data: 1, ..coded } } else { coded }
+        self.config.scheme(self.membership().active.len(), size)
+    }
+
+    /// Returns whether any extent has a shard on this member.
+    ///
+    /// # Errors
+    /// Fails if the index is unavailable.
+    pub async fn depends_on(&self, member: u8) -> Result<bool, Error> {
+        let mut first = ExtentId::default();
+        loop {
+            let Response::Layouts(page) = self.query(Query::Extents(first)).await? else {
+                return Err(Error::unexpected());
+            };
+            match page.last() {
+                _ if page.iter().any(|(_, layout)| layout.homes.contains(&member)) => {
+                    return Ok(true);
+                }
+                Some((ExtentId(write, number), _)) => first = ExtentId(*write, number + 1),
+                None => return Ok(false),
+            }
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -1,7 +1,8 @@
 //! Background work: pings, repair, scrubbing and garbage collection.
 //!
-//! Each member rebuilds its own shards, and encodes the copies that it holds the first of. A read
-//! that finds damage on any member has it repaired at once.
+//! Each member rebuilds its own shards. An extent with the wrong code, or with a shard on a retired
+//! member, is encoded anew by its first remaining member. A read that finds damage on any member
+//! has it repaired at once.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use squall_node::{Duration, Instant};
 
 use super::{Error, Health, Store};
 use crate::index::{Command, PAGE_MAX, Query, Response};
-use crate::{ExtentId, Layout, ShardError, ShardName, ShardRequest, code};
+use crate::{ExtentId, Layout, Membership, ShardError, ShardName, ShardRequest, code};
 
 /// For the rate limit, checking or removing a shard counts as this many bytes.
 const VISIT_BYTES: u64 = 8 << 10;
@@ -56,7 +57,21 @@ impl Store {
     pub async fn keep_up(self: Arc<Self>) {
         let others = (0..self.config.members).filter(|member| *member != self.config.me);
         let pings = join_all(others.map(|member| self.keep_pinging(member)).collect::<Vec<_>>());
+        let pings = join(pings, self.keep_following());
         join(pings, join3(self.keep_closing(), self.keep_repairing(), self.keep_passing())).await;
+    }
+
+    /// Starts a pass when the membership changes, and pings the members that were added.
+    async fn keep_following(&self) {
+        let mut known = None;
+        while let Some(membership) = self.host.membership() {
+            let added = membership.active.iter().filter(|member| **member >= self.config.members);
+            let ping = |member: &u8| self.shard(*member, ShardRequest::Ping, Bytes::new());
+            join_all(added.map(ping).collect::<Vec<_>>()).await;
+            let before = known.replace(membership.clone());
+            self.state().is_urgent |= before.is_some_and(|before| before != membership);
+            self.host.sleep(self.config.ping_interval).await;
+        }
     }
 
     async fn keep_pinging(&self, member: u8) {
@@ -178,12 +193,18 @@ impl Store {
         is_deep: bool,
         pace: &Pace<'_>,
     ) -> Result<(), Error> {
-        let own = layout.shards(extent).find(|(member, _)| *member == self.config.me);
-        let Some(shard) = own else { return Ok(()) };
-        let mut result = self.check(layout, shard, is_deep, pace).await;
+        let (me, Membership { active, retired }) = (self.config.me, self.membership());
+        let mut remaining =
+            layout.homes.iter().filter(|home| !retired.contains(home)).chain(&active);
+        let is_first = remaining.next() == Some(&me);
+        let is_leaving = layout.homes.iter().any(|home| retired.contains(home));
+        let mut result = match layout.shards(extent).find(|(member, _)| *member == me) {
+            Some(shard) => self.check(layout, shard, is_deep, pace).await,
+            None => Ok(()),
+        };
         let is_degraded = layout.scheme() != self.scheme(layout.size as usize);
-        if result.is_ok() && is_degraded && shard.1.position == 0 {
-            result = self.reencode(extent, layout, pace).await;
+        if result.is_ok() && (is_degraded || is_leaving) && is_first {
+            result = self.reencode((extent, layout), is_leaving, pace).await;
         }
         // The extent may have been deleted or encoded anew since its layout was read.
         if result == Err(Error::Damaged)
@@ -221,21 +242,22 @@ impl Store {
         Ok(())
     }
 
-    /// Replaces the copies that were written while members were down.
+    /// Encodes an extent anew. If a member `is_leaving` it, copies will do while others are down.
     async fn reencode(
         self: &Arc<Self>,
-        extent: ExtentId,
-        old: &Layout,
+        (extent, old): (ExtentId, &Layout),
+        is_leaving: bool,
         pace: &Pace<'_>,
     ) -> Result<(), Error> {
         let (wanted, too_few) =
             (self.scheme(old.size as usize), Error::Unavailable("members are down".into()));
-        if usize::from(self.config.members) - self.state().down.len() < wanted.shards() {
+        let up = self.membership().active.into_iter().filter(|member| !self.is_down(*member));
+        if up.count() < wanted.shards() && !is_leaving {
             return Err(too_few);
         }
         let (bytes, write) = (self.read_whole(extent, old, pace).await?, self.open_write().await?);
         let new = self.write_extent(extent, write.1, bytes).await?;
-        if new.scheme() != wanted {
+        if new.scheme() != wanted && !is_leaving {
             return Err(too_few);
         }
         self.change(Command::Replace(extent, old.version, new)).await?;

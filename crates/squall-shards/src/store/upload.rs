@@ -158,7 +158,7 @@ impl Store {
     ) -> Result<Layout, Error> {
         let usual = self.scheme(bytes.len());
         let size = u32::try_from(bytes.len()).expect("an extent's size is a u32");
-        let mut members: Vec<u8> = (0..self.config.members).collect();
+        let mut members = self.membership().active;
         let key = mix(mix(mix(version.epoch) ^ version.number) ^ u64::from(extent.1));
         members.sort_by_key(|member| (self.is_down(*member), mix(key ^ u64::from(*member))));
         let up = members.iter().filter(|member| !self.is_down(**member)).count();

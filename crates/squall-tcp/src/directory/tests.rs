@@ -10,6 +10,9 @@ fn member(me: usize, number: u64) -> Directory {
     Directory {
         names,
         founders: 3,
+        named: 3,
+        has_list: false,
+        origin: 0,
         me,
         number,
         recovers: false,
@@ -145,12 +148,12 @@ fn a_member_that_comes_later_gets_its_place_from_the_first_one() {
 #[test]
 fn files_know_their_member_when_others_were_added() {
     let names = ["a", "b", "c", "d"].map(str::to_owned);
-    assert_eq!(identity(&names[..2], 2, 1), "b of a,b");
-    assert_eq!(identity(&names, 2, 1), "b of a,b and c,d");
-    assert_eq!(grown(b"b of a,b", &names, 2, 1), Some(2));
-    assert_eq!(grown(b"b of a,b and c", &names, 2, 1), Some(3));
+    assert_eq!(identity("b", &names[..2], 2), "b of a,b");
+    assert_eq!(identity("b", &names, 2), "b of a,b and c,d");
+    assert_eq!(grown(b"b of a,b", "b", &names, 2), Some(2));
+    assert_eq!(grown(b"b of a,b and c", "b", &names, 2), Some(3));
     for other in ["b of a,b,c", "a of a,b", "b of a,b and d", "b of a,b and c,d,e"] {
-        assert_eq!(grown(other.as_bytes(), &names, 2, 1), None, "{other}");
+        assert_eq!(grown(other.as_bytes(), "b", &names, 2), None, "{other}");
     }
 }
 
@@ -176,4 +179,11 @@ fn groups_keep_to_themselves() {
     assert_refused(&greet(&a, &mut other), "data from different groups");
     assert_refused(&b.greet(&a.hello(7, 2)), "a expected a different member");
     assert_eq!((a.disks, b.disks), (vec![1, 2, 3], vec![1, 2, 3]));
+}
+
+#[test]
+fn founders_must_be_restored_from_the_same_backup() {
+    let restored = Directory { origin: 7, ..member(0, 1) };
+    assert_refused(&greet(&restored, &mut member(1, 2)), "not restored from the same backup");
+    assert_eq!(greet(&restored, &mut Directory { origin: 7, ..member(1, 2) }), Admission::Waits);
 }

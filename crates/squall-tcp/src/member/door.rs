@@ -29,6 +29,9 @@ pub(super) trait AnyDoor {
     fn answer(&mut self, number: u64, answer: &Outgoing, out: &mut Vec<u8>) -> Option<Encoded>;
     fn takes(&self, client: ActorId) -> Takes;
     fn announcer(&self, news: &Outgoing) -> Option<Announcer<'_>>;
+    fn shared_version(&self) -> u64;
+    fn share(&self, out: &mut Vec<u8>);
+    fn hear_shared(&self, member: usize, data: &[u8]);
     fn full(&self) -> Vec<u8>;
     fn overflow(&self) -> Vec<u8>;
     fn serves_half_closed(&self) -> bool;
@@ -92,6 +95,18 @@ impl<D: Door> AnyDoor for Sessions<D> {
         Some(Box::new(move |client, out| {
             self.door.announce(&self.clients[client.index()], &news, out);
         }))
+    }
+
+    fn shared_version(&self) -> u64 {
+        self.door.shared_version()
+    }
+
+    fn share(&self, out: &mut Vec<u8>) {
+        self.door.share(out);
+    }
+
+    fn hear_shared(&self, member: usize, data: &[u8]) {
+        self.door.hear_shared(member, data);
     }
 
     fn full(&self) -> Vec<u8> {

@@ -5,21 +5,17 @@ use std::net::Shutdown;
 
 use mio::event::Source;
 use mio::{Interest, Token};
-use squall_node::{ActorId, Arrival, DiskError, DriverInput, Outgoing, PeerHint};
+use squall_node::{ActorId, Arrival, DriverInput, Duration, Outgoing, PeerHint};
 
 use super::door::Encoded;
 use super::{CLIENTS, MEMBERS, Runtime};
 use crate::client::{Client, Stage};
 use crate::connection::{Connection, Filled};
-use crate::directory::Admission;
 use crate::door::{Step, Takes};
-use crate::frame::{self, Hello};
 use crate::secure::Security;
 
 /// Maximum number of connections on the member port: one per member, plus some that are closing.
 const PEER_CONNECTIONS_MAX: usize = 64;
-/// A peer that sends this many bytes without a complete hello is disconnected.
-const HELLO_BYTES_MAX: usize = 4 << 10;
 /// Approximate limit on the size of a group's outstanding requests, divided among its members. At
 /// the limit, large requests wait for others to complete.
 const OPEN_BYTES_MAX: usize = 32 << 20;
@@ -29,6 +25,8 @@ const LONG_BYTES: usize = 4 << 10;
 const FRAMING_BYTES: usize = 16;
 /// Maximum number of steps for one client before the next client is served.
 const STEPS_MAX: usize = 256;
+/// Maximum time for those steps.
+const SLICE_MAX: Duration = Duration::from_millis(20);
 /// Maximum bytes of unread announcements per client; above it, the connection is closed.
 const ANNOUNCED_BYTES_MAX: usize = 32 << 20;
 
@@ -44,6 +42,8 @@ pub(super) enum Role {
     /// The peer is not in this group yet. Its messages are ignored until it reconnects.
     Waits,
     Member(ActorId),
+    /// An operator's tool, whose connection is about to be handed off.
+    Operator,
     Client(Client),
 }
 
@@ -133,6 +133,7 @@ impl Runtime<'_> {
             _ => self.listen(token, &mut guest),
         };
         match outcome {
+            Ok(()) if matches!(guest.role, Role::Operator) => self.hand_off(guest.connection),
             Ok(()) => self.keep(token, guest),
             Err(why) => {
                 let from = guest.connection.stream.peer_addr();
@@ -185,6 +186,9 @@ impl Runtime<'_> {
 
     /// Releases the resources of a closed connection.
     fn leave(&mut self, guest: Inbound) {
+        if let Role::Member(member) = guest.role {
+            self.door.hear_shared(member.index(), &[]);
+        }
         if let Role::Client(mut client) = guest.role {
             self.notify_disconnected(&mut client);
             self.inbound.open_bytes -= client.asking();
@@ -203,168 +207,12 @@ impl Runtime<'_> {
         }
     }
 
-    /// Handles input from another member. An error gives the reason for closing the connection, and
-    /// is empty if the peer closed it.
-    fn listen(&mut self, token: Token, guest: &mut Inbound) -> Result<(), String> {
-        let (mut filled, mut is_one) = (guest.connection.fill(&mut self.inbound.buffer), true);
-        loop {
-            let Some((bytes, used)) = frame::next(guest.connection.unread())? else {
-                let is_long = guest.connection.unread().len() > HELLO_BYTES_MAX;
-                if matches!(guest.role, Role::Stranger) && is_long {
-                    return Err("the peer is not a cluster member".to_owned());
-                }
-                // Read a long message in one go; only processing the complete frame is expensive.
-                if is_one && matches!(filled, Ok(Filled::More)) {
-                    filled = guest.connection.fill(&mut self.inbound.buffer);
-                    continue;
-                }
-                break;
-            };
-            is_one = false;
-            let from = match guest.role {
-                Role::Member(from) if self.handles.silenced.contains(&from) => {
-                    guest.connection.take(used);
-                    continue;
-                }
-                Role::Member(from) => from,
-                Role::Stranger => {
-                    guest.role = self.meet(&Hello::decode(bytes)?, &mut guest.connection)?;
-                    guest.connection.take(used);
-                    continue;
-                }
-                Role::Waits | Role::Client(_) => {
-                    guest.connection.take(used);
-                    continue;
-                }
-            };
-            let said = frame::message(bytes)?;
-            let arrival = Arrival {
-                from,
-                msg_id: said.msg_id,
-                in_reply_to: said.in_reply_to,
-                name: &said.name,
-                form: said.form,
-                body: said.body,
-            };
-            self.step_after(DriverInput::Message(arrival), Some(said.stamp));
-            guest.connection.take(used);
-        }
-        match filled {
-            Ok(Filled::More) => drop(self.inbound.unheard.insert(token)),
-            Ok(Filled::Drained) => {}
-            // The peer's certificate is missing or invalid.
-            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-                return Err(error.to_string());
-            }
-            Ok(Filled::Closed) | Err(_) => return Err(String::new()),
-        }
-        Ok(())
-    }
-
-    /// Handles a hello. If the peer is rejected, sends it the reason and logs it.
-    fn meet(&mut self, hello: &Hello, connection: &mut Connection) -> Result<Role, String> {
-        let greeted = self.greet(hello);
-        let is_of_cluster = hello.cluster == self.peers.cluster;
-        match &greeted {
-            Ok(Role::Member(_)) => self.report_refusal(hello.from as usize, ""),
-            Err(why) if !why.is_empty() => {
-                frame::put_refusal(connection.output(), why);
-                // The connection is closed even if this fails.
-                connection.flush().ok();
-                if is_of_cluster {
-                    self.report_refusal(hello.from as usize, why);
-                    return Err(String::new());
-                }
-            }
-            _ => {}
-        }
-        greeted
-    }
-
-    /// Validates a peer's hello, and drops any connection from its earlier incarnations.
-    fn greet(&mut self, hello: &Hello) -> Result<Role, String> {
-        let (from, count) = (hello.from as usize, self.peers.lives.len());
-        if hello.cluster != self.peers.cluster {
-            return Err("the two members have different names in --members".to_owned());
-        }
-        if from >= count {
-            let text = "the new member is missing from the receiving member's --members; restart \
-                 that member with the full list, then start the new one";
-            return Err(text.to_owned());
-        }
-        if from == self.options.me {
-            return Err("both members have the same name".to_owned());
-        }
-        let before = self.directory.clone();
-        let standing = self.directory.greet(hello);
-        let has_news = self.directory.group != 0 || self.directory.recovers != before.recovers;
-        if has_news
-            && self.directory != before
-            && let Err(error) = self.learn()
-        {
-            // The change was not persisted, so revert it; the next hello will repeat it.
-            self.directory = before;
-            return Err(error.to_string());
-        }
-        match standing {
-            Admission::Refused(why) => return Err(why),
-            Admission::Mistaken(why) => {
-                self.operator_error = Some(why);
-                return Err(String::new());
-            }
-            Admission::Waits => return Ok(Role::Waits),
-            Admission::Heard => {}
-        }
-        if before.disks[from] == hello.disk && hello.incarnation < self.peers.lives[from] {
-            let name = &self.options.members[from].name;
-            return Err(format!(
-                "{name} has since been restarted from the same data directory or a copy of it. \
-                 Stop this older process and continue with the newer one and its data, or stop \
-                 both and start {name} with an empty directory and --recover {name}"
-            ));
-        }
-        self.peers.lives[from] = hello.incarnation;
-        if self.directory.hear(hello) {
-            self.remember_lives().map_err(|error| error.to_string())?;
-        }
-        let actor = ActorId(hello.from);
-        self.inbound
-            .guests
-            .retain(|_, guest| !matches!(guest.role, Role::Member(it) if it == actor));
-        Ok(Role::Member(actor))
-    }
-
-    /// Records the peers' latest incarnations, without waiting for the write to become durable.
-    fn remember_lives(&mut self) -> Result<(), DiskError> {
-        match self.directory.keep_lives(&mut self.disk.store) {
-            Ok(()) | Err(DiskError::Full) => {}
-            Err(error) => return Err(error),
-        }
-        self.disk.written = Some(self.now());
-        self.introduce();
-        Ok(())
-    }
-
-    /// Durably stores new information about the group before it is used or passed on.
-    fn learn(&mut self) -> Result<(), DiskError> {
-        self.end_sync();
-        self.directory.keep(&mut self.disk.store)?;
-        let mark = self.disk.store.begin_sync();
-        self.disk.store.end_sync(mark)?;
-        if self.directory.group != 0 {
-            self.start();
-        }
-        self.introduce();
-        Ok(())
-    }
-
-    /// Updates the hello that each link sends when it connects.
-    fn introduce(&mut self) {
-        let now = self.now();
-        for (at, link) in self.peers.links.iter_mut().enumerate() {
-            if let Some(link) = link {
-                link.introduce(self.directory.hello(self.peers.cluster, at), now);
-            }
+    /// Ends the blocking requests of a client that has closed its side, because it may be gone.
+    fn unblock(&mut self, client: &mut Client) {
+        self.door.half_close(client.actor);
+        let last = client.asked();
+        if std::mem::replace(&mut client.last_nonblocking, last) != last {
+            self.step(DriverInput::PeerGone { peer: client.actor, hint: PeerHint::Refused });
         }
     }
 
@@ -386,22 +234,19 @@ impl Runtime<'_> {
         }
         // Parse all buffered input before reading more; the rest stays in the socket.
         let mut has_more = client.stage == Stage::Talks;
-        for _ in 0..STEPS_MAX {
+        let begun = self.now();
+        for step in 0..STEPS_MAX {
+            // Slow requests, such as scripts, must not delay the heartbeats.
+            if step > 0 && self.now().since(begun) > SLICE_MAX {
+                break;
+            }
             let takes = self.door.takes(client.actor);
             let takes_next = takes == Takes::Next;
             if !takes_next && client.ends {
                 if takes == Takes::Nothing || !self.door.serves_half_closed() {
                     return Err(String::new());
                 }
-                // The client may be gone, so nothing may block on its behalf.
-                self.door.half_close(client.actor);
-                let last = client.asked();
-                if std::mem::replace(&mut client.last_nonblocking, last) != last {
-                    self.step(DriverInput::PeerGone {
-                        peer: client.actor,
-                        hint: PeerHint::Refused,
-                    });
-                }
+                self.unblock(client);
             }
             if !takes_next || !client.may_ask(connection) {
                 client.is_held = true;

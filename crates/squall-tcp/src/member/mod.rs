@@ -1,11 +1,14 @@
 //! A cluster member: the event loop that connects one node to its sockets and files.
 
 mod callers;
+mod cluster;
 mod disk;
 mod door;
 mod guests;
 mod open;
+mod peers;
 mod reports;
+mod sharing;
 mod stalls;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +27,7 @@ use squall_node::{
 };
 
 use self::callers::Callers;
+use self::cluster::Levels;
 use self::door::{AnyDoor, Encoded};
 use self::guests::{Inbound, Role};
 pub use self::open::Member;
@@ -31,6 +35,7 @@ use self::reports::Reported;
 use crate::directory::Directory;
 use crate::handle::{Handles, Request, Status};
 use crate::links::Link;
+use crate::list::MemberList;
 use crate::names::Names;
 use crate::options::{Options, ServeError};
 use crate::recorder::{At, MessageSource, Recorder};
@@ -100,6 +105,8 @@ struct Time {
     started: StdInstant,
     key: Lineage,
     events: u64,
+    /// The number under which the latest event was recorded.
+    last_event: u64,
     /// The hybrid logical clock, which timestamps events in causal order.
     clock: Hybrid,
 }
@@ -141,17 +148,21 @@ struct Peers {
     /// The latest incarnation number from each member's hello.
     lives: Vec<u32>,
     cluster: u64,
+    list: MemberList,
+    levels: Levels,
+    sharing: sharing::Sharing,
 }
 
 impl Runtime<'_> {
     /// Serves until `stop` is set or the node must stop.
     fn run(mut self, stop: &AtomicBool) -> Result<(), ServeError> {
         let mut events = Events::with_capacity(1_024);
+        self.reconfigure();
         if !self.directory.recovers || self.directory.group != 0 {
             self.start();
         }
         self.end_turn()?;
-        while !stop.load(Ordering::Relaxed) {
+        while !stop.load(Ordering::Relaxed) && !self.peers.list.is_removed(self.options.me) {
             let timeout = self.patience();
             match self.poll.poll(&mut events, timeout) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
@@ -195,6 +206,7 @@ impl Runtime<'_> {
                 self.remark(text);
             }
             self.report(now);
+            self.share(now);
             self.end_turn()?;
             if self.disk.syncing.is_none()
                 && self.disk.written.is_some_and(|at| now.since(at) > IDLE)
@@ -222,12 +234,23 @@ impl Runtime<'_> {
 
     /// Processes control requests from other threads.
     fn serve_handles(&mut self) {
-        while let Ok(request) = self.handles.requests.try_recv() {
+        // A caller may send its next request at once, which must wait for the next turn.
+        for request in self.handles.requests.try_iter().collect::<Vec<_>>() {
             match request {
                 // The caller may have stopped waiting.
                 Request::Status(answer) => drop(answer.send(self.status())),
                 Request::Follow => self.handles.is_followed = true,
                 Request::LimitMemory(bytes) => self.driver.limit_memory(bytes),
+                Request::Operators(accepted) => self.handles.operators = Some(accepted),
+                Request::Overview(answer) => drop(answer.send(self.overview())),
+                Request::Adopt(list, answer) => match self.adopt(&list) {
+                    Ok(()) => drop(answer.send(())),
+                    Err(why) => self.remark(why),
+                },
+                Request::Control(mut request, answer) => {
+                    self.control(&mut *request);
+                    answer.send(request).ok();
+                }
                 Request::Secure(security) => {
                     self.peers
                         .links
@@ -351,6 +374,7 @@ impl Runtime<'_> {
             };
             event = recorder.event(at, &input, from.map(|name| MessageSource { name, sent }));
         }
+        self.time.last_event = event;
         let lineage = self.time.key.child(self.time.events);
         let moment = Moment { now, wall, event: EventNo(event), lineage };
         let before = self.fx.list.len();
@@ -405,7 +429,10 @@ impl Runtime<'_> {
         let (mut effects, now) = (std::mem::take(&mut self.fx.list), self.now());
         for effect in effects.drain(..) {
             match effect {
-                Effect::Send(message) => self.send(now, &message),
+                Effect::Send(mut message) => {
+                    self.send(now, &message);
+                    self.fx.reuse(&mut message.body);
+                }
                 Effect::Arm { token, after, .. } => self.time.timers.arm(now, after, token),
                 Effect::Sync { upto, .. } => self.begin_sync(upto),
                 Effect::Halt { reason } => self.halted = Some(reason),
@@ -428,6 +455,7 @@ impl Runtime<'_> {
         if said == Some(true) {
             self.handles.sent[message.to.index()] += 1;
         }
+        is_reached &= !self.peers.list.is_removed(message.to.index());
         if !is_reached && message.msg_id.is_some() {
             self.peers.unreached.insert(message.to.index());
         }

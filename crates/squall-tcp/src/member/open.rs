@@ -8,7 +8,7 @@ use std::time::Instant as StdInstant;
 use std::{fmt, io};
 
 use mio::net::TcpListener;
-use mio::{Poll, Token, Waker};
+use mio::{Poll, Waker};
 use squall_disk::{DirectoryLock, FileDevice, Store};
 use squall_node::clock::Hybrid;
 use squall_node::{
@@ -17,6 +17,7 @@ use squall_node::{
 };
 
 use super::callers::Callers;
+use super::cluster::Levels;
 use super::door::{AnyDoor, Sessions};
 use super::reports::Reported;
 use super::{CLIENTS, Connections, DiskState, LINKS, MEMBERS, Peers, Runtime, Time, WAKER};
@@ -24,9 +25,9 @@ use crate::connection::READ_BYTES;
 use crate::directory::{Directory, take};
 use crate::door::Door;
 use crate::handle::{Handle, Handles};
-use crate::links::Link;
+use crate::list::{MEMBERS_MAX, MemberList, Stored};
 use crate::names::Names;
-use crate::options::{Options, Peer, ServeError};
+use crate::options::{Options, ServeError};
 use crate::recorder::Recorder;
 use crate::requests::{Mailbox, MemberHandle};
 use crate::syncing::Syncer;
@@ -44,7 +45,8 @@ pub struct Member<N: Node, D: Door> {
 /// Everything whose acquisition can fail.
 struct Resources {
     options: Options,
-    founders: usize,
+    list: MemberList,
+    levels: Levels,
     lock: DirectoryLock,
     store: Store<FileDevice>,
     directory: Directory,
@@ -164,15 +166,20 @@ impl Resources {
     }
 
     fn acquire(
-        options: Options,
+        mut options: Options,
         system: Option<&str>,
         founders: usize,
         has_door: bool,
     ) -> Result<Self, ServeError> {
-        let lock = take(&options)?;
+        let lock = take(&options.data)?;
+        let stored = Stored::read(&options.data)?;
+        let list = match &stored.list {
+            Some(list) => follow(list, &mut options).map(|()| list.clone())?,
+            None => MemberList::initial(&options.members, founders),
+        };
         let poll = Poll::new()?;
         let names = names(&options);
-        let (store, directory) = begin_life(&options, system, founders)?;
+        let (store, directory, levels) = begin_life(&options, system, (list.founders, &stored))?;
         let recorder = |at| Recorder::create(at, &names, options.me, directory.incarnation);
         let recorder = options.trace.as_deref().map(recorder).transpose()?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKER)?);
@@ -184,7 +191,8 @@ impl Resources {
             handles: Handles::new(Arc::clone(&waker), Arc::clone(&mailbox), names.len()),
             callers: Callers::new(mailbox),
             options,
-            founders,
+            list,
+            levels,
             lock,
             store,
             directory,
@@ -198,6 +206,8 @@ impl Resources {
         let mut roster = Roster::new();
         let members: Arc<[ActorId]> =
             names(&self.options).iter().map(|name| roster.add(name)).collect();
+        // Reserve the IDs of future members, which must be the same on all members.
+        (members.len()..MEMBERS_MAX).for_each(|at| _ = roster.add(&format!(" {at}")));
         let (me, incarnation) = (members[self.options.me], self.directory.incarnation);
         Identity { me, roster: Arc::new(roster), members, incarnation }
     }
@@ -208,7 +218,17 @@ impl Resources {
         door: &mut dyn AnyDoor,
         stop: &AtomicBool,
     ) -> Result<(), ServeError> {
-        let (peers, time) = (self.peers(), self.time());
+        let time = self.time();
+        let peers = Peers {
+            links: Vec::new(),
+            names: Names::new(Arc::clone(&self.waker)),
+            unreached: BTreeSet::new(),
+            lives: Vec::new(),
+            cluster: hash_text(&names(&self.options)[..self.list.founders].join(",")),
+            list: self.list,
+            levels: self.levels,
+            sharing: super::sharing::Sharing::default(),
+        };
         let disk = DiskState {
             store: self.store,
             _lock: self.lock,
@@ -225,7 +245,7 @@ impl Resources {
             disk,
             time,
             peers,
-            inbound: Connections::new(self.options.members.len()),
+            inbound: Connections::new(self.options.members.len().max(MEMBERS_MAX)),
             fx: Effects { observing: self.recorder.is_some(), ..Effects::default() },
             options: self.options,
             poll: self.poll,
@@ -244,22 +264,6 @@ impl Resources {
         runtime.run(stop)
     }
 
-    fn peers(&self) -> Peers {
-        let Options { members, me, .. } = &self.options;
-        let cluster = hash_text(&names(&self.options)[..self.founders].join(","));
-        let link = |(at, peer): (usize, &Peer)| {
-            let hello = self.directory.hello(cluster, at);
-            (at != *me).then(|| Link::new(peer.address.clone(), Token(LINKS + at), hello))
-        };
-        Peers {
-            links: members.iter().enumerate().map(link).collect(),
-            names: Names::new(Arc::clone(&self.waker)),
-            unreached: BTreeSet::new(),
-            lives: vec![0; members.len()],
-            cluster,
-        }
-    }
-
     #[allow(clippy::disallowed_methods, reason = "a real member uses the machine's clock")]
     fn time(&self) -> Time {
         let (me, incarnation) = (self.options.me as u64, self.directory.incarnation.into());
@@ -268,6 +272,7 @@ impl Resources {
             started: StdInstant::now(),
             key: Lineage(draw_key(wall_ns(), DOMAIN_TCP, me, incarnation)),
             events: 0,
+            last_event: 0,
             clock: Hybrid::default(),
         }
     }
@@ -299,19 +304,31 @@ fn names(options: &Options) -> Vec<&str> {
     options.members.iter().map(|peer| peer.name.as_str()).collect()
 }
 
+/// Replaces the members in `options` with those of a stored list.
+fn follow(list: &MemberList, options: &mut Options) -> Result<(), ServeError> {
+    let name = options.members[options.me].name.clone();
+    options.members = list.peers(&options.members)?;
+    match list.position(&name).filter(|at| !list.is_removed(*at)) {
+        Some(me) => options.me = me,
+        None => return Err(ServeError::Foreign(format!("{name} was removed from the cluster"))),
+    }
+    Ok(())
+}
+
 /// Opens a member's files and increments its incarnation count.
 fn begin_life(
     options: &Options,
     system: Option<&str>,
-    founders: usize,
-) -> Result<(Store<FileDevice>, Directory), ServeError> {
-    let (mut store, mut directory) = Directory::open(options, system, founders)?;
+    list: (usize, &Stored),
+) -> Result<(Store<FileDevice>, Directory, Levels), ServeError> {
+    let (mut store, mut directory) = Directory::open(options, system, list)?;
+    let levels = Levels::load(&mut store, directory.group == 0)?;
     directory.incarnation = store.count_life()?;
     if let Some(number) = options.fail_sync {
         // Do not count the syncs performed during startup.
         store.device_mut().fail_sync(number + STARTING_SYNCS);
     }
-    Ok((store, directory))
+    Ok((store, directory, levels))
 }
 
 /// Number of syncs before the node's first one; see [`Store::count_life`].

@@ -25,6 +25,7 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
         ..ClientProfile::EXTERNAL
     },
     announces: true,
+    accepts_tokens: true,
     ..Descriptor::new("chat", "chat rooms over WebSockets", &[Door::http(8_081)], serve)
 };
 
@@ -33,6 +34,6 @@ fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let address = start.doors[0];
     let announced = start.announced.unwrap_or_else(|| address.to_string());
     let place = crate::server::Place { address, announced };
-    crate::server::serve_at(start.options, place, start.entry, stop::flag(), ready)
-        .map_err(serve_failure)
+    let access = (start.entry, &start.jwt_secrets[..]);
+    crate::server::run(start.options, place, access, stop::flag(), ready).map_err(serve_failure)
 }

@@ -16,6 +16,7 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use self::due::Deferred;
+use super::access::User;
 use super::frames::{self, Dialect, GUEST, PRIVATE, People, Request};
 use super::hub::{Feed, Hub, PEOPLE_FEW, now_ms};
 use crate::door::Word;
@@ -55,6 +56,8 @@ struct Subscription {
     people: Arc<People>,
     /// The task that clears the typing indicator if the client does not.
     typing: Option<AbortHandle>,
+    /// Number of the feed's deletions that the client has been sent.
+    deletions: usize,
 }
 
 /// The outcome of posting a message.
@@ -68,6 +71,8 @@ struct Client {
     hub: Arc<Hub>,
     socket: WebSocket,
     user: Arc<str>,
+    /// The user that the client's token names, if it has one.
+    signed_in: Option<Box<User>>,
     due: Deferred,
     way: Dialect,
     subscriptions: Vec<Subscription>,
@@ -95,12 +100,21 @@ fn why(error: axum::Error) -> Option<(u16, &'static str)> {
 ///
 /// The client is constructed outside the task, which would otherwise reserve space for the socket
 /// twice.
-pub(super) fn run(hub: Arc<Hub>, socket: WebSocket, id: String) -> impl Future<Output = ()> {
+pub(super) fn run(
+    hub: Arc<Hub>,
+    socket: WebSocket,
+    id: String,
+    user: Option<User>,
+) -> impl Future<Output = ()> {
     let (post_results, mut said) = mpsc::unbounded_channel();
     let mut client = Client {
         hub,
         socket,
-        user: format!("{GUEST}{}", &id[..8]).into(),
+        user: user
+            .as_ref()
+            .map_or_else(|| format!("{GUEST}{}", &id[..8]), |it| it.name.clone())
+            .into(),
+        signed_in: user.map(Box::new),
         due: Deferred::default(),
         way: Dialect::default(),
         subscriptions: Vec::new(),
@@ -172,9 +186,12 @@ impl Client {
 
     /// Pings the client and sends it a heartbeat.
     async fn beat(&mut self, was_heard: bool, is_new: bool) -> Done {
+        if self.signed_in.as_ref().is_some_and(|user| user.has_expired()) {
+            return self.close(close_code::POLICY, "the token has expired").await;
+        }
         match (is_new, was_heard) {
-            (true, true) => return Ok(()),
-            (true, false) => return self.say(&frames::question(now_ms())).await,
+            (true, _) if was_heard || self.signed_in.is_some() => return Ok(()),
+            (true, _) => return self.say(&frames::question(now_ms())).await,
             (false, true) => {}
             (false, false) => return Err(Gone),
         }

@@ -245,10 +245,14 @@ impl Frame {
 fn message(room: &str, message: &Message, way: Dialect) -> Value {
     let Message { sequence, user, content, id, at_ms } = message;
     let whole = || {
-        json!({
+        let mut whole = json!({
             "id": format!("{room}:{sequence}"), "room": room, "content": content,
             "sequence": sequence, "timestamp": at_ms,
-        })
+        });
+        if content.is_empty() {
+            whole["deleted"] = true.into();
+        }
+        whole
     };
     match way {
         Dialect::First if room.starts_with(PRIVATE) => json!({

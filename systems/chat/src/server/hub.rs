@@ -12,14 +12,17 @@ use squall_tcp::MemberHandle;
 use tokio::sync::Notify;
 
 use super::frames::{Frame, PRIVATE, People};
+use crate::deletion::DELETIONS;
 use crate::door::Word;
-use crate::{Answer, Command, LISTED_MAX, Part, Query};
+use crate::{Answer, Command, LISTED_MAX, Message, Part, Query};
 
 /// Maximum number of cached messages per room. Clients that are further behind read from the
 /// member.
 const TAIL_MAX: usize = 2_000;
 /// Maximum total size of a room's cached messages, in bytes. The newest message is always kept.
 const TAIL_BYTES_MAX: usize = 1 << 20;
+/// Number of deletions that a feed remembers. A client that lags further misses the older notices.
+const DELETED_MAX: usize = 1_000;
 /// Long-poll timeout.
 const WAIT_MAX: Duration = Duration::from_secs(20);
 /// Maximum number of users in a room for which presence changes are sent immediately. In a larger
@@ -71,6 +74,9 @@ struct Tail {
     newest: Option<People>,
     /// Each subscriber's wakeup handle and user name.
     listeners: Vec<(Arc<Notify>, Arc<str>)>,
+    /// The latest deleted messages, and the number of deletions since the feed began.
+    deleted: VecDeque<u64>,
+    deletions: usize,
 }
 
 /// The messages that are pending for a subscriber.
@@ -112,6 +118,31 @@ impl Hub {
                 }
                 Err(refusal) if refusal.code == code::NOT_YET => {}
                 _ => tokio::time::sleep(RETRY_DELAY).await,
+            }
+        }
+    }
+
+    /// Passes deletions on to the feeds, until the member stops.
+    pub(super) async fn follow_deletions(self: Arc<Self>) {
+        let (mut after, mut changes) = (None, 0);
+        loop {
+            let query =
+                Query::Since { room: DELETIONS.to_owned(), after, changes, most: LISTED_MAX };
+            let part =
+                match self.ask(Word::Follow { query, wait_ms: WAIT_MAX.as_secs() * 1_000 }).await {
+                    Ok(Answer::Part(part)) => part,
+                    Err(refusal) if refusal.code == code::NOT_YET => continue,
+                    _ => {
+                        tokio::time::sleep(RETRY_DELAY).await;
+                        continue;
+                    }
+                };
+            after = Some(part.messages.last().map_or(part.last, |it| it.sequence));
+            changes = part.changes;
+            for (room, sequence) in part.messages.iter().filter_map(|it| it.content.split_once(' '))
+            {
+                let feed = lock(&self.feeds).get(room).cloned();
+                feed.zip(sequence.parse().ok()).into_iter().for_each(|(feed, it)| feed.delete(it));
             }
         }
     }
@@ -313,7 +344,11 @@ impl Feed {
             // group what they missed.
             (tail.frames, tail.bytes) = (VecDeque::new(), 0);
         }
-        for message in std::mem::take(&mut part.messages) {
+        for mut message in std::mem::take(&mut part.messages) {
+            // The deletion may have overtaken the message.
+            if tail.deleted.contains(&message.sequence) {
+                Arc::make_mut(&mut message).content.clear();
+            }
             tail.bytes += message.content.len();
             tail.frames.push_back(Arc::new(Frame::new(&self.room, message)));
         }
@@ -349,6 +384,29 @@ impl Feed {
         if tail.newest.is_some() { left.min(WAIT_MAX) } else { WAIT_MAX }
     }
 
+    /// Erases a cached message, and wakes the subscribers.
+    fn delete(&self, sequence: u64) {
+        let tail = &mut *lock(&self.tail);
+        if let Some(frame) = tail.frames.iter_mut().find(|it| it.message.sequence == sequence) {
+            tail.bytes -= frame.message.content.len();
+            let erased = Message { content: String::new(), ..Message::clone(&frame.message) };
+            *frame = Arc::new(Frame::new(&self.room, Arc::new(erased)));
+        }
+        if tail.deleted.len() == DELETED_MAX {
+            tail.deleted.pop_front();
+        }
+        tail.deleted.push_back(sequence);
+        tail.deletions += 1;
+        tail.listeners.iter().for_each(|(who, _)| who.notify_one());
+    }
+
+    /// Returns the messages that were deleted after the first `known`, and updates that count.
+    pub(super) fn deleted_since(&self, known: &mut usize) -> Vec<u64> {
+        let tail = lock(&self.tail);
+        let new = tail.deletions - std::mem::replace(known, tail.deletions);
+        tail.deleted.iter().skip(tail.deleted.len().saturating_sub(new)).copied().collect()
+    }
+
     /// Returns up to `most` messages after `cursor`.
     pub(super) fn after(&self, cursor: u64, most: usize) -> News {
         let tail = lock(&self.tail);
@@ -371,7 +429,6 @@ impl Feed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Message;
 
     fn part(numbers: std::ops::RangeInclusive<u64>) -> Part {
         let message = |sequence| {

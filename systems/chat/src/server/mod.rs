@@ -7,6 +7,7 @@ mod frames;
 
 mod connection;
 
+mod access;
 mod routes;
 mod tokens;
 
@@ -19,9 +20,10 @@ use std::time::Duration;
 use squall_node::code;
 use squall_replica::Replicated;
 use squall_system::serve_web;
-use squall_tcp::{Closed, Handle, Member, Options, ServeError};
+use squall_tcp::{Closed, Handle, Member, MemberList, Options, ServeError, Standing};
 use squall_web::Entry;
 
+use self::access::Gate;
 use self::hub::Hub;
 use crate::door::Doors;
 use crate::state::GROUP_SIZE_SHIFT;
@@ -71,7 +73,7 @@ pub fn serve_at(
     ready: impl FnOnce(Handle),
 ) -> Result<(), ServeError> {
     let mut ready = Some(ready);
-    run(options, place, entry, stop, &mut |handle| {
+    run(options, place, (entry, &[]), stop, &mut |handle| {
         if let Some(ready) = ready.take() {
             ready(handle);
         }
@@ -80,14 +82,17 @@ pub fn serve_at(
 
 /// Non-generic body of [`serve_at`], so that the member is compiled once here rather than in every
 /// program that starts it.
-fn run(
+pub(crate) fn run(
     options: Options,
     place: Place,
-    mut entry: Entry,
+    (mut entry, jwt_secrets): (Entry, &[String]),
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle),
 ) -> Result<(), ServeError> {
-    let (name, count) = (options.members[options.me].name.clone(), options.members.len());
+    let active =
+        |list: MemberList| list.members.iter().filter(|it| it.standing == Standing::Active).count();
+    let count = MemberList::load(&options.data)?.map_or(options.members.len(), active);
+    let name = options.members[options.me].name.clone();
     let node = |recovers| Replicated::<Doors>::new(squall_replica::Options::local(recovers));
     let member = Member::open_as(NAME, options, node, Closed::default())?;
     let hub = Arc::new(Hub::new(name, member.requests(), count));
@@ -97,7 +102,9 @@ fn run(
     let is_own = move |origin: &str| own.as_ref().is_some_and(|own| own(origin));
     entry.pages = Some(Arc::new(move |origin| known.is_server(origin) || is_own(origin)));
     announce(Arc::clone(&hub), place.announced);
-    serve_web(member, place.address, routes::routes(hub), entry, stop, ready)
+    let is_protected = entry.knows.is_some();
+    let gate = (!jwt_secrets.is_empty()).then(|| Gate::new(entry.knows.take(), jwt_secrets));
+    serve_web(member, place.address, routes::routes(hub, gate, is_protected), entry, stop, ready)
 }
 
 /// Periodically announces this member's address to the group, and tracks the other members'
@@ -107,6 +114,7 @@ fn announce(hub: Arc<Hub>, address: String) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let Ok(runtime) = runtime else { return };
         runtime.block_on(async {
+            tokio::spawn(Arc::clone(&hub).follow_deletions());
             let mut is_new = true;
             loop {
                 let (server, address) = (hub.name.clone(), address.clone());

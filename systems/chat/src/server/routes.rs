@@ -6,20 +6,24 @@ use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::{Path, State};
 use axum::http::header::{
-    CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, SEC_WEBSOCKET_VERSION, UPGRADE,
+    CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, REFERRER_POLICY, SEC_WEBSOCKET_VERSION,
+    UPGRADE,
 };
 use axum::http::{HeaderMap, StatusCode};
+use axum::middleware::from_fn_with_state;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
+use axum::routing::{delete, get};
 use axum::{Extension, Router};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use squall_node::Refusal;
+use squall_node::{Refusal, code};
 use squall_web::{Error, Json, Limits, Query};
 
+use super::access::{Gate, User, admit};
 use super::connection;
 use super::frames::{self, Dialect};
 use super::hub::{Hub, now_ms};
+use crate::deletion::DELETION_EDITION;
 use crate::door::Word;
 use crate::{Answer, Command, LISTED_MAX, Query as Question, Say};
 
@@ -31,21 +35,32 @@ const READ_BYTES: usize = 1 << 9;
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; \
                       base-uri 'none'; form-action 'none'";
 
-pub(super) fn routes(hub: Arc<Hub>) -> Router {
+/// Returns the routes. A `gate` leaves the scripts and the style sheet public.
+pub(super) fn routes(hub: Arc<Hub>, gate: Option<Gate>, is_protected: bool) -> Router {
+    let no_administrator = "Messages can be deleted only if the chat has --passwords";
+    let deletion = match is_protected {
+        true => delete(delete_message),
+        false => delete(move || async move { Error::new(StatusCode::FORBIDDEN, no_administrator) }),
+    };
     let file =
         |kind: &'static str, text: &'static str| get(move || async move { shown(kind, text) });
-    Router::new()
+    let mut router = Router::new()
         .route("/", get(home))
         .route("/ws", get(home))
         .route("/proof", get(proof))
+        .route("/rooms", get(rooms))
+        .route("/rooms/{room}/messages", get(messages).post(say))
+        .route("/rooms/{room}/messages/{sequence}", deletion);
+    if let Some(gate) = gate {
+        router = router.layer(from_fn_with_state(Arc::new(gate), admit));
+    }
+    router
         .route("/chat.js", file("text/javascript", include_str!("../../page/chat.js")))
         .route("/late.js", file("text/javascript", include_str!("../../page/late.js")))
         .route("/list.js", file("text/javascript", include_str!("../../page/list.js")))
         .route("/names.js", file("text/javascript", include_str!("../../page/names.js")))
         .route("/proof.js", file("text/javascript", include_str!("../../page/proof.js")))
         .route("/chat.css", file("text/css", include_str!("../../page/chat.css")))
-        .route("/rooms", get(rooms))
-        .route("/rooms/{room}/messages", get(messages).post(say))
         .layer(Extension(Limits { body_bytes: FRAME_BYTES_MAX }))
         .with_state(hub)
 }
@@ -58,7 +73,8 @@ fn allowed(kind: &'static str, text: &'static str, policy: String) -> Response {
     let kind = format!("{kind}; charset=utf-8");
     let headers: [(HeaderName, String); 2] =
         [(CONTENT_TYPE, kind), (CONTENT_SECURITY_POLICY, policy)];
-    (headers, text).into_response()
+    // The page's URL may contain a token.
+    (headers, [(REFERRER_POLICY, "no-referrer")], text).into_response()
 }
 
 /// Returns the addresses of all members as content security policy sources. Each also matches its
@@ -75,6 +91,7 @@ async fn members(hub: &Hub, scheme: &str) -> String {
 /// only to members of this group.
 async fn home(
     State(hub): State<Arc<Hub>>,
+    user: Option<Extension<User>>,
     headers: HeaderMap,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
@@ -89,7 +106,7 @@ async fn home(
             .max_message_size(FRAME_BYTES_MAX)
             .max_frame_size(FRAME_BYTES_MAX)
             .read_buffer_size(READ_BYTES)
-            .on_upgrade(move |socket| connection::run(hub, socket, id)),
+            .on_upgrade(move |socket| connection::run(hub, socket, id, user.map(|it| it.0))),
         // RFC 6455, section 4.2.2.
         Err(WebSocketUpgradeRejection::InvalidWebSocketVersionHeader(_)) => {
             let error = Error::new(StatusCode::UPGRADE_REQUIRED, "Unsupported WebSocket version");
@@ -165,18 +182,23 @@ struct Written {
     client_msg_id: String,
 }
 
-/// Posts a message under a name that has no owner, following the same rules as `publish`.
+/// Posts a message under the token's name, or else under a name that has no owner.
 async fn say(
     State(hub): State<Arc<Hub>>,
     Path(room): Path<String>,
+    user: Option<Extension<User>>,
     Json(written): Json<Written>,
 ) -> Result<Json<Value>, Error> {
     let Written { sender, content, client_msg_id: id } = written;
     let wrong = |why: &str| Error::new(StatusCode::BAD_REQUEST, why);
     let checked = frames::check_room(&room).and_then(|()| frames::check_content(&content));
     checked.and_then(|()| frames::check_id(&id)).map_err(wrong)?;
-    let user = frames::composed(&sender);
-    check_name_is_public(&hub, &user).await?;
+    let sender = frames::composed(&sender);
+    let user = match user {
+        Some(Extension(user)) if sender.is_empty() || sender == user.name => user.name,
+        Some(_) => return Err(Error::new(StatusCode::FORBIDDEN, "The token names another sender")),
+        None => check_name_is_public(&hub, &sender).await.map(|()| sender)?,
+    };
     let say = Say { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
     let Answer::Said { sequence } = hub.change(Command::Say(say)).await? else {
         let error = Error::new(StatusCode::INTERNAL_SERVER_ERROR, "unexpected response");
@@ -187,6 +209,30 @@ async fn say(
         said["clientMsgId"] = id.into();
     }
     Ok(Json(said))
+}
+
+/// Deletes a message. A user needs the claim `admin`.
+async fn delete_message(
+    State(hub): State<Arc<Hub>>,
+    Path((room, sequence)): Path<(String, String)>,
+    user: Option<Extension<User>>,
+) -> Result<Json<Value>, Error> {
+    if user.is_some_and(|user| !user.admin) {
+        return Err(Error::new(StatusCode::FORBIDDEN, "Only an administrator may delete messages"));
+    }
+    frames::check_room(&room).map_err(|why| Error::new(StatusCode::BAD_REQUEST, why))?;
+    let sequence: u64 = sequence.parse().map_err(|_| Error::not_found())?;
+    if hub.part(&room, None, 0).await?.edition < DELETION_EDITION {
+        return Err(Error::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "Not all members support this yet",
+        ));
+    }
+    match hub.change(Command::delete(&room, sequence)).await {
+        Ok(_) => Ok(Json(json!({ "room": room, "sequence": sequence, "deleted": true }))),
+        Err(refusal) if refusal.code == code::KEY_DOES_NOT_EXIST => Err(Error::not_found()),
+        Err(refusal) => Err(refusal.into()),
+    }
 }
 
 /// Checks with the group that anyone may use this name. On failure, no message has been posted.

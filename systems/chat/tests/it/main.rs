@@ -125,7 +125,7 @@ fn owner_upgrades_a_64_bit_secret_to_a_digest() {
 fn digests_are_enabled_only_when_all_members_support_them() {
     let mut group = Group::default();
     group.ask(&say("lobby", "hi")).unwrap();
-    for (server, edition) in [("n1", 2), ("n2", 2), ("n3", 3)] {
+    for (server, edition) in [("n1", 2), ("n2", 2), ("n3", EDITION)] {
         let (server, address) = (server.into(), String::new());
         let of_three = EDITION | 3 << 32;
         group.ask(&Command::Serve { server, address, is_new: true, edition: of_three }).unwrap();

@@ -45,6 +45,18 @@ pub(super) async fn status(State(shop): State<AppState>) -> Result<impl IntoResp
 pub(super) async fn metrics(State(shop): State<AppState>) -> Result<String, Error> {
     let answer = shop.query(Query::Total).await.map_err(refused)?;
     let Answer::Tube(tube) = answer else { return Err(wrong(&answer).into()) };
+    // The age needs the current time, and so a log entry. It is omitted while none can be written.
+    let age_ms = match tube.ready {
+        0 => Some(0),
+        _ => match shop.look(Query::oldest_ready()).await {
+            Ok(Answer::Jobs { jobs, .. }) => {
+                Some(jobs.first().map_or(0, |job| job.age_ms.saturating_sub(job.delay_ms)))
+            }
+            _ => None,
+        },
+    };
+    let help = "Age of the oldest task that is waiting for a worker, without its delay.";
+    let age = age_ms.map(|ms| ("oldest_ready_age_seconds", ms / 1_000, help));
     let mut text = String::new();
     for (name, value, help) in [
         ("ready", tube.ready, "Tasks that are waiting for a worker."),
@@ -54,7 +66,10 @@ pub(super) async fn metrics(State(shop): State<AppState>) -> Result<String, Erro
         ("puts_total", tube.puts, "Tasks that were accepted."),
         ("completed_total", tube.completed, "Tasks that were completed."),
         ("expired_leases_total", tube.timeouts, "Leases that expired."),
-    ] {
+    ]
+    .into_iter()
+    .chain(age)
+    {
         let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
         let name = format!("squall_queue_{name}");
         writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}")

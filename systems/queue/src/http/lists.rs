@@ -1,4 +1,4 @@
-//! Lists of running tasks and of dead letters (tasks that have failed too often).
+//! Lists of pending and running tasks, and of dead letters (tasks that have failed too often).
 
 use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,14 @@ pub(super) struct Part {
 
 const fn listed_max() -> u64 {
     LISTED_MAX
+}
+
+/// Handles `GET /pending`.
+pub(super) async fn pending(
+    State(shop): State<AppState>,
+    Query(Part { limit: most, after }): Query<Part>,
+) -> Result<Json<List>, Error> {
+    listed(shop.look(Question::pending(TUBE, after, most)).await, |job| job.id)
 }
 
 /// Handles `GET /running`. Polling adds nothing to the log, because times are reported as of the

@@ -4,7 +4,7 @@
 //! POST /task              GET  /task/{id}         GET /stats       GET /status
 //! POST /dequeue           POST /heartbeat/{id}    POST /complete/{id}    POST /fail/{id}
 //! GET  /running           GET  /dlq               POST /dlq/{id}/requeue  GET /metrics
-//! DELETE /task/{id}       DELETE /dlq/{id}
+//! GET  /pending           DELETE /task/{id}       DELETE /dlq/{id}
 //! ```
 //!
 //! A task is a [`Job`] in the `default` tube, so workers that use other protocols can also take it.
@@ -60,6 +60,7 @@ pub fn routes(node: MemberHandle<Word>, settings: Settings) -> Router {
         .route("/heartbeat/{id}", post(work::heartbeat))
         .route("/complete/{id}", post(work::complete))
         .route("/fail/{id}", post(work::fail))
+        .route("/pending", get(lists::pending))
         .route("/running", get(lists::running))
         .route("/dlq", get(lists::dead))
         .route("/dlq/{id}", delete(lists::delete))

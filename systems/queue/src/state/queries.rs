@@ -9,6 +9,32 @@ use crate::command::{Answer, Job, Query, Status, Tube};
 
 /// Maximum number of jobs or tubes in one response.
 pub const LISTED_MAX: u64 = 1_000;
+/// Approximate maximum size of the bodies in a page of pending jobs.
+const PAGE_BYTES_MAX: usize = 4 << 20;
+
+/// Prefixes of the tube name that change the meaning of [`Query::Reserved`], since that enum cannot
+/// gain variants. No tube name contains a zero byte.
+const PENDING: &str = "\0pending ";
+const READY: &str = "\0ready";
+
+impl Query {
+    /// Lists a tube's ready and delayed jobs, oldest first, like [`Query::Reserved`].
+    #[must_use]
+    pub fn pending(tube: &str, after: u64, most: u64) -> Self {
+        Self::Reserved { tube: format!("{PENDING}{tube}"), after, most }
+    }
+
+    /// Lists the oldest ready job of all tubes, if there is one.
+    #[must_use]
+    pub fn oldest_ready() -> Self {
+        Self::Reserved { tube: READY.to_owned(), after: 0, most: 1 }
+    }
+
+    /// Returns whether members at feature level 0 lack this query.
+    pub(crate) fn is_added(&self) -> bool {
+        matches!(self, Self::Reserved { tube, .. } if tube.starts_with('\0'))
+    }
+}
 
 impl Queue {
     pub(super) fn tell(&self, query: &Query) -> Result<Answer, Reason> {
@@ -19,7 +45,17 @@ impl Queue {
                 self.job(self.first(*tube, *status).ok_or(Reason::NotFound)?)
             }
             Query::Buried { tube, after, most } => Ok(self.some_buried(tube, *after, *most)),
-            Query::Reserved { tube, after, most } => Ok(self.some_reserved(tube, *after, *most)),
+            Query::Reserved { tube, .. } if tube == READY => {
+                let mut jobs = self.jobs.iter().filter(|(_, job)| job.place == Place::Ready);
+                let total = self.total().ready;
+                let oldest = if total == 0 { None } else { jobs.next() };
+                let jobs = oldest.map(|(id, job)| self.describe(*id, job)).into_iter().collect();
+                Ok(Answer::Jobs { total, jobs })
+            }
+            Query::Reserved { tube, after, most } => Ok(match tube.strip_prefix(PENDING) {
+                Some(tube) => self.some_pending(tube, *after, *most),
+                None => self.some_reserved(tube, *after, *most),
+            }),
             Query::Tube { name } => {
                 let pipe = self.names.get(&name[..]).and_then(|tube| self.tubes.get(tube));
                 let figures = self.figures(pipe.ok_or(Reason::NotFound)?);
@@ -110,6 +146,22 @@ impl Queue {
         let jobs = jobs.filter(|(_, job)| job.tube == *of).take(at_most(most));
         let jobs = jobs.map(|(id, job)| self.describe(id, job)).collect();
         Answer::Jobs { total: self.tubes.get(of).map_or(0, |pipe| pipe.figures.reserved), jobs }
+    }
+
+    fn some_pending(&self, tube: &str, after: u64, most: u64) -> Answer {
+        let of = self.names.get(tube);
+        let figures = of.and_then(|of| self.tubes.get(of)).map(|pipe| &pipe.figures);
+        let total = figures.map_or(0, |figures| figures.ready + figures.delayed);
+        let is_pending = |job: &StoredJob| matches!(job.place, Place::Ready | Place::Delayed(_));
+        let jobs = self.jobs.from(&after.saturating_add(1));
+        let jobs = jobs.filter(|(_, job)| Some(&job.tube) == of && is_pending(job));
+        let mut bytes = 0;
+        let jobs = jobs.take(at_most(most.min(total))).take_while(|(_, job)| {
+            let before = bytes;
+            bytes += job.body.len();
+            before < PAGE_BYTES_MAX
+        });
+        Answer::Jobs { total, jobs: jobs.map(|(id, job)| self.describe(*id, job)).collect() }
     }
 
     fn figures(&self, pipe: &StoredTube) -> Tube {

@@ -2,22 +2,34 @@
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 
-use super::{expiry, table};
+use super::{expiry, scripts, subscribers, table};
 use crate::message::Word;
-use crate::script::{self, Deed};
 use crate::store::{collection_changes, integer};
 use crate::words::{Change, Classes, Expiry, Kind, Only, Question};
 
 /// A request for the node, or the error to send to the client.
 pub(super) type Asked = Result<Word, String>;
 
+/// The properties of a connection that some requests depend on.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Context {
+    pub(super) is_third: bool,
+    pub(super) is_in_cluster: bool,
+}
+
 /// Translates a command into a request, or returns `None` if the node does not handle it.
-pub(super) fn asked(name: &str, args: &[&[u8]]) -> Option<Asked> {
+pub(super) fn asked(name: &str, args: &[&[u8]], context: Context) -> Option<Asked> {
+    // The most common write is tried first.
+    if name == "set" && args.len() >= 2 {
+        return expiry::asked(name, args);
+    }
     let asked = question(name, args)
         .or_else(|| plain(name, args))
         .or_else(|| change(name, args))
         .or_else(|| expiry::asked(name, args))
         .or_else(|| collection(name, args))
+        .or_else(|| scripts::asked(name, args, context))
+        .or_else(|| added(name, args, context))
         .or_else(|| setting(name, args));
     asked.or_else(|| table::knows(name).then(|| Err(wrong_arity(name))))
 }
@@ -48,10 +60,36 @@ fn collection(name: &str, args: &[&[u8]]) -> Option<Asked> {
     let mut words = vec![name.as_bytes().to_vec()];
     words.extend(all(args));
     if name == "srandmember" {
-        // The state machine is deterministic, so supply the random seed here.
-        words.push(RandomState::new().build_hasher().finish().cast_signed().to_string().into());
+        words.push(seed());
     }
     Some(Ok(if changes {
+        Word::Change(Change::Call(words))
+    } else {
+        Word::Ask(Question::Call(words))
+    }))
+}
+
+/// Returns a random seed, which the deterministic state machine cannot draw itself.
+fn seed() -> Vec<u8> {
+    RandomState::new().build_hasher().finish().cast_signed().to_string().into()
+}
+
+/// Passes the commands of feature level 1 to the state machine unparsed.
+fn added(name: &str, args: &[&[u8]], context: Context) -> Option<Asked> {
+    let is_write = table::added_writes(name, args.len() + 1)?;
+    let mut words = vec![name.as_bytes().to_vec()];
+    words.extend(all(args));
+    match name {
+        "publish" if context.is_in_cluster => {
+            return Some(Err("ERR PUBLISH requires `squall run raft-kv`".to_owned()));
+        }
+        "publish" => words.push(subscribers::receivers(args[0]).to_string().into()),
+        "hrandfield" | "zrandmember" | "lcs" => {
+            words.extend([seed(), if context.is_third { b"3" } else { b"2" }.to_vec()]);
+        }
+        _ => {}
+    }
+    Some(Ok(if is_write {
         Word::Change(Change::Call(words))
     } else {
         Word::Ask(Question::Call(words))
@@ -62,8 +100,6 @@ pub(super) fn wrong_arity(name: &str) -> String {
     format!("ERR wrong number of arguments for '{name}' command")
 }
 
-pub(super) const NO_SCRIPTS: &str = "ERR scripts are not supported, except for those that release \
-     or extend a lock by deleting a key or extending its expiry if it has the expected value";
 pub(super) const NO_INTEGER: &str = "ERR value is not an integer or out of range";
 pub(super) const SYNTAX: &str = "ERR syntax error";
 
@@ -71,7 +107,7 @@ pub(super) fn number(text: &[u8]) -> Result<i64, String> {
     integer(text).ok_or_else(|| NO_INTEGER.to_owned())
 }
 
-fn all(args: &[&[u8]]) -> Vec<Vec<u8>> {
+pub(super) fn all(args: &[&[u8]]) -> Vec<Vec<u8>> {
     args.iter().map(|arg| arg.to_vec()).collect()
 }
 
@@ -82,37 +118,11 @@ fn plain(name: &str, args: &[&[u8]]) -> Option<Asked> {
         ("cas", [key, expected, new]) => {
             Ok(Word::Cas { key: key.to_vec(), expected: expected.to_vec(), new: new.to_vec() })
         }
-        ("delifeq", [key, expected]) => Ok(del_if_eq(key, expected)),
-        ("eval", [script, b"1", key, args @ ..]) => run(script, key, args),
-        ("evalsha", [hash, rest @ ..]) if !rest.is_empty() => match (script::loaded(hash), rest) {
-            (None, _) => Err("NOSCRIPT No matching script. Please use EVAL.".to_owned()),
-            (Some(script), [b"1", key, args @ ..]) => run(&script, key, args),
-            (Some(_), _) => Err(NO_SCRIPTS.to_owned()),
-        },
-        ("eval", [_, _, ..]) => Err(NO_SCRIPTS.to_owned()),
+        ("delifeq", [key, expected]) => {
+            Ok(Word::DelIfEq { key: key.to_vec(), expected: expected.to_vec() })
+        }
         _ => return None,
     })
-}
-
-/// Translates a script that releases or extends a lock.
-fn run(script: &[u8], key: &[u8], args: &[&[u8]]) -> Asked {
-    let [token, rest @ ..] = args else { return Err(NO_SCRIPTS.to_owned()) };
-    match (script::deed(script, rest.get(1).copied()), rest) {
-        (Some(Deed::Release), _) => Ok(del_if_eq(key, token)),
-        (Some(Deed::Extend { adds, only_volatile }), [time, ..]) => {
-            let Expiry::After { ms, unix_ms } = expiry::after(time)? else {
-                return Err(NO_INTEGER.to_owned());
-            };
-            let (key, expected) = (key.to_vec(), token.to_vec());
-            let extend = Change::Extend { key, expected, ms, unix_ms, adds, only_volatile };
-            Ok(Word::Change(extend))
-        }
-        _ => Err(NO_SCRIPTS.to_owned()),
-    }
-}
-
-fn del_if_eq(key: &[u8], expected: &[u8]) -> Word {
-    Word::DelIfEq { key: key.to_vec(), expected: expected.to_vec() }
 }
 
 fn question(name: &str, args: &[&[u8]]) -> Option<Asked> {

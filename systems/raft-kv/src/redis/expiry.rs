@@ -78,7 +78,7 @@ fn now_ms() -> i64 {
 }
 
 /// Parses an expiry given in milliseconds from now.
-pub(super) fn after(time: &[u8]) -> Result<Expiry, String> {
+pub(crate) fn after(time: &[u8]) -> Result<Expiry, String> {
     positive("pexpire", Unit::MILLISECONDS, time)
 }
 

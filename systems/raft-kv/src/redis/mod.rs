@@ -4,9 +4,12 @@ mod commands;
 mod expiry;
 mod pipeline;
 mod replies;
+mod scripts;
+mod subscribers;
 mod subscriptions;
 mod transaction;
 
+use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
@@ -18,11 +21,12 @@ use squall_wire::resp::{Partial, Reply, read_request, write_reply};
 
 use crate::command_table as table;
 use crate::message::Word;
-use crate::script;
 use crate::slots::slot;
 use crate::words::Reply as Told;
-use commands::{NO_SCRIPTS, wrong_arity};
+use commands::{Context, wrong_arity};
+pub(crate) use expiry::after as expiry_after;
 use pipeline::{Followup, Pipeline};
+pub(crate) use scripts::{Script, replace_lock_scripts, translate_for_script, write_result};
 use subscriptions::Subscriptions;
 use transaction::{Handled, Session};
 
@@ -78,6 +82,18 @@ impl Door for Guarded {
 
     fn announce(&self, client: &Dialect, news: &Message<Word>, out: &mut Vec<u8>) {
         Redis.announce(client, news, out);
+    }
+
+    fn shared_version(&self) -> u64 {
+        Redis.shared_version()
+    }
+
+    fn share(&self, out: &mut Vec<u8>) {
+        Redis.share(out);
+    }
+
+    fn hear_shared(&self, member: usize, data: &[u8]) {
+        Redis.hear_shared(member, data);
     }
 
     fn full(&self) -> Vec<u8> {
@@ -219,6 +235,18 @@ impl Door for Redis {
         if let Message::Client(Word::Values(messages)) = news {
             client.subscriptions.tell(messages, client.is_third, out);
         }
+    }
+
+    fn shared_version(&self) -> u64 {
+        subscribers::version()
+    }
+
+    fn share(&self, out: &mut Vec<u8>) {
+        subscribers::encode(out);
+    }
+
+    fn hear_shared(&self, member: usize, data: &[u8]) {
+        subscribers::hear(member, data);
     }
 
     fn full(&self) -> Vec<u8> {
@@ -391,11 +419,13 @@ impl Dialect {
         let Some((name, args)) = parts.split_first() else {
             return Step::Say { used, bytes: Vec::new() };
         };
-        let name = String::from_utf8_lossy(name).to_ascii_lowercase();
+        let mut buffer = [0; NAME_BYTES];
+        let name = lowercase(name, &mut buffer);
         if knows.is_some() && !self.is_known && !WITHOUT_PASSWORD.contains(&&*name) {
             return self.say(used, Reply::Error("NOAUTH Authentication required."));
         }
-        match self.transaction.hear(&name, args, self.is_third) {
+        let context = Context { is_third: self.is_third, is_in_cluster: self.is_in_cluster };
+        match self.transaction.hear(&name, args, context) {
             Some(Handled::Reply(reply)) => return self.say(used, reply),
             Some(Handled::Error(text)) => return self.say(used, Reply::Error(&text)),
             Some(Handled::Local(local)) => {
@@ -412,9 +442,9 @@ impl Dialect {
         if let Some(bytes) = self.subscriptions.hear(&name, args, self.is_third) {
             return Step::Say { used, bytes };
         }
-        match commands::asked(&name, args) {
+        match commands::asked(&name, args, context) {
             Some(Ok(word)) => {
-                if name.starts_with('b') {
+                if name.starts_with('b') && !name.starts_with("bit") {
                     self.transaction.wait();
                 }
                 let is_read = matches!(word, Word::Get(_) | Word::Ask(_));
@@ -487,18 +517,15 @@ impl Dialect {
                 *self = Self { is_in_cluster: self.is_in_cluster, pipeline, ..Self::default() };
                 self.say(used, Reply::Simple("RESET"))
             }
-            ("ping" | "echo" | "auth" | "reset" | "sq.level", _) => {
-                self.say(used, Reply::Error(&wrong_arity(name)))
+            ("script", [_, rest @ ..]) => {
+                Step::Say { used, bytes: scripts::manage(&first, rest, self.is_third) }
             }
-            ("script", [_, script]) if first == "load" => {
-                // A script's behavior may depend on its last argument.
-                let is_known = [None, Some(&b"0"[..]), Some(b"1")]
-                    .into_iter()
-                    .any(|third| script::deed(script, third).is_some());
-                match is_known {
-                    true => self.say(used, Reply::Bulk(script::load(script).as_bytes())),
-                    false => self.say(used, Reply::Error(NO_SCRIPTS)),
-                }
+            ("pubsub", [_, rest @ ..]) => {
+                Step::Say { used, bytes: subscribers::describe(&first, rest) }
+            }
+            ("time", []) => Step::Say { used, bytes: scripts::time() },
+            ("ping" | "echo" | "auth" | "reset" | "sq.level" | "script" | "time", _) => {
+                self.say(used, Reply::Error(&wrong_arity(name)))
             }
             ("client", _) if ["setinfo", "setname"].contains(&&*first) => {
                 self.say(used, Reply::Simple("OK"))
@@ -584,6 +611,17 @@ impl Dialect {
         say(Reply::Array(0));
         Step::Say { used, bytes }
     }
+}
+
+/// Command names up to this length are converted without an allocation.
+const NAME_BYTES: usize = 24;
+
+fn lowercase<'b>(name: &[u8], buffer: &'b mut [u8; NAME_BYTES]) -> Cow<'b, str> {
+    let Some(lower) = buffer.get_mut(..name.len()) else {
+        return String::from_utf8_lossy(name).to_ascii_lowercase().into();
+    };
+    lower.iter_mut().zip(name).for_each(|(to, from)| *to = from.to_ascii_lowercase());
+    String::from_utf8_lossy(lower)
 }
 
 /// Returns the error message for an unknown command.

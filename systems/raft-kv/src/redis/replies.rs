@@ -76,6 +76,9 @@ fn collection(out: &mut Vec<u8>, reply: &Told, is_third: bool) {
             bulk(text.as_bytes(), out);
         }
     };
+    if let Some(encoded) = reply.as_encoded() {
+        return out.extend_from_slice(encoded);
+    }
     match reply {
         Told::Nothing => write_reply(out, Reply::Null, is_third),
         Told::NoList if is_third => write_reply(out, Reply::Null, is_third),
@@ -125,7 +128,8 @@ fn collection(out: &mut Vec<u8>, reply: &Told, is_third: bool) {
 pub(super) fn refused(refusal: &Refusal) -> String {
     let Refusal { code, text } = refusal;
     match *code {
-        _ if text.starts_with("MOVED ") || text.starts_with("CROSSSLOT ") => text.clone(),
+        _ if ["MOVED ", "CROSSSLOT "].iter().any(|it| text.starts_with(it)) => text.clone(),
+        code::TEMPORARILY_UNAVAILABLE if text.starts_with("BUSY ") => text.clone(),
         code::TEMPORARILY_UNAVAILABLE if text == squall_replica::OUT_OF_MEMORY => {
             "OOM command not allowed when used memory > 'maxmemory'.".to_owned()
         }

@@ -1,11 +1,11 @@
-//! Per-connection state for `SUBSCRIBE` and `PSUBSCRIBE`. Only keyspace notifications are
-//! published.
+//! Per-connection state for `SUBSCRIBE` and `PSUBSCRIBE`.
 
 use std::collections::BTreeSet;
 
 use squall_wire::resp::{Reply, write_reply};
 
 use super::commands::wrong_arity;
+use super::subscribers::count_subscriber;
 use crate::store::{PATTERN_BYTES_MAX, matches};
 
 /// Maximum number of channels per connection. The limit for patterns is lower, because every event
@@ -14,13 +14,31 @@ const CHANNELS_MAX: usize = 100_000;
 const PATTERNS_MAX: usize = 1_000;
 
 /// The channels and patterns that a connection subscribes to.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct Subscriptions {
     channels: BTreeSet<Vec<u8>>,
     patterns: BTreeSet<Vec<u8>>,
 }
 
+impl Clone for Subscriptions {
+    fn clone(&self) -> Self {
+        self.count_all(1);
+        Self { channels: self.channels.clone(), patterns: self.patterns.clone() }
+    }
+}
+
+impl Drop for Subscriptions {
+    fn drop(&mut self) {
+        self.count_all(-1);
+    }
+}
+
 impl Subscriptions {
+    fn count_all(&self, change: i64) {
+        self.channels.iter().for_each(|channel| count_subscriber(false, channel, change));
+        self.patterns.iter().for_each(|pattern| count_subscriber(true, pattern, change));
+    }
+
     pub(super) fn count(&self) -> usize {
         self.channels.len() + self.patterns.len()
     }
@@ -38,10 +56,12 @@ impl Subscriptions {
             ("subscribe" | "psubscribe" | "unsubscribe" | "punsubscribe", _) => {
                 self.change(name, args, is_third, &mut out);
             }
-            ("publish" | "spublish" | "ssubscribe", _) => {
-                let text = "ERR only keyspace notifications are supported: subscribe to \
-                     __keyspace@0__:KEY or __keyevent@0__:EVENT";
-                write_reply(&mut out, Reply::Error(text), is_third);
+            ("spublish" | "ssubscribe", _) => {
+                write_reply(
+                    &mut out,
+                    Reply::Error("ERR sharded channels are not supported"),
+                    is_third,
+                );
             }
             ("ping", [] | [_]) if only_listens => {
                 push(&mut out, &[b"pong", args.first().copied().unwrap_or_default()], 0, false);
@@ -82,10 +102,11 @@ impl Subscriptions {
         for channel in named {
             push(out, &[name.as_bytes()], 2, is_third);
             write_reply(out, channel.as_deref().map_or(Reply::Null, Reply::Bulk), is_third);
-            match channel {
-                Some(channel) if adds => set.insert(channel),
-                channel => set.remove(&channel.unwrap_or_default()),
-            };
+            let channel = channel.unwrap_or_default();
+            let is_new = if adds { set.insert(channel.clone()) } else { set.remove(&channel) };
+            if is_new {
+                count_subscriber(is_pattern, &channel, if adds { 1 } else { -1 });
+            }
             let count = i64::try_from(set.len() + others).unwrap_or(i64::MAX);
             write_reply(out, Reply::Integer(count), is_third);
         }

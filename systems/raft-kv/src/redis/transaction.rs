@@ -2,7 +2,7 @@
 
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
-use super::commands::{self, wrong_arity};
+use super::commands::{self, Context, wrong_arity};
 use super::pipeline::LocalReplies;
 use crate::message::Word;
 use crate::words::{Change, Question, Transaction};
@@ -47,7 +47,7 @@ pub(super) enum Handled {
 impl Session {
     /// Handles a command that controls or belongs to a transaction. Returns `None` for any other
     /// command.
-    pub(super) fn hear(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Option<Handled> {
+    pub(super) fn hear(&mut self, name: &str, args: &[&[u8]], context: Context) -> Option<Handled> {
         let error = |text: &str| Some(Handled::Error(text.to_owned()));
         match (name, args) {
             ("quit" | "reset", _) => None,
@@ -73,7 +73,7 @@ impl Session {
                 Some(Handled::Reply(Reply::Simple("OK")))
             }
             ("exec", _) => Some(self.exec()),
-            _ if self.open.is_some() => Some(self.queue(name, args, is_third)),
+            _ if self.open.is_some() => Some(self.queue(name, args, context)),
             ("unwatch", _) => {
                 self.watched.clear();
                 Some(Handled::Reply(Reply::Simple("OK")))
@@ -104,8 +104,8 @@ impl Session {
     /// Queues a command. An unknown command or a wrong number of arguments aborts the whole
     /// transaction. Other errors are reported in the command's position, and the remaining commands
     /// still run.
-    fn queue(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Handled {
-        let word = match commands::asked(name, args) {
+    fn queue(&mut self, name: &str, args: &[&[u8]], context: Context) -> Handled {
+        let word = match commands::asked(name, args, context) {
             Some(Ok(
                 Word::Ask(Question::Keys(_) | Question::Scan { .. })
                 | Word::Change(Change::Announce(_)),
@@ -124,9 +124,17 @@ impl Session {
         open.bytes += bytes + COMMAND_BYTES;
         let position = open.words.len() + open.local.len();
         let is_long = open.bytes > REQUEST_BYTES_MAX || position == COMMANDS_MAX;
-        if let Some(reply) = local_reply(name, args).filter(|_| !is_long) {
-            let mut bytes = Vec::new();
-            write_reply(&mut bytes, reply, is_third);
+        let mut bytes = Vec::new();
+        match (local_reply(name, args), &word) {
+            (Some(reply), _) => write_reply(&mut bytes, reply, context.is_third),
+            // As in Redis, this does not abort the transaction.
+            (None, Err(text)) if text.starts_with("NOSCRIPT") => {
+                write_reply(&mut bytes, Reply::Error(text), context.is_third);
+            }
+            (None, _) if name == "time" && args.is_empty() => bytes = super::scripts::time(),
+            (None, _) => {}
+        }
+        if !bytes.is_empty() && !is_long {
             open.local.push((position, bytes));
             return Handled::Reply(Reply::Simple("QUEUED"));
         }
@@ -180,7 +188,7 @@ impl Session {
 }
 
 /// Returns the reply to a command that is allowed in a transaction and does not involve the node.
-fn local_reply<'a>(name: &str, args: &[&'a [u8]]) -> Option<Reply<'a>> {
+pub(super) fn local_reply<'a>(name: &str, args: &[&'a [u8]]) -> Option<Reply<'a>> {
     match (name, args) {
         ("ping", []) => Some(Reply::Simple("PONG")),
         ("ping" | "echo", [text]) => Some(Reply::Bulk(text)),

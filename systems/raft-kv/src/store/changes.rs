@@ -8,11 +8,12 @@ use super::float::{self, FloatError};
 use super::questions::ANSWER_BYTES_MAX;
 use super::{Store, VALUE_BYTES_MAX, no_request, refused};
 use crate::message::Word;
+use crate::words::added::{EFFECTS, PUBLISH, writes_of};
 use crate::words::{Change, Classes, Expiry, Reply, Transaction, When};
 
 /// A transaction that adds more data than this is rolled back. The limit is the same on every
 /// replica, unlike the memory limit, so it can be enforced while the entry is applied.
-const TRANSACTION_GROWTH_MAX: usize = 256 << 20;
+pub(super) const TRANSACTION_GROWTH_MAX: usize = 256 << 20;
 
 impl Store {
     pub(super) fn execute(&mut self, command: &Word) -> Result<Word, Refusal> {
@@ -116,10 +117,7 @@ impl Store {
             Change::Expire { key, expiry, when } => Ok(self.expire(key, *expiry, *when)),
             Change::Extend { .. } => self.extend(change),
             Change::Ttl { key, in_ms } => Ok(Word::Number(self.left(key, *in_ms))),
-            Change::Call(words) => {
-                let reply = self.call(words)?;
-                Ok(Word::Reply(reply))
-            }
+            Change::Call(words) => self.call_by_name(words).map(Word::Reply),
             Change::Watch => {
                 self.watches.are_on = true;
                 Ok(Word::Watched(self.watches.now))
@@ -190,17 +188,7 @@ impl Store {
         let before = self.clone();
         let (mut left, mut results) = (ANSWER_BYTES_MAX, Vec::new());
         for word in &transaction.words {
-            let result = match word {
-                Word::Get(key) => self.text(key).map(|it| Word::Value(it.map(<[u8]>::to_vec))),
-                Word::Ask(question) => self.answer(question),
-                Word::Refuse(why) => Err(refused(why)),
-                Word::Exec(_) => Err(no_request()),
-                // Commands never block inside a transaction.
-                command => match self.execute(command) {
-                    Err(refusal) if refusal.code == code::NOT_YET => Ok(Word::Reply(Reply::NoList)),
-                    result => result,
-                },
-            };
+            let result = self.execute_nested(word);
             let Some(rest) = left.checked_sub(result.as_ref().map_or(0, answer_bytes)) else {
                 *self = before;
                 return Err(refused(
@@ -217,6 +205,38 @@ impl Store {
             results.push(result);
         }
         Ok(Word::Results(Some(results)))
+    }
+
+    /// Executes a command of a transaction or a script, where it never blocks.
+    pub(super) fn execute_nested(&mut self, word: &Word) -> Result<Word, Refusal> {
+        match word {
+            Word::Get(key) => self.text(key).map(|it| Word::Value(it.map(<[u8]>::to_vec))),
+            Word::Ask(question) => self.answer(question),
+            Word::Refuse(why) => Err(refused(why)),
+            Word::Exec(_) => Err(no_request()),
+            command => match self.execute(command) {
+                Err(refusal) if refusal.code == code::NOT_YET => Ok(Word::Reply(Reply::NoList)),
+                result => result,
+            },
+        }
+    }
+
+    /// Executes a command that is given as its words.
+    fn call_by_name(&mut self, words: &[Vec<u8>]) -> Result<Reply, Refusal> {
+        match words {
+            [name, reply, writes] if name == EFFECTS.as_bytes() => {
+                for write in writes_of(writes).map_err(|_| no_request())? {
+                    // The script has already seen the result, which is the same on every member.
+                    self.execute_nested(&write).ok();
+                }
+                Ok(Reply::encoded(reply.clone()))
+            }
+            [name, channel, message, count] if name == PUBLISH.as_bytes() => {
+                self.events.publish(channel, message);
+                Ok(Reply::Number(integer(count).unwrap_or(0)))
+            }
+            _ => self.call(words),
+        }
     }
 
     /// Returns whether the key's existence satisfies the `only_if` condition.
@@ -270,7 +290,12 @@ impl Store {
 
     /// Overwrites part of a value, padding it with zeros if it is too short. Returns the new
     /// length.
-    fn write(&mut self, key: &[u8], offset: usize, part: &[u8]) -> Result<Word, Refusal> {
+    pub(super) fn write(
+        &mut self,
+        key: &[u8],
+        offset: usize,
+        part: &[u8],
+    ) -> Result<Word, Refusal> {
         let value = self.text(key)?;
         let length = value.map_or(0, <[u8]>::len);
         let end = offset.saturating_add(part.len());

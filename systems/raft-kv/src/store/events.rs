@@ -36,6 +36,10 @@ impl Events {
         }
     }
 
+    pub(super) fn publish(&mut self, channel: &[u8], message: &[u8]) {
+        self.messages.extend([Some(channel.to_vec()), Some(message.to_vec())]);
+    }
+
     pub(super) fn take(&mut self) -> Option<Word> {
         (!self.messages.is_empty()).then(|| Word::Values(std::mem::take(&mut self.messages)))
     }
@@ -99,7 +103,22 @@ impl Store {
     /// Queues the notifications for a collection command.
     fn name_call(&mut self, words: &[Vec<u8>], keys: &[Vec<u8>]) {
         let name = String::from_utf8_lossy(&words[0]).to_lowercase();
-        let name = name.strip_prefix('b').unwrap_or(&name);
+        let has = |option: &str| {
+            words.iter().rev().take(3).any(|it| it.eq_ignore_ascii_case(option.as_bytes()))
+        };
+        let name = match name.as_str() {
+            "copy" => return self.events.add(b'g', "copy_to", &words[2]),
+            "setbit" | "bitfield" => return self.events.add(b'$', "setbit", &words[1]),
+            "bitop" if self.value(&words[2]).is_some() => {
+                return self.events.add(b'$', "set", &words[2]);
+            }
+            "bitop" => return self.events.add(b'g', "del", &words[2]),
+            "lmpop" | "blmpop" if has("left") => "lpop",
+            "lmpop" | "blmpop" => "rpop",
+            "zmpop" | "bzmpop" if has("min") => "zpopmin",
+            "zmpop" | "bzmpop" => "zpopmax",
+            name => name.strip_prefix('b').unwrap_or(name),
+        };
         let side = |at: usize| words[at].eq_ignore_ascii_case(b"left");
         let [pop, push] = match name {
             "lmove" => [side(3), side(4)],

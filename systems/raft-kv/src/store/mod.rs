@@ -14,6 +14,8 @@ mod collections;
 mod float;
 mod glob;
 mod questions;
+#[cfg(feature = "doors")]
+mod scripts;
 
 mod snapshot;
 
@@ -24,6 +26,7 @@ use squall_replica::groups::{Version, Versioned};
 use squall_replica::{Applied, Source, State, Table};
 
 use crate::message::Word;
+use crate::words::added::SCRIPT;
 use crate::words::{Expiry, Kind, Question};
 pub(crate) use changes::integer;
 #[cfg(feature = "doors")]
@@ -225,6 +228,23 @@ impl State for Store {
         }
     }
 
+    fn needs_evaluation(command: &Word) -> bool {
+        command.any(&|word| word.call(SCRIPT).is_some())
+    }
+
+    #[cfg(feature = "doors")]
+    fn evaluate(&self, at: Applied, command: &mut Word) -> squall_replica::Evaluation {
+        self.evaluate_scripts(at, command)
+    }
+
+    fn fork(&self) -> Option<Self> {
+        Some(self.clone())
+    }
+
+    fn is_unknown_to_older_members(command: &Word) -> bool {
+        command.is_added()
+    }
+
     fn answer_bytes(answer: &Word) -> usize {
         changes::answer_bytes(answer)
     }
@@ -246,6 +266,10 @@ impl State for Store {
 
     fn query(view: &Self, question: &Question) -> Result<Word, Refusal> {
         view.answer(question)
+    }
+
+    fn query_now(&self, question: &Question) -> Result<Word, Refusal> {
+        self.answer(question)
     }
 
     fn snapshot(view: &Self, sink: &mut dyn FnMut(&[u8])) {

@@ -12,6 +12,11 @@ pub(super) const ENTRY_BYTES: usize = 96;
 /// Commands on collections that add no data.
 const REMOVALS: &[&str] = &[
     "blmove",
+    "blmpop",
+    "bzmpop",
+    "lmpop",
+    "publish",
+    "zmpop",
     "blpop",
     "brpop",
     "brpoplpush",
@@ -82,6 +87,11 @@ pub(crate) fn only_removes(request: &Word) -> bool {
     }
 }
 
+/// Returns whether a command stores a result that can be as large as its source keys.
+fn copies(words: &[Vec<u8>]) -> bool {
+    words.first().is_some_and(|it| it.ends_with(b"store") || it == b"copy" || it == b"bitop")
+}
+
 impl Store {
     pub(super) fn data_bytes(&self) -> usize {
         let others = self.versions.len() + self.collections.heads.len();
@@ -96,11 +106,16 @@ impl Store {
                 let end = usize::try_from(*offset).ok().filter(|end| *end <= VALUE_BYTES_MAX);
                 end.unwrap_or(0).saturating_sub(self.value(key).map_or(0, <[u8]>::len))
             }
-            Word::Change(Change::Call(words))
-                if words.first().is_some_and(|it| it.ends_with(b"store")) =>
-            {
-                let sources = words.iter().skip(2).filter_map(|key| self.collections.head(key));
-                sources.map(|head| self.collections.sizes.of(head.number)).sum()
+            Word::Change(Change::Call(words)) if copies(words) => {
+                let size = |key: &Vec<u8>| match self.collections.head(key) {
+                    Some(head) => self.collections.sizes.of(head.number),
+                    None => self.value(key).map_or(0, <[u8]>::len),
+                };
+                words.iter().skip(if words[0] == b"copy" { 1 } else { 2 }).map(size).sum()
+            }
+            // A bit offset can extend a value to its maximum size.
+            _ if command.call("setbit").or_else(|| command.call("bitfield")).is_some() => {
+                VALUE_BYTES_MAX
             }
             Word::Change(Change::Call(words) | Change::MSet { pairs: words, .. }) => {
                 words.len() * ENTRY_BYTES

@@ -2,6 +2,7 @@
 //! member stops at a command that it does not recognize, so an existing command must never change
 //! its meaning.
 
+pub(crate) mod added;
 mod change;
 mod classes;
 mod question;

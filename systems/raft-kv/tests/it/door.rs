@@ -2,7 +2,8 @@
 //! from Redis 7.0.
 
 use squall_raft_kv::message::{Dialect, Redis, Word};
-use squall_replica::Message;
+use squall_raft_kv::state::Kv;
+use squall_replica::{Message, Service};
 use squall_tcp::{Door, Step};
 
 /// Sends the lines in order on one connection, and returns the result of each.
@@ -106,19 +107,22 @@ fn basic_commands_keep_their_original_encoding() {
 }
 
 #[test]
-fn lock_release_scripts_become_delifeq() {
+fn only_lock_scripts_run_while_a_member_is_older() {
+    let adapted = |line: &str| {
+        let step = Redis.decode(&mut Dialect::default(), format!("{line}\r\n").as_bytes());
+        let Step::Ask { request: Message::Client(mut word), .. } = step else { panic!("{line}") };
+        Kv::adapt_to_older_members(&mut word).ok().map(|()| word)
+    };
     let release = "\"if redis.call('get',KEYS[1])==ARGV[1] then return \
                    redis.call('del',KEYS[1]) else return 0 end\"";
-    let word = Word::DelIfEq { key: b"lock".to_vec(), expected: b"me".to_vec() };
-    let word = format!("{word:?}");
-    check(&[
-        ("DELIFEQ lock me", &word),
-        (&format!("EVAL {release} 1 lock me"), &word),
-        ("EVALSHA 0000000000000000000000000000000000000000 1 lock me", "-NOSCRIPT"),
-        ("EVAL \"return 1\" 0", "-ERR scripts are not supported"),
-        ("SCRIPT LOAD \"return 1\"", "-ERR scripts are not supported"),
-    ]);
+    let word = Some(Word::DelIfEq { key: b"lock".to_vec(), expected: b"me".to_vec() });
+    assert_eq!(adapted("DELIFEQ lock me"), word);
+    assert_eq!(adapted(&format!("EVAL {release} 1 lock me")), word);
     let heard = talk(&[&format!("SCRIPT LOAD {release}")]);
-    let hash = heard[0].lines().nth(1).unwrap().to_owned();
-    check(&[(&format!("EVALSHA {hash} 1 lock me"), &word)]);
+    let hash = heard[0].lines().nth(1).unwrap();
+    assert_eq!(adapted(&format!("EVALSHA {hash} 1 lock me")), word);
+    for added in ["EVAL \"return 1\" 0", "PUBLISH news hi", "SETBIT k 1 1"] {
+        assert_eq!(adapted(added), None, "{added}");
+    }
+    check(&[("EVALSHA 0000000000000000000000000000000000000000 1 lock me", "-NOSCRIPT")]);
 }

@@ -71,14 +71,13 @@ fn extend_scripts_add_to_or_replace_the_ttl() {
                  redis.call('pexpire', KEYS[1], time) return 1";
     assert_eq!(deed(both, Some(b"0")), extend(true, true));
     assert_eq!(deed(both, Some(b"1")), extend(false, true));
-    assert_eq!(deed(both, None), None);
 }
 
 #[test]
 fn a_loaded_script_is_found_by_its_hash() {
-    // The output of `printf 'return 1' | sha1sum`.
-    let hash = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
+    // The output of `printf 'return 71' | sha1sum`. No other test loads this script.
+    let hash = "06b555ee214f71a214c48a849fe0110dabba4a4d";
     assert_eq!(loaded(hash.as_bytes()), None);
-    assert_eq!(load(b"return 1"), hash);
-    assert_eq!(loaded(hash.to_uppercase().as_bytes()), Some(b"return 1".to_vec()));
+    assert_eq!(load(b"return 71"), hash);
+    assert_eq!(loaded(hash.to_uppercase().as_bytes()), Some(b"return 71".to_vec()));
 }

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
 /// Commands whose results are unordered.
-const WITHOUT_ORDER: &[&str] = &[
+pub(crate) const WITHOUT_ORDER: &[&str] = &[
     "keys",
     "scan",
     "hkeys",
@@ -19,6 +19,8 @@ const WITHOUT_ORDER: &[&str] = &[
     "spop",
     "srandmember",
     "zscan",
+    "hrandfield",
+    "zrandmember",
 ];
 
 pub(crate) type Request = Vec<Vec<u8>>;
@@ -85,6 +87,10 @@ impl Connection {
             }
             b':' if number > 0 && (name.ends_with("ttl") || name.ends_with("time")) => {
                 return b":a time".to_vec();
+            }
+            // Redis names the script's line even after a tail call.
+            b'-' if name.starts_with("eval") => {
+                answer.truncate(answer.windows(9).position(|it| it == b" script: ").unwrap_or(999));
             }
             _ => {}
         }

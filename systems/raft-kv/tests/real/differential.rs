@@ -10,9 +10,10 @@ use std::time::SystemTime;
 use squall_node::{Random, draw_key};
 
 use crate::collections;
-use crate::connection::{Connection, Request, name_of, words};
+use crate::connection::{Connection, Request, WITHOUT_ORDER, name_of, words};
 use crate::group::Group;
 use crate::redis_server::RedisServer;
+use crate::scripts;
 
 /// Default number of request sequences. `SQUALL_SEQUENCES` overrides it.
 const SEQUENCES: u64 = 60;
@@ -39,8 +40,12 @@ fn responses_match_redis() {
                 let parts: Vec<_> = requests[at].iter().map(|it| shown(it)).collect();
                 format!("{parts:?} {}", shown(&theirs[at]))
             };
+            // C leaves the conversion of 2^63 to an integer undefined. squall saturates.
+            let is_saturated =
+                name_of(request) == "eval" && ours[number] == b":9223372036854775807\r\n";
+            let wrapped = b":-9223372036854775808\r\n";
             assert!(
-                ours[number] == theirs[number],
+                ours[number] == theirs[number] || is_saturated && theirs[number] == wrapped,
                 "sequence {sequence}, {}: {}, and not as Redis:\n{}",
                 name_of(request),
                 shown(&ours[number]),
@@ -143,13 +148,34 @@ fn pick<'a, T>(random: &mut Random, from: &'a [T]) -> &'a T {
 /// `H`, `I`, `S` and `Z` are keys that usually hold hashes, lists, sets and sorted sets. `M` is a
 /// member and `R` is a score.
 fn draw(random: &mut Random) -> Request {
-    let line = match random.below(16) {
+    let line = match random.below(19) {
+        16 => return scripts::wrap(draw_once(random)),
+        17 | 18 => return draw_script(random),
         0 => pick(random, WRONG),
         1..=3 => pick(random, TIMED),
         4..=7 => pick(random, PLAIN),
         _ => pick(random, collections::REQUESTS),
     };
     fill(random, line)
+}
+
+/// Returns a request whose response has a fixed order, and no time.
+fn draw_once(random: &mut Random) -> Request {
+    loop {
+        let lines = *pick(random, &[PLAIN, collections::REQUESTS]);
+        let line = pick(random, lines);
+        let request = fill(random, line);
+        if !WITHOUT_ORDER.contains(&name_of(&request).as_str()) {
+            return request;
+        }
+    }
+}
+
+fn draw_script(random: &mut Random) -> Request {
+    let (source, arguments) = pick(random, scripts::SCRIPTS);
+    let mut request = fill(random, &format!("EVAL {arguments}"));
+    request.insert(1, source.as_bytes().to_vec());
+    request
 }
 
 fn fill(random: &mut Random, line: &str) -> Request {

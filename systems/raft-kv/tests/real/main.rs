@@ -12,9 +12,11 @@ mod connection;
 mod group;
 mod ports;
 mod redis_server;
+mod scripts;
 
 mod backup;
 mod blocking;
 mod differential;
 mod old_formats;
 mod outdated_files;
+mod publishing;

@@ -32,7 +32,7 @@ const FIELDS: &[(&str, &str)] = &[
 
 /// Formats the metrics. Numeric fields become gauges, and the fields in [`LABELS`] become labels of
 /// an info metric that is always 1.
-pub(super) fn text(status: &Status, subject: &Subject) -> String {
+pub(super) fn text(status: &Status, peers: &[(String, Option<u64>)], subject: &Subject) -> String {
     let (mut out, mut labels) = (String::new(), Vec::new());
     for (name, field) in &status.node.fields {
         let number = match field {
@@ -56,8 +56,14 @@ pub(super) fn text(status: &Status, subject: &Subject) -> String {
     resources(&mut out, subject);
     let name = "squall_messages_sent_total";
     writeln!(out, "# HELP {name} Messages sent to each member.\n# TYPE {name} counter").ok();
-    for (member, count) in subject.members.iter().zip(&status.sent) {
+    for ((member, _), count) in peers.iter().zip(&status.sent) {
         writeln!(out, "{name}{{to={member:?}}} {count}").ok();
+    }
+    let name = "squall_follower_lag_entries";
+    let help = "Committed entries that a follower lacks, in the groups that this member leads.";
+    writeln!(out, "# HELP {name} {help}\n# TYPE {name} gauge").ok();
+    for (member, lag) in peers.iter().filter_map(|(member, lag)| Some((member, (*lag)?))) {
+        writeln!(out, "{name}{{follower={member:?}}} {lag}").ok();
     }
     out
 }
@@ -106,9 +112,9 @@ mod tests {
         node.set("role", "leader");
         node.set("leads", "3 of 12");
         node.set("term", 7_u64);
-        let members = vec!["n1".to_owned(), "n2".to_owned()];
-        let subject = Subject { members, data: "/nonexistent".into(), memory_limit: Some(9) };
-        let text = text(&Status { node, sent: vec![0, 3] }, &subject);
+        let peers = [("n1".to_owned(), None), ("n2".to_owned(), Some(5))];
+        let subject = Subject { data: "/nonexistent".into(), memory_limit: Some(9) };
+        let text = text(&Status { node, sent: vec![0, 3] }, &peers, &subject);
         let samples: Vec<_> = text.lines().filter(|line| line.starts_with("squall_")).collect();
         let expected = [
             "squall_term 7",
@@ -117,6 +123,7 @@ mod tests {
             "squall_memory_limit_bytes 9",
             "squall_messages_sent_total{to=\"n1\"} 0",
             "squall_messages_sent_total{to=\"n2\"} 3",
+            "squall_follower_lag_entries{follower=\"n2\"} 5",
         ];
         assert_eq!(samples, expected);
     }

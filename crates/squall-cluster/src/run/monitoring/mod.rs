@@ -25,8 +25,6 @@ const WAITERS_MAX: usize = 4;
 
 /// The facts about a member that its status lacks.
 pub(super) struct Subject {
-    /// The names of all members.
-    pub(super) members: Vec<String>,
     pub(super) data: PathBuf,
     pub(super) memory_limit: Option<u64>,
 }
@@ -60,11 +58,18 @@ impl Monitor {
 
 impl Watched {
     async fn status(&self) -> Result<Status, (StatusCode, String)> {
+        self.ask(Handle::status).await
+    }
+
+    async fn ask<T: Send + 'static>(
+        &self,
+        question: fn(&Handle) -> Option<T>,
+    ) -> Result<T, (StatusCode, String)> {
         let ask = async {
             let permit = Arc::clone(&self.waiters).acquire_owned().await.ok()?;
             let handle = self.handle.clone();
             // This blocks until the member's next turn, and keeps the permit until then.
-            spawn_blocking(move || (handle.status(), permit).0).await.ok()?
+            spawn_blocking(move || (question(&handle), permit).0).await.ok()?
         };
         let status = timeout(STATUS_TIMEOUT, ask).await.ok().flatten();
         status.ok_or_else(|| unavailable("the member is not responding"))
@@ -85,5 +90,19 @@ async fn ready(State(watched): State<Arc<Watched>>) -> Reply {
 }
 
 async fn scrape(State(watched): State<Arc<Watched>>) -> Reply {
-    Ok(metrics::text(&watched.status().await?, &watched.subject))
+    let (status, peers) = watched.ask(|handle| Some((handle.status()?, peers(handle)?))).await?;
+    Ok(metrics::text(&status, &peers, &watched.subject))
+}
+
+/// Returns each member's name and, if it follows this member in some group, its lag.
+fn peers(handle: &Handle) -> Option<Vec<(String, Option<u64>)>> {
+    let members = handle.overview()?.list.members.into_iter();
+    let mut peers: Vec<_> = members.map(|member| (member.name, None)).collect();
+    let groups = crate::operations::status(handle).unwrap_or_default().groups;
+    for (member, lag) in groups.into_iter().flat_map(|group| group.lags) {
+        if let Some((_, sum)) = peers.get_mut(member.index()) {
+            *sum.get_or_insert(0) += lag;
+        }
+    }
+    Some(peers)
 }

@@ -17,6 +17,13 @@ impl Client {
     pub(super) async fn send_news(&mut self) -> Done {
         for at in 0..self.subscriptions.len() {
             self.send_messages(at).await?;
+            let seat = &mut self.subscriptions[at];
+            let (room, deleted) =
+                (Arc::clone(&seat.feed.room), seat.feed.deleted_since(&mut seat.deletions));
+            for sequence in if self.way == Dialect::Third { deleted } else { Vec::new() } {
+                let data = json!({ "room": &*room, "sequence": sequence });
+                self.say(&json!({ "type": "deleted", "data": data })).await?;
+            }
             if self.subscriptions[at].feed.people().changes != self.subscriptions[at].people.changes
             {
                 self.send_people(at).await?;

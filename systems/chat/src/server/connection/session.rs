@@ -11,6 +11,10 @@ use crate::server::tokens;
 impl Client {
     /// Claims a name for the client and subscribes it to its private messages after `last`.
     pub(super) async fn greet(&mut self, user: String, token: String, last: Option<u64>) -> Done {
+        let is_signed_in = self.signed_in.is_some();
+        if is_signed_in && *self.user != *user {
+            return self.refuse("Your name is set by your token", "forbidden").await;
+        }
         if *self.user == *user && self.way != Dialect::Third {
             return Ok(());
         }
@@ -26,7 +30,11 @@ impl Client {
         let claim = async {
             let part = self.hub.part(&own, None, 0).await?;
             let owner = (&*name, is_owned.then_some(&*token));
-            tokens::claim(&self.hub, owner, is_return, part.edition).await.map(|_| part.last)
+            match tokens::claim(&self.hub, owner, is_return, part.edition).await {
+                // A signed token outranks the name's own. The claim only registers the name.
+                Err(refusal) if !(is_signed_in && refusal.is_of_the_state()) => Err(refusal),
+                _ => Ok(part.last),
+            }
         };
         let newest = match claim.await {
             Ok(newest) => Ok(newest),
@@ -74,7 +82,7 @@ impl Client {
 
     /// Joins the lobby on behalf of a single-room client that posts without having joined.
     pub(super) async fn join_unasked(&mut self) -> Done {
-        if self.user.starts_with(GUEST) {
+        if self.user.starts_with(GUEST) && self.signed_in.is_none() {
             self.greet(ANONYMOUS.to_owned(), String::new(), None).await?;
         }
         self.join(LOBBY).await
@@ -140,6 +148,7 @@ impl Client {
     pub(super) async fn subscribe(&mut self, room: &str, cursor: u64) {
         let (feed, is_new) = self.hub.enter(room, &self.update_notify, &self.user);
         self.subscriptions.push(Subscription {
+            deletions: 0,
             feed,
             cursor,
             people: Arc::default(),

@@ -3,6 +3,7 @@
 //! A key that holds a collection also has an empty entry in the string table, so it is looked up,
 //! renamed and expired like any other key. A collection is deleted when it becomes empty.
 
+mod added;
 mod hashes;
 mod lists;
 mod sets;
@@ -16,6 +17,7 @@ use squall_node::Refusal;
 
 use super::questions::{ANSWER_BYTES_MAX, too_long};
 use super::{Store, refused};
+use crate::command_table::is_added;
 use crate::words::{Expiry, Kind, Reply};
 #[cfg(feature = "doors")]
 pub(crate) use commands::changes;
@@ -77,6 +79,7 @@ impl Store {
     pub(super) fn call(&mut self, words: &[Vec<u8>]) -> Result<Reply, Refusal> {
         let (name, args) = name_of(words)?;
         match name.as_bytes()[0] {
+            _ if is_added(name.as_bytes()) => self.change_added(&name, args),
             b'b' => self.take_waiting(&name, args),
             b'h' => self.change_hash(&name, args),
             b's' => self.change_set(&name, args),
@@ -89,6 +92,7 @@ impl Store {
     pub(super) fn look(&self, words: &[Vec<u8>]) -> Result<Reply, Refusal> {
         let (name, args) = name_of(words)?;
         match name.as_bytes()[0] {
+            _ if is_added(name.as_bytes()) => self.look_at_added(&name, args),
             b'h' => self.look_at_hash(&name, args),
             b's' => self.look_at_set(&name, args),
             b'z' => self.look_at_sorted(&name, args),
@@ -140,7 +144,7 @@ impl Store {
 fn name_of(words: &[Vec<u8>]) -> Result<(String, Args<'_>), Refusal> {
     let (name, args) = words.split_first().ok_or_else(super::no_request)?;
     let name = String::from_utf8_lossy(name).to_lowercase();
-    let is_known = commands::is_known(&name) && !args.is_empty();
+    let is_known = (commands::is_known(&name) || is_added(name.as_bytes())) && !args.is_empty();
     is_known.then_some((name, args)).ok_or_else(super::no_request)
 }
 

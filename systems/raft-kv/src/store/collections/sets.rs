@@ -10,7 +10,7 @@ use crate::words::{Kind, Reply};
 
 /// Maximum magnitude of a negative count in `SRANDMEMBER`. A longer reply would exceed the size
 /// limit.
-const REPEATS_MAX: i64 = 2_600_000;
+pub(super) const REPEATS_MAX: i64 = 2_600_000;
 
 /// A set operation: intersection, union or difference.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -21,7 +21,7 @@ fn by_score(member: &[u8], score: Score) -> Vec<u8> {
 }
 
 /// A member with its score.
-type Scored = (Vec<u8>, Score);
+pub(super) type Scored = (Vec<u8>, Score);
 
 /// A range of members.
 enum Span {
@@ -147,10 +147,9 @@ impl Store {
                 let Some(head) = self.collection(key, Kind::SortedSet)? else {
                     return Ok(Reply::List(Vec::new()));
                 };
-                let all = self.scored(head);
                 let found: Vec<Scored> = match name {
-                    "zpopmin" => all.into_iter().take(count).collect(),
-                    _ => all.into_iter().rev().take(count).collect(),
+                    "zpopmin" => self.scored_from(head, &[BY_SCORE]).take(count).collect(),
+                    _ => self.scored(head).into_iter().rev().take(count).collect(),
                 };
                 self.remove_members(key, head, found.iter().map(|(member, _)| member));
                 match found.first() {
@@ -174,6 +173,21 @@ impl Store {
             }
             _ => return Err(refused(SYNTAX)),
         })
+    }
+
+    /// Replaces a key with a sorted set of distinct members, and returns their number.
+    pub(super) fn store_sorted(&mut self, key: &[u8], members: &[Scored]) -> Reply {
+        self.remove(key);
+        if !members.is_empty() {
+            let head =
+                Head { count: members.len() as u64, ..self.collections.begin(Kind::SortedSet) };
+            for (member, score) in members {
+                self.collections.put(head, &by_score(member, *score), &[]);
+                self.collections.put(head, &by_member(member), &score.bytes());
+            }
+            self.keep(key, head);
+        }
+        number(members.len())
     }
 
     fn add_scores(&mut self, key: &[u8], rules: Rules, pairs: Args<'_>) -> Result<Reply, Refusal> {
@@ -216,7 +230,7 @@ impl Store {
         })
     }
 
-    fn score(&self, head: Head, member: &[u8]) -> Option<Score> {
+    pub(super) fn score(&self, head: Head, member: &[u8]) -> Option<Score> {
         let bytes = self.collections.get(head, &by_member(member))?;
         bytes.try_into().ok().map(Score::of_bytes)
     }
@@ -243,7 +257,7 @@ impl Store {
     }
 
     /// Returns all members, ordered by score.
-    fn scored(&self, head: Head) -> Vec<Scored> {
+    pub(super) fn scored(&self, head: Head) -> Vec<Scored> {
         self.scored_from(head, &[BY_SCORE]).collect()
     }
 
@@ -329,7 +343,7 @@ impl Store {
     }
 
     /// Executes `ZRANGE` or one of its older variants.
-    fn range(&self, name: &str, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
+    pub(super) fn range(&self, name: &str, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
         let [first, last, options @ ..] = args else { return Err(no_request()) };
         let mut by_score = name.ends_with("byscore");
         let mut by_text = name.ends_with("bylex");

@@ -5,6 +5,7 @@ use squall_node::{Refusal, hash_bytes};
 use squall_replica::not_yet;
 
 use super::super::{Store, no_request, refused};
+use super::added::MultiPop;
 use super::lists::is_left;
 use super::{Args, float, name_of};
 use crate::words::{Kind, Reply};
@@ -17,10 +18,18 @@ const WAIT_MS_MAX: f64 = 1e9;
 /// # Errors
 /// Fails if the last argument is not a valid timeout.
 pub(crate) fn waits(words: &[Vec<u8>]) -> Result<Option<(Vec<u64>, u64)>, Refusal> {
-    let is_waiting = words.first().is_some_and(|name| name.starts_with(b"b"));
-    let Some((seconds, rest)) = words.split_last().filter(|_| is_waiting) else { return Ok(None) };
-    let (name, keys) = name_of(rest)?;
-    let keys = if takes_keys(&name) { keys } else { keys.get(..1).unwrap_or_default() };
+    let (keys, seconds, kind) = match words {
+        [name, seconds, rest @ ..] if name == b"blmpop" || name == b"bzmpop" => {
+            let pop = MultiPop::parse(name == b"bzmpop", rest)?;
+            (pop.keys, seconds, pop.kind)
+        }
+        [name, rest @ .., seconds] if name.starts_with(b"b") && !name.starts_with(b"bit") => {
+            let (name, _) = name_of(&words[..words.len() - 1])?;
+            let keys = if takes_keys(&name) { rest } else { rest.get(..1).unwrap_or_default() };
+            (keys, seconds, awaited(&name))
+        }
+        _ => return Ok(None),
+    };
     let seconds = float(seconds).filter(|seconds| seconds.is_finite());
     let seconds = seconds.ok_or_else(|| refused("timeout is not a float or out of range"))?;
     if seconds < 0.0 {
@@ -29,7 +38,7 @@ pub(crate) fn waits(words: &[Vec<u8>]) -> Result<Option<(Vec<u64>, u64)>, Refusa
     let wait_ms = if seconds == 0.0 { WAIT_MS_MAX } else { (seconds * 1e3).ceil() };
     let wait_ms = std::time::Duration::from_secs_f64(wait_ms.min(WAIT_MS_MAX) / 1e3);
     let wait_ms = u64::try_from(wait_ms.as_millis()).unwrap_or(u64::MAX);
-    Ok(Some((keys.iter().map(|key| topic(key, awaited(&name))).collect(), wait_ms)))
+    Ok(Some((keys.iter().map(|key| topic(key, kind)).collect(), wait_ms)))
 }
 
 /// Returns the topic for clients that wait for `key` to hold this type.

@@ -1,0 +1,188 @@
+//! The rules for changing the member list.
+
+use std::net::SocketAddr;
+
+use squall_node::FEATURE_LEVEL;
+use squall_tcp::{Listed, MEMBERS_MAX, MemberList, Standing};
+
+use super::protocol::{Change, Error, Report};
+
+fn refuse<T>(text: String) -> Result<T, Error> {
+    Err(Error::Refused(text))
+}
+
+/// Returns whether other members can connect to an address.
+fn is_routable(address: &str) -> bool {
+    !address.parse::<SocketAddr>().is_ok_and(|it| it.ip().is_unspecified() || it.port() == 0)
+}
+
+impl Report {
+    /// Returns the list after a change, or `None` if it has been made already. The cluster needs
+    /// `members_min` members.
+    pub(super) fn changed(
+        &self,
+        change: &Change,
+        members_min: usize,
+    ) -> Result<Option<MemberList>, Error> {
+        let mut list = MemberList { version: self.list.version + 1, ..self.list.clone() };
+        match change {
+            Change::Add { name, address } => {
+                let is_same = |it: &Listed| (&it.name, &it.address) == (name, address);
+                if list.members.iter().any(|it| is_same(it) && it.standing == Standing::Active) {
+                    return Ok(None);
+                }
+                self.check_addition(name, address)?;
+                let (name, address) = (name.clone(), address.clone());
+                list.members.push(Listed { name, address, disk: 0, standing: Standing::Active });
+            }
+            Change::Join { name, disk } => match &mut list.members[self.find(name)?] {
+                Listed { standing: Standing::Leaving | Standing::Removed, .. } => {
+                    return refuse(format!("{name} was removed from the cluster"));
+                }
+                member if member.disk == *disk => return Ok(None),
+                member if member.disk == 0 => member.disk = *disk,
+                _ => {
+                    return refuse(format!(
+                        "{name} has already joined with another data directory. Check --data; if \
+                         that directory is lost, add --recover {name}"
+                    ));
+                }
+            },
+            Change::Leave { name } => {
+                let at = self.find(name)?;
+                if list.members[at].standing != Standing::Active {
+                    return Ok(None);
+                }
+                self.check_departure(at, members_min)?;
+                list.members[at].standing = Standing::Leaving;
+            }
+            Change::Remove { name } => match &mut list.members[self.find(name)?].standing {
+                Standing::Active => return refuse(format!("{name} is not leaving")),
+                Standing::Removed => return Ok(None),
+                standing @ Standing::Leaving => *standing = Standing::Removed,
+            },
+        }
+        self.check_members().map(|()| Some(list))
+    }
+
+    pub(super) fn find(&self, name: &str) -> Result<usize, Error> {
+        self.list.position(name).ok_or_else(|| {
+            let names: Vec<_> = self.current().map(|(_, member)| member.name.as_str()).collect();
+            Error::Refused(format!("unknown member {name}; the members are {}", names.join(", ")))
+        })
+    }
+
+    /// Returns the members that have not been removed, with their positions.
+    pub(super) fn current(&self) -> impl Iterator<Item = (usize, &Listed)> {
+        self.list.members.iter().enumerate().filter(|(_, it)| it.standing != Standing::Removed)
+    }
+
+    /// Checks that the present members allow any change.
+    fn check_members(&self) -> Result<(), Error> {
+        for (at, Listed { name, address, disk, .. }) in self.current() {
+            if *disk != 0 && self.levels[at] < FEATURE_LEVEL {
+                return refuse(format!("{name} runs an older version; upgrade it first"));
+            }
+            if !is_routable(address) {
+                return refuse(format!(
+                    "new members could not reach {name} at {address}; change it in --members"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_addition(&self, name: &str, address: &str) -> Result<(), Error> {
+        if let Some(member) = self.list.position(name).map(|at| &self.list.members[at]) {
+            return refuse(match member.standing {
+                Standing::Active => format!("{name} is already a member, at {}", member.address),
+                _ => format!("{name} was a member before, and names cannot be reused"),
+            });
+        }
+        if let Some((_, other)) = self.current().find(|(_, other)| other.address == address) {
+            return refuse(format!("{address} is the address of {}", other.name));
+        }
+        if !is_routable(address) {
+            return refuse(format!("the other members could not reach {name} at {address}"));
+        }
+        if self.list.members.len() >= MEMBERS_MAX {
+            return refuse(format!(
+                "the cluster has had {MEMBERS_MAX} members, which is the limit; restore a backup \
+                 into a new one"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Checks that the cluster stays available without a member.
+    fn check_departure(&self, leaving: usize, members_min: usize) -> Result<(), Error> {
+        let Listed { name, disk, .. } = &self.list.members[leaving];
+        let stays = |(at, it): &(usize, &Listed)| {
+            *at != leaving && it.standing == Standing::Active && it.disk != 0
+        };
+        let rest: Vec<_> = self.current().filter(stays).collect();
+        let down = rest.iter().filter(|(at, _)| !self.is_connected[*at]);
+        let down: Vec<_> = down.map(|(_, member)| member.name.as_str()).collect();
+        if *disk == 0 {
+            Ok(())
+        } else if rest.len() < members_min {
+            refuse(format!("{} needs {members_min} or more members; add one first", self.system))
+        } else if 2 * down.len() >= rest.len() {
+            let down = down.join(", ");
+            refuse(format!("without {name} there would be no majority; unreachable: {down}"))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn report(is_connected: [bool; 3]) -> Report {
+        let member = |number: u64| Listed {
+            name: format!("n{number}"),
+            address: format!("host{number}:1"),
+            disk: number,
+            standing: Standing::Active,
+        };
+        let list = MemberList { version: 0, founders: 3, members: (1..=3).map(member).collect() };
+        let (is_connected, levels) = (is_connected.to_vec(), vec![FEATURE_LEVEL; 3]);
+        Report { system: "store".into(), list, me: 0, is_connected, levels, groups: Vec::new() }
+    }
+
+    fn refusal(report: &Report, change: &Change, members_min: usize) -> String {
+        report.changed(change, members_min).expect_err("the change is refused").to_string()
+    }
+
+    #[test]
+    fn a_removal_must_leave_a_majority() {
+        let (report, leave) =
+            (report([true, true, false]), |name: &str| Change::Leave { name: name.into() });
+        assert!(refusal(&report, &leave("n2"), 1).ends_with("unreachable: n3"));
+        assert!(report.changed(&leave("n3"), 1).unwrap().is_some());
+        assert!(refusal(&report, &leave("n3"), 3).contains("add one first"));
+        assert!(refusal(&report, &leave("n7"), 1).ends_with("n1, n2, n3"));
+    }
+
+    #[test]
+    fn a_name_belongs_to_one_directory() {
+        let mut report = report([true; 3]);
+        let add = Change::Add { name: "n4".into(), address: "host4:1".into() };
+        let join = |disk| Change::Join { name: "n4".into(), disk };
+        for change in [add, join(7)] {
+            report.list = report.changed(&change, 1).unwrap().unwrap();
+            report.levels.push(FEATURE_LEVEL);
+            assert!(report.changed(&change, 1).unwrap().is_none());
+        }
+        assert!(refusal(&report, &join(8), 1).contains("--recover n4"));
+    }
+
+    #[test]
+    fn an_older_member_blocks_changes() {
+        let report = Report { levels: vec![FEATURE_LEVEL, 0, FEATURE_LEVEL], ..report([true; 3]) };
+        let add = Change::Add { name: "n4".into(), address: "host4:1".into() };
+        assert!(refusal(&report, &add, 1).starts_with("n2 runs an older version"));
+    }
+}

@@ -1,0 +1,19 @@
+//! Operations on a cluster of any system: membership changes, backups and restores.
+//!
+//! The commands connect to a member's own port, where a thread serves them through the node's
+//! control interface. Changes to the member list go through the log of group 0, which orders them.
+
+mod protocol;
+
+mod changes;
+mod server;
+
+mod backup;
+mod membership;
+mod session;
+
+pub use self::backup::{is_snapshot, restore, save, save_stopped};
+pub(crate) use self::membership::join;
+pub use self::membership::{MEMBER_EXAMPLES, MemberArgs, member};
+pub(crate) use self::server::{serve, status};
+pub use self::session::{ADDRESS_HINT, Session, TlsArgs};

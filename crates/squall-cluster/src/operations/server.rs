@@ -1,0 +1,177 @@
+//! Serves operators' commands inside a member's process.
+
+use std::sync::{Arc, OnceLock};
+use std::thread;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use squall_node::ActorId;
+use squall_replica::control::{self, Control, GroupStatus, Response, Status};
+use squall_tcp::{Channel, Handle, MemberList, Overview};
+
+use super::protocol::{Change, Error, Group, Report, Request, send_data, send_result};
+use crate::system::{Contents, Descriptor};
+
+/// Maximum number of connections that are served at once. Further ones are closed.
+const CONNECTIONS_MAX: usize = 16;
+/// The interval and the maximum number of checks while a majority has yet to respond.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const POLLS_MAX: usize = 1_000;
+/// Maximum size of a data frame. A larger piece is split.
+const FRAME_BYTES: usize = 4 << 20;
+
+struct Server {
+    system: Descriptor,
+    handle: Handle,
+    contents: Arc<OnceLock<Box<dyn Contents>>>,
+}
+
+/// Serves operators on background threads until the member stops.
+pub(crate) fn serve(
+    system: &Descriptor,
+    handle: Handle,
+    contents: Arc<OnceLock<Box<dyn Contents>>>,
+) {
+    let operators = handle.operators();
+    let server = Arc::new(Server { system: *system, handle, contents });
+    thread::spawn(move || {
+        for channel in operators.iter().filter(|_| Arc::strong_count(&server) <= CONNECTIONS_MAX) {
+            let server = Arc::clone(&server);
+            thread::spawn(move || server.serve(channel));
+        }
+    });
+}
+
+fn not_running() -> Error {
+    Error::Unavailable("the member is starting or stopping".to_owned())
+}
+
+fn no_majority() -> Error {
+    Error::Unavailable("a majority of the members did not respond".to_owned())
+}
+
+fn ask(handle: &Handle, group: u16, request: control::Request) -> Result<Response, Error> {
+    let control = handle.control(Control { group, request, response: None });
+    Ok(control.and_then(|control| control.response).ok_or_else(not_running)??)
+}
+
+/// Returns the status of a member's groups, or `None` unless it is running.
+pub(crate) fn status(handle: &Handle) -> Option<Status> {
+    match ask(handle, 0, control::Request::Status) {
+        Ok(Response::Status(status)) => Some(status),
+        _ => None,
+    }
+}
+
+impl Server {
+    fn serve(&self, mut channel: Channel) {
+        while let Ok(request) = channel.receive() {
+            let request = serde_json::from_slice(&request).map_err(Error::from);
+            let result = request.and_then(|request| self.execute(request, &mut channel));
+            if send_result(&mut channel, &result).is_err() {
+                return;
+            }
+        }
+    }
+
+    fn execute(&self, request: Request, channel: &mut Channel) -> Result<Value, Error> {
+        match request {
+            Request::Report => Ok(json!(self.report(status(&self.handle).unwrap_or_default())?)),
+            Request::Change(change) => self.change(&change).map(|list| json!(list)),
+            Request::Export(group) => {
+                let Response::Export(number) =
+                    ask(&self.handle, group, control::Request::BeginExport)?
+                else {
+                    return Err(not_running());
+                };
+                let result = self.export((group, number), channel);
+                // This fails only if the export is already gone.
+                ask(&self.handle, group, control::Request::EndExport(number)).ok();
+                result
+            }
+            Request::ExportContents => {
+                let contents = self.contents.get().ok_or_else(not_running)?;
+                Ok(contents
+                    .export(&mut |record| send_data(channel, record))
+                    .map(|()| Value::Null)?)
+            }
+        }
+    }
+
+    fn report(&self, status: Status) -> Result<Report, Error> {
+        let overview = self.handle.overview().ok_or_else(not_running)?;
+        let Overview { list, me, is_connected, levels } = overview;
+        let positions = |ids: &[ActorId]| ids.iter().map(|id| id.index()).collect();
+        let group = |group: GroupStatus| Group {
+            leader: group.leader.map(ActorId::index),
+            members: group.members.map(|it| (positions(&it.voters), positions(&it.learners))),
+        };
+        let (system, groups) = (self.system.name.to_owned(), status.groups.into_iter().map(group));
+        Ok(Report { system, list, me, is_connected, levels, groups: groups.collect() })
+    }
+
+    /// Proposes the changed list until a list with that change is committed, and spreads it.
+    fn change(&self, change: &Change) -> Result<MemberList, Error> {
+        let mut proposed = 0;
+        for _ in 0..POLLS_MAX {
+            let status = status(&self.handle).ok_or_else(not_running)?;
+            let (committed, list) = status.member_list.clone();
+            if committed < proposed {
+                thread::sleep(POLL_INTERVAL);
+                continue;
+            }
+            if committed > 0 {
+                let stored = self.handle.adopt(serde_json::from_slice(&list)?);
+                stored.ok_or_else(|| Error::Unavailable("cannot store the member list".into()))?;
+            }
+            let report = self.report(status)?;
+            let is_leader = report.groups.first().is_some_and(|it| it.leader == Some(report.me));
+            if report.list.version > committed || proposed == 0 && !is_leader {
+                return Err(Error::Unavailable("the leader has changed".to_owned()));
+            }
+            let members_min = self.system.layout.map_or(1, |layout| layout.copies);
+            let Some(list) = report.changed(change, members_min)? else { return Ok(report.list) };
+            if let Change::Remove { name } = change {
+                self.check_unneeded(&report, name)?;
+            }
+            proposed = list.version;
+            ask(&self.handle, 0, control::Request::Propose(proposed, serde_json::to_vec(&list)?))?;
+        }
+        Err(no_majority())
+    }
+
+    /// Checks that no group and no data depends on a member.
+    fn check_unneeded(&self, report: &Report, name: &str) -> Result<(), Error> {
+        let at = report.find(name)?;
+        let has_it = |group: &&Group| {
+            let members = group.members.as_ref();
+            members.is_none_or(|(voters, learners)| voters.contains(&at) || learners.contains(&at))
+        };
+        let text = match report.groups.iter().filter(has_it).count() {
+            0 if self.contents.get().map_or(Ok(false), |it| it.depend_on(at))? => {
+                format!("moving data away from {name}")
+            }
+            0 => return Ok(()),
+            _ if report.groups.len() == 1 => format!("removing the vote of {name}"),
+            count => format!("moving groups away from {name}: {count} left"),
+        };
+        Err(Error::InProgress(text))
+    }
+
+    fn export(&self, (group, number): (u16, u64), channel: &mut Channel) -> Result<Value, Error> {
+        let (mut last, mut polls) = (control::EntryId::default(), 0..POLLS_MAX);
+        loop {
+            match ask(&self.handle, group, control::Request::Export(number))? {
+                Response::Pending => {
+                    polls.next().ok_or_else(no_majority)?;
+                    thread::sleep(POLL_INTERVAL);
+                }
+                Response::Piece(entry, bytes) => {
+                    last = entry;
+                    bytes.chunks(FRAME_BYTES).try_for_each(|part| send_data(channel, part))?;
+                }
+                _ => return Ok(json!([last.term.0, last.index.0])),
+            }
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! An operator's connections to a cluster, which follow its leaders.
+
+use std::io;
+use std::path::PathBuf;
+use std::thread;
+use std::time::Duration;
+
+use clap::Args;
+use squall_node::FEATURE_LEVEL;
+use squall_tcp::{Channel, Security};
+use squall_terminal::exit::Failure;
+use squall_terminal::out::Status;
+
+use super::protocol::{Error, Report, Request, call};
+
+/// Advice for a user who has given some other address.
+pub const ADDRESS_HINT: &str = "--at takes a member's address from --members. Without that flag, \
+                                it is the member's client port plus 10000.";
+/// The interval between attempts, and their number while the cluster is unavailable.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+const ATTEMPTS_MAX: usize = 100;
+
+/// The credentials for members that use TLS with each other.
+#[derive(Debug, Args)]
+pub struct TlsArgs {
+    /// Use TLS, and trust the members' authority in this PEM file.
+    #[arg(long, value_name = "FILE", global = true, requires_all = ["member_cert", "member_key"])]
+    members_ca: Option<PathBuf>,
+    /// PEM file with a certificate from that authority.
+    #[arg(long, value_name = "FILE", global = true, requires = "members_ca")]
+    member_cert: Option<PathBuf>,
+    /// PEM file with the private key for --member-cert.
+    #[arg(long, value_name = "FILE", global = true, requires = "members_ca")]
+    member_key: Option<PathBuf>,
+}
+
+impl TlsArgs {
+    /// Loads the credentials, if any were given.
+    ///
+    /// # Errors
+    /// Fails if a file is unreadable or invalid.
+    pub fn load(&self) -> Result<Option<Security>, Failure> {
+        let (Some(ca), Some(cert), Some(key)) =
+            (&self.members_ca, &self.member_cert, &self.member_key)
+        else {
+            return Ok(None);
+        };
+        let security = Security::read(cert, key, ca);
+        security.map(Some).map_err(|error| Failure::configuration(error.to_string()))
+    }
+}
+
+/// A cluster, reached through one of its members.
+#[derive(Debug)]
+pub struct Session {
+    /// The known addresses, starting with the member that sent `report`.
+    addresses: Vec<String>,
+    security: Option<Security>,
+    pub(super) report: Report,
+}
+
+fn report(address: &str, security: Option<&Security>) -> io::Result<(Channel, Report)> {
+    let mut channel = Channel::connect(address, security)?;
+    let report = call(&mut channel, &Request::Report, &mut |_| Ok(()));
+    Ok((channel, report.map_err(|error| io::Error::other(error.to_string()))?))
+}
+
+impl Session {
+    /// Contacts the member at `HOST:PORT`.
+    ///
+    /// # Errors
+    /// Fails as [`Channel::connect`] does.
+    pub fn open(address: &str, security: Option<Security>) -> io::Result<Self> {
+        let (_, report) = report(address, security.as_ref())?;
+        Ok(Self { addresses: vec![address.to_owned()], security, report })
+    }
+
+    /// Like [`Session::open`], with advice on failure.
+    ///
+    /// # Errors
+    /// Fails if the member cannot be reached.
+    pub fn connect(address: &str, security: Option<Security>) -> Result<Self, Failure> {
+        Self::open(address, security)
+            .map_err(|error| Failure::input_output(format!("{address}: {error}\n{ADDRESS_HINT}")))
+    }
+
+    /// Connects to the first known member, and updates the report.
+    fn refresh(&mut self) -> Result<Channel, Error> {
+        for (_, member) in self.report.current() {
+            if member.disk != 0 && !self.addresses.contains(&member.address) {
+                self.addresses.push(member.address.clone());
+            }
+        }
+        let address = &self.addresses[0];
+        let found = report(address, self.security.as_ref());
+        let (channel, report) =
+            found.map_err(|why| Error::Unavailable(format!("{address}: {why}")))?;
+        self.report = report;
+        Ok(channel)
+    }
+
+    /// Connects to the leader of a group.
+    pub(super) fn leader(&mut self, group: u16) -> Result<Channel, Error> {
+        let channel = self.refresh()?;
+        let Report { groups, list, me, is_connected, levels, .. } = &self.report;
+        let leader = groups.get(usize::from(group)).and_then(|group| group.leader);
+        if leader == Some(*me) {
+            return Ok(channel);
+        }
+        let is_old = |at| is_connected.get(at) == Some(&true) && levels[at] < FEATURE_LEVEL;
+        if let Some(at) = leader.filter(|at| is_old(*at)) {
+            let name = &list.members[at].name;
+            return Err(Error::Refused(format!("{name} runs an older version; upgrade it first")));
+        }
+        let leader = leader.and_then(|leader| list.members.get(leader));
+        let address =
+            leader.ok_or_else(|| Error::Unavailable("there is no leader".into()))?.address.clone();
+        self.addresses.retain(|other| *other != address);
+        self.addresses.insert(0, address);
+        self.refresh()
+    }
+
+    /// Runs `act` on a group's leader, and repeats it while it may still succeed.
+    pub(super) fn retry<T>(
+        &mut self,
+        group: u16,
+        act: &mut dyn FnMut(&mut Channel) -> Result<T, Error>,
+    ) -> Result<T, Failure> {
+        let (mut attempts, mut status) = (0, Status::new());
+        let result = loop {
+            match self.leader(group).and_then(|mut channel| act(&mut channel)) {
+                Ok(done) => break Ok(done),
+                Err(Error::Refused(why)) => break Err(Failure::configuration(why)),
+                Err(Error::Unavailable(why)) if attempts == ATTEMPTS_MAX => {
+                    break Err(Failure::input_output(format!("the cluster is unavailable: {why}")));
+                }
+                Err(Error::Unavailable(_)) => {
+                    attempts += 1;
+                    self.addresses.rotate_left(1);
+                }
+                Err(Error::InProgress(what)) => {
+                    attempts = 0;
+                    status.set(&what);
+                }
+            }
+            thread::sleep(RETRY_DELAY);
+        };
+        status.clear();
+        result
+    }
+}

@@ -1,0 +1,30 @@
+//! The facts about a cluster that can change while a node runs.
+
+use alloc::vec::Vec;
+
+use crate::ActorId;
+
+/// The feature level of this version. Versions at level 0 cannot read the log entries of scripts,
+/// membership changes and the other features of level 1.
+pub const FEATURE_LEVEL: u32 = 1;
+
+/// The state of a cluster's member list. Members are only ever appended to the list, so an ID is
+/// never reused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Cluster {
+    /// Number of changes that operators have made to the list.
+    pub version: u64,
+    /// Number of founding members, which come first in the list.
+    pub founders: usize,
+    /// The members that are leaving or have been removed.
+    pub retired: Vec<ActorId>,
+    /// The highest [feature level](FEATURE_LEVEL) that all members support.
+    pub level: u32,
+}
+
+impl Default for Cluster {
+    /// Returns a cluster that has never changed, and whose members all run this version.
+    fn default() -> Self {
+        Self { version: 0, founders: usize::MAX, retired: Vec::new(), level: FEATURE_LEVEL }
+    }
+}

@@ -1,0 +1,118 @@
+//! A blocking connection between an operator's tool and a member's port.
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::{TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
+use rustls::{Connection as Tls, Stream};
+
+use crate::frame;
+use crate::secure::Security;
+
+/// The first frame, and the member's response. The blank line makes an HTTP or Redis server respond
+/// at once if it is contacted by mistake.
+pub(crate) const GREETING: &[u8] = b"squallop\r\n\r\n";
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Timeout of each read and write. It exceeds the time for which a member retries a request.
+const TIMEOUT: Duration = Duration::from_secs(60);
+const READ_BYTES: usize = 256 << 10;
+
+/// A connection that carries frames of up to 16 MiB in both directions.
+#[derive(Debug)]
+pub struct Channel {
+    socket: TcpStream,
+    tls: Option<Box<Tls>>,
+    input: Vec<u8>,
+}
+
+impl Channel {
+    /// Connects to the member port at `HOST:PORT`.
+    ///
+    /// # Errors
+    /// Returns [`ErrorKind::InvalidData`] if something else listens there or the handshake fails.
+    pub fn connect(address: &str, security: Option<&Security>) -> io::Result<Self> {
+        let mut socket = Err(io::Error::other("host not found"));
+        for address in address.to_socket_addrs()? {
+            socket = socket.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT));
+        }
+        let tls = security.map(|it| it.link(address)).transpose()?.map(Box::new);
+        let mut channel = Self { socket: socket?, tls, input: Vec::new() };
+        channel.set_timeout(CONNECT_TIMEOUT)?;
+        let why = match channel.send(GREETING).and_then(|()| channel.receive()) {
+            Ok(reply) if reply == GREETING => {
+                return channel.set_timeout(TIMEOUT).map(|()| channel);
+            }
+            Err(error) if error.get_ref().is_some_and(|it| it.is::<rustls::Error>()) => {
+                format!("TLS: {error}")
+            }
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
+                "no response".to_owned()
+            }
+            _ => "this is not a member's address from --members, or the member requires TLS or \
+                  runs an older version"
+                .to_owned(),
+        };
+        Err(io::Error::new(ErrorKind::InvalidData, why))
+    }
+
+    /// Takes over a connection whose greeting has been read.
+    pub(crate) fn accepted(socket: TcpStream, tls: Option<Box<Tls>>) -> io::Result<Self> {
+        socket.set_nonblocking(false)?;
+        let mut channel = Self { socket, tls, input: Vec::new() };
+        channel.set_timeout(TIMEOUT)?;
+        // This does not block, because nothing else has been sent yet.
+        channel.send(GREETING).map(|()| channel)
+    }
+
+    fn set_timeout(&self, timeout: Duration) -> io::Result<()> {
+        self.socket.set_nodelay(true)?;
+        self.socket.set_read_timeout(Some(timeout))?;
+        self.socket.set_write_timeout(Some(timeout))
+    }
+
+    fn with<T>(&mut self, act: impl FnOnce(&mut dyn Duplex) -> T) -> T {
+        match self.tls.as_deref_mut() {
+            None => act(&mut self.socket),
+            Some(Tls::Client(tls)) => act(&mut Stream::new(tls, &mut self.socket)),
+            Some(Tls::Server(tls)) => act(&mut Stream::new(tls, &mut self.socket)),
+        }
+    }
+
+    /// Sends one frame.
+    ///
+    /// # Errors
+    /// Fails if the connection does, or if the frame is too long.
+    pub fn send(&mut self, payload: &[u8]) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        frame::put(&mut bytes, |out| out.extend_from_slice(payload));
+        if bytes.is_empty() {
+            return Err(io::Error::other("the frame is too long"));
+        }
+        self.with(|stream| stream.write_all(&bytes).and_then(|()| stream.flush()))
+    }
+
+    /// Waits for the next frame.
+    ///
+    /// # Errors
+    /// Fails if the connection does, or if it carries anything but frames.
+    pub fn receive(&mut self) -> io::Result<Vec<u8>> {
+        let mut buffer = vec![0; READ_BYTES];
+        loop {
+            if let Some((payload, used)) = frame::next(&self.input).map_err(io::Error::other)? {
+                let payload = payload.to_vec();
+                self.input.drain(..used);
+                return Ok(payload);
+            }
+            match self.with(|stream| stream.read(&mut buffer)) {
+                Ok(0) => return Err(io::Error::other("the member closed the connection")),
+                Ok(count) => self.input.extend_from_slice(&buffer[..count]),
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+}
+
+trait Duplex: Read + Write {}
+
+impl<T: Read + Write> Duplex for T {}

@@ -1,0 +1,194 @@
+//! Changes to the member list and to the members' feature levels, which spread in notices.
+
+use std::any::Any;
+
+use mio::Token;
+use squall_node::{Disk, DiskError, EventNo, FEATURE_LEVEL, Moment};
+
+use super::{LINKS, Runtime};
+use crate::channel::Channel;
+use crate::connection::Connection;
+use crate::frame::{Hello, Notice};
+use crate::handle::Overview;
+use crate::links::Link;
+use crate::list::{MemberList, Standing, Stored};
+use crate::options::Peer;
+use crate::system::wall_ns;
+
+/// The cell with the last value of [`Levels::common`].
+const LEVEL: &str = "level";
+
+/// The members' feature levels.
+#[derive(Debug)]
+pub(super) struct Levels {
+    /// The level in each member's latest hello.
+    heard: Vec<Option<u32>>,
+    /// The level of the members that have not sent one, according to the disk or another member.
+    assumed: u32,
+    /// The highest level that all members support.
+    pub(super) common: u32,
+}
+
+impl Levels {
+    /// A directory without a group has no log entries, and learns the level before it gets any.
+    pub(super) fn load(disk: &mut dyn Disk, is_new: bool) -> Result<Self, DiskError> {
+        let stored = disk.get(LEVEL)?.and_then(|cell| cell.try_into().ok()).map(u32::from_le_bytes);
+        let common = stored.unwrap_or(if is_new { FEATURE_LEVEL } else { 0 }).min(FEATURE_LEVEL);
+        if stored.is_none() && is_new {
+            disk.put(LEVEL, &common.to_le_bytes())?;
+        }
+        Ok(Self { heard: Vec::new(), assumed: common, common })
+    }
+
+    pub(super) fn of(&self, member: usize) -> u32 {
+        self.heard.get(member).copied().flatten().unwrap_or(self.assumed)
+    }
+}
+
+impl Runtime<'_> {
+    /// Returns the hello for member `to`.
+    pub(super) fn hello(&self, to: usize) -> Hello {
+        let notice = Notice {
+            level: FEATURE_LEVEL,
+            common_level: self.peers.levels.common,
+            origin: self.directory.origin,
+            list: Some(self.peers.list.clone()).filter(|list| list.version > 0),
+        };
+        Hello { notice, ..self.directory.hello(self.peers.cluster, to) }
+    }
+
+    /// Brings the links and the node in line with the member list and the levels.
+    pub(super) fn reconfigure(&mut self) {
+        let (me, count) = (self.options.me, self.peers.list.members.len());
+        for member in &self.peers.list.members[self.options.members.len()..] {
+            let (name, address) = (member.name.clone(), member.address.clone());
+            self.options.members.push(Peer { name, address });
+        }
+        self.peers.lives.resize(count, 0);
+        self.handles.sent.resize(count, 0);
+        for at in self.peers.links.len()..count {
+            let address = self.options.members[at].address.clone();
+            let is_linked = at != me && !self.peers.list.is_removed(at);
+            let mut link = is_linked.then(|| Link::new(address, Token(LINKS + at), self.hello(at)));
+            link.iter_mut().for_each(|link| link.expect_from(self.now()));
+            if let (Some(link), Some(security)) = (&mut link, &self.handles.security) {
+                link.secure(security.clone());
+            }
+            self.peers.links.push(link);
+        }
+        // A member that has not joined yet has applied nothing.
+        let has_data = |at: &usize| self.directory.group == 0 || self.directory.disks[*at] != 0;
+        let others = (0..count).filter(|at| self.peers.links[*at].is_some()).filter(has_data);
+        let common = others.map(|at| self.peers.levels.of(at)).fold(FEATURE_LEVEL, u32::min);
+        if std::mem::replace(&mut self.peers.levels.common, common) != common {
+            // If this is lost, the next hellos correct it.
+            self.disk.store.put(LEVEL, &common.to_le_bytes()).ok();
+            self.disk.written = Some(self.now());
+        }
+        let names: Vec<_> = self.options.members.iter().map(|peer| peer.name.as_str()).collect();
+        self.driver.reconfigure(&names, self.peers.list.cluster(common));
+        self.introduce();
+    }
+
+    /// Records the levels in a member's notice. Only news from a hello is passed on, so that
+    /// notices cannot circulate.
+    pub(super) fn hear_levels(&mut self, from: usize, notice: &Notice, is_hello: bool) {
+        let levels = &mut self.peers.levels;
+        levels.heard.resize(self.peers.links.len(), None);
+        levels.heard[from] = Some(notice.level);
+        // An older member knows nothing about the others.
+        if notice.level > 0 {
+            levels.assumed = notice.common_level;
+        }
+        let before = levels.common;
+        self.reconfigure();
+        if is_hello && (self.peers.levels.common != before || self.peers.list.version > 0) {
+            self.notify();
+        }
+    }
+
+    /// Sends the current notice to the members that can read it.
+    fn notify(&mut self) {
+        let stamp = self.time.clock.tick(wall_ns());
+        for (at, link) in self.peers.links.iter_mut().enumerate() {
+            if let Some(link) = link.as_mut().filter(|_| self.peers.levels.of(at) > 0) {
+                link.notify(stamp);
+            }
+        }
+    }
+
+    /// Stores and spreads a member list, unless this member has a later version.
+    pub(super) fn adopt(&mut self, list: &MemberList) -> Result<(), String> {
+        if list.version <= self.peers.list.version {
+            return Ok(());
+        }
+        let names = self.options.members.iter().map(|peer| &peer.name);
+        let listed = list.members.iter().map(|member| &member.name).take(names.len());
+        if !list.is_valid() || !listed.eq(names) {
+            return Err("the cluster's member list does not match --members".to_owned());
+        }
+        let stored = Stored { disk: self.directory.number, list: Some(list.clone()) };
+        let written = stored.write(&self.options.data);
+        written.map_err(|error| format!("cannot store the member list: {error}"))?;
+        for (at, member) in list.members.iter().enumerate() {
+            let before = self.peers.list.members.get(at).map(|it| it.standing);
+            let change = match member.standing {
+                same if before == Some(same) => continue,
+                Standing::Active => "was added to",
+                Standing::Leaving => "is leaving",
+                Standing::Removed => "was removed from",
+            };
+            (self.options.remark)(&format!("{} {change} the cluster", member.name));
+        }
+        self.peers.list = list.clone();
+        self.directory.follow(list);
+        self.reconfigure();
+        self.notify();
+        let now = self.now();
+        for at in (0..list.members.len()).filter(|at| list.is_removed(*at)) {
+            // The notice makes a removed member stop.
+            self.peers.links[at].take().map(|mut link| link.flush(now));
+            self.drop_connections_of(at);
+        }
+        self.reconfigure();
+        Ok(())
+    }
+
+    pub(super) fn overview(&self) -> Overview {
+        let (mut list, me, now) = (self.peers.list.clone(), self.options.me, self.now());
+        for (at, member) in list.members.iter_mut().enumerate() {
+            member.address.clone_from(&self.options.members[at].address);
+            if self.directory.group != 0 {
+                member.disk = self.directory.disks[at];
+            }
+        }
+        let links = self.peers.links.iter().enumerate();
+        let is_connected =
+            links.map(|(at, link)| at == me || link.as_ref().is_some_and(|it| it.is_up(now)));
+        let level = |at| if at == me { FEATURE_LEVEL } else { self.peers.levels.of(at) };
+        let levels = (0..list.members.len()).map(level).collect();
+        Overview { list, me, is_connected: is_connected.collect(), levels }
+    }
+
+    /// Passes an operator's request to the node.
+    pub(super) fn control(&mut self, request: &mut dyn Any) {
+        if self.has_started {
+            self.time.events += 1;
+            let (now, wall, lineage) =
+                (self.now(), wall_ns(), self.time.key.child(self.time.events));
+            let moment = Moment { now, wall, event: EventNo(self.time.last_event), lineage };
+            self.driver.control(moment, request, &mut self.disk.store, &mut self.fx);
+        }
+    }
+
+    /// Passes an operator's connection to the thread that serves them.
+    pub(super) fn hand_off(&self, connection: Connection) {
+        let (mut stream, tls) = connection.into_parts();
+        if let Some(operators) = &self.handles.operators
+            && self.poll.registry().deregister(&mut stream).is_ok()
+            && let Ok(channel) = Channel::accepted(stream.into(), tls)
+        {
+            operators.try_send(channel).ok();
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! The data directory of a member that is not running, for backups and restores.
+
+use std::path::Path;
+
+use squall_disk::{DirectoryLock, FileDevice, Store};
+use squall_node::{Disk, DiskError};
+
+use crate::directory::{FIRST_SYSTEM, IDENTITY, ORIGIN, SYSTEM, identity, take};
+use crate::list::MemberList;
+use crate::options::ServeError;
+
+/// A locked data directory.
+#[derive(Debug)]
+pub struct Stopped {
+    store: Store<FileDevice>,
+    _lock: DirectoryLock,
+    /// The system that the data belongs to.
+    pub system: String,
+    /// The member's position in the member list.
+    pub me: usize,
+}
+
+impl Stopped {
+    /// Opens an existing directory.
+    ///
+    /// # Errors
+    /// Fails if the member is running, or if this is not a member's directory.
+    pub fn open(data: &Path) -> Result<Self, ServeError> {
+        let foreign = || {
+            let path = data.display();
+            ServeError::Foreign(format!("{path} is not the data directory of one member"))
+        };
+        if !data.join("LOCK").is_file() {
+            return Err(foreign());
+        }
+        let (_lock, mut store) = (take(data)?, Store::new(FileDevice::open(data)?));
+        let mut text = |cell| -> Result<_, DiskError> {
+            Ok(store.get(cell)?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+        };
+        let (owner, system) = (text(IDENTITY)?.ok_or_else(foreign)?, text(SYSTEM)?);
+        let (name, names) = owner.split_once(" of ").ok_or_else(foreign)?;
+        let me = match MemberList::load(data)? {
+            Some(list) => list.position(name),
+            None => names.replace(" and ", ",").split(',').position(|it| it == name),
+        };
+        let system = system.unwrap_or_else(|| FIRST_SYSTEM.to_owned());
+        Ok(Self { store, _lock, system, me: me.ok_or_else(foreign)? })
+    }
+
+    /// Creates the directory of founder `me` of a new cluster. The founders accept each other only
+    /// if they have the same `origin`, which identifies the backup.
+    ///
+    /// # Errors
+    /// Fails if the directory cannot be written.
+    pub fn create(
+        data: &Path,
+        system: &str,
+        (names, me): (&[String], usize),
+        origin: u64,
+    ) -> Result<Self, ServeError> {
+        let (_lock, mut store) = (take(data)?, Store::new(FileDevice::open(data)?));
+        store.put(SYSTEM, system.as_bytes())?;
+        store.put(IDENTITY, identity(&names[me], names, names.len()).as_bytes())?;
+        store.put(ORIGIN, &origin.to_le_bytes())?;
+        Ok(Self { store, _lock, system: system.to_owned(), me })
+    }
+
+    /// Returns the member's files.
+    pub fn disk(&mut self) -> &mut dyn Disk {
+        &mut self.store
+    }
+
+    /// Makes all writes durable. Until then, they are held in memory.
+    ///
+    /// # Errors
+    /// Fails if the disk does.
+    pub fn sync(&mut self) -> Result<(), DiskError> {
+        self.store.sync()?;
+        self.store.remember()?;
+        self.store.sync()
+    }
+}

@@ -1,0 +1,82 @@
+//! Membership changes, backups and restores, and the commands of `docs/operations.md`.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::members::{Cluster, free_port, until};
+use crate::queue::is_there;
+use crate::running::each;
+use crate::shell::{SQUALL, Shell};
+use crate::starters::succeeds;
+
+const DRILL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../testscripts/operations/drill.py");
+
+#[test]
+fn every_system_is_resized_and_restored_under_load() {
+    if is_there("python3 -c 'import boto3, redis'") {
+        each(&["raft-kv chat queue", "store", "files"].map(str::to_owned), |systems| {
+            let line = format!("python3 '{DRILL}' --bin '{SQUALL}' {systems}");
+            assert!(succeeds(&line, &Shell::new().path("")));
+        });
+    }
+}
+
+#[test]
+fn documented_commands_work() {
+    let page = include_str!("../../../docs/operations.md");
+    let blocks = page.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
+    let mut script: String = blocks.collect();
+    for port in [7000, 7100, 9100].into_iter().flat_map(|base| base + 1..=base + 5) {
+        script = script.replace(&format!(":{port}"), &format!(":'{}'", free_port()));
+    }
+    let (shell, folder) = (Shell::new(), Path::new(SQUALL).parent().unwrap().display());
+    let prelude = format!("PATH='{folder}':$PATH\ntrap 'kill $(jobs -p) || true' EXIT\n");
+    fs::write(shell.path("walkthrough.sh"), prelude + &script).unwrap();
+    assert!(succeeds("timeout 300 bash -ex walkthrough.sh", &shell.path("")));
+}
+
+#[test]
+fn a_damaged_backup_restores_nothing() {
+    let cluster = Cluster::started(1);
+    cluster.ask(0, &[b"SET", b"key", b"value"]);
+    let shell = &cluster.shell;
+    shell.run(&format!("backup whole --at {}", cluster.members[0].peers)).assert_code(0);
+    let whole = fs::read(shell.path("whole")).unwrap();
+    let mut flipped = whole.clone();
+    flipped[whole.len() / 2] ^= 1;
+    for damaged in [&flipped[..], &whole[..whole.len() - 1], &whole[..whole.len() / 2]] {
+        fs::write(shell.path("damaged"), damaged).unwrap();
+        shell.run("restore damaged --data new").assert_code(65);
+        assert!(!shell.path("new/n1").exists());
+    }
+    shell.run("restore whole --data new").assert_code(0);
+    let again = shell.run("restore whole --data new");
+    assert!(again.err.contains("not empty"), "{again:#?}");
+}
+
+#[test]
+fn waiting_tasks_are_listed_in_pages() {
+    let mut cluster = Cluster::of("queue", 1);
+    cluster.start(0, "");
+    let (address, folder) = (cluster.members[0].clients, cluster.shell.path(""));
+    let curl = |rest: &str| succeeds(&format!("curl -sf -o body {address}{rest}"), &folder);
+    until("the queue answers", || curl("/pending"));
+    for payload in ["a", "b", "c"] {
+        assert!(curl(&format!("/task -d '{{\"type\": \"t\", \"payload\": \"{payload}\"}}'")));
+    }
+    assert!(curl("/dequeue -d '{\"workerId\": \"w\"}'"));
+    let payloads = |query: &str| -> Vec<Value> {
+        assert!(curl(&format!("/pending{query}")));
+        let list: Value = serde_json::from_str(&cluster.shell.read("body")).unwrap();
+        list["tasks"].as_array().unwrap().iter().map(|task| task["payload"].clone()).collect()
+    };
+    assert_eq!(payloads(""), ["b", "c"]);
+    assert_eq!(payloads("?limit=1"), ["b"]);
+    assert_eq!(payloads("?after=2"), ["c"]);
+    until("the oldest task ages", || {
+        curl("/metrics") && !cluster.shell.read("body").contains("oldest_ready_age_seconds 0\n")
+    });
+    assert!(cluster.shell.read("body").contains("\nsquall_queue_oldest_ready_age_seconds "));
+}

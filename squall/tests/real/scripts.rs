@@ -1,0 +1,76 @@
+//! Lua scripts on real members: their limits, and their writes across a change of leader.
+
+use std::time::Duration;
+
+use squall_raft_kv::client::{Answer, Client};
+
+use crate::members::{Cluster, until};
+
+/// Runs a script until the answer is neither a timeout nor a request to retry.
+fn eval(cluster: &Cluster, at: usize, source: &str) -> Answer {
+    let mut answer = None;
+    until(source, || {
+        let client = Client::connect(cluster.members[at].clients, Duration::from_secs(30));
+        answer = client.and_then(|mut it| it.ask(&[b"EVAL", source.as_bytes(), b"0"])).ok();
+        answer.as_ref().is_some_and(|it| !matches!(it, Answer::Error(it) if !it.starts_with("ERR")))
+    });
+    answer.unwrap()
+}
+
+#[test]
+fn runaway_scripts_are_stopped_and_write_nothing() {
+    let cluster = Cluster::started(3);
+    for runaway in [
+        "while true do end",
+        "while true do pcall(function() while true do end end) end",
+        "while true do xpcall(error, function() while true do end end) end",
+        "local s = 'x' while true do s = s .. s end",
+        "while true do pcall(string.rep, 'x', 2^30) end",
+        "string.find(('a'):rep(100), ('a*'):rep(20) .. 'b')",
+        "while true do redis.call('lpush', 'list', ('x'):rep(100000)) end",
+        "local t = {} t[1] = t return cjson.encode(t)",
+    ] {
+        // The last script fails with an ordinary error, after which earlier writes would stay.
+        let write = if runaway.contains("cjson") { "" } else { "redis.call('set', 'k', 1) " };
+        let answer = eval(&cluster, 1, &format!("{write}{runaway}"));
+        assert!(matches!(answer, Answer::Error(_)), "{runaway}: {answer:?}");
+        assert_eq!(cluster.ask(2, &[b"DBSIZE"]), Answer::Number(0), "{runaway}");
+    }
+    assert_eq!(eval(&cluster, 0, "return 7"), Answer::Number(7));
+}
+
+#[test]
+fn scripts_cannot_reach_the_host_or_each_other() {
+    let cluster = Cluster::started(1);
+    for escape in [
+        "return io",
+        "return os",
+        "return debug",
+        "return require",
+        "return loadstring",
+        "return getfenv",
+        "string.len = nil",
+        "rawset(_G, 'left', 1)",
+        "table.insert(redis, 1)",
+        "getmetatable('').__index.len = nil",
+        "setmetatable(_G, {})",
+        "\x1bLua",
+    ] {
+        assert!(matches!(eval(&cluster, 0, escape), Answer::Error(_)), "{escape}");
+    }
+}
+
+/// Members that ran the script themselves would disagree.
+#[test]
+fn a_script_runs_once_for_all_members() {
+    let mut cluster = Cluster::started(3);
+    let source = "local it = tostring({}) .. redis.call('time')[2] redis.call('set', 'k', it) \
+                  return it";
+    let value = eval(&cluster, 0, source);
+    assert!(!matches!(value, Answer::Error(_)), "{value:?}");
+    for at in 0..3 {
+        cluster.kill(at);
+        assert_eq!(cluster.ask((at + 1) % 3, &[b"GET", b"k"]), value);
+        cluster.start(at, "");
+    }
+}

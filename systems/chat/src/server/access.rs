@@ -1,0 +1,139 @@
+//! Who may use the chat: programs with a password, and users with a token (JWT) that the operator's
+//! application has signed.
+
+use std::sync::Arc;
+
+use axum::extract::{Query, Request, State};
+use axum::http::StatusCode;
+use axum::http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use jsonwebtoken::crypto::{CryptoProvider, JwtVerifier, KeyUtils};
+use jsonwebtoken::errors::ErrorKind;
+use jsonwebtoken::{Algorithm, DecodingKey, Validation};
+use ring::hmac;
+use serde::Deserialize;
+use squall_web::{Error, Knows};
+
+use super::frames;
+use super::hub::now_ms;
+
+/// The user that a token names.
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct User {
+    #[serde(rename = "sub")]
+    pub(super) name: String,
+    /// Whether the user may delete messages.
+    #[serde(default)]
+    pub(super) admin: bool,
+    /// When the token expires, in seconds since the Unix epoch.
+    exp: f64,
+}
+
+impl User {
+    pub(super) fn has_expired(&self) -> bool {
+        self.exp * 1e3 < now_ms() as f64
+    }
+}
+
+/// The passwords, and the keys that verify tokens.
+pub(super) struct Gate {
+    knows: Option<Arc<Knows>>,
+    keys: Vec<DecodingKey>,
+}
+
+/// HS256 from `ring`, which TLS needs anyway. The built-in providers take minutes to compile.
+struct Hs256(hmac::Key);
+
+impl signature::Verifier<Vec<u8>> for Hs256 {
+    fn verify(&self, message: &[u8], tag: &Vec<u8>) -> Result<(), signature::Error> {
+        hmac::verify(&self.0, message, tag).map_err(|_| signature::Error::new())
+    }
+}
+
+impl JwtVerifier for Hs256 {
+    fn algorithm(&self) -> Algorithm {
+        Algorithm::HS256
+    }
+}
+
+static PROVIDER: CryptoProvider = CryptoProvider {
+    signer_factory: |_, _| Err(ErrorKind::InvalidAlgorithm.into()),
+    verifier_factory: |algorithm, key| match algorithm {
+        Algorithm::HS256 => {
+            Ok(Box::new(Hs256(hmac::Key::new(hmac::HMAC_SHA256, key.try_get_as_bytes()?))))
+        }
+        _ => Err(ErrorKind::InvalidAlgorithm.into()),
+    },
+    key_utils: KeyUtils::new_unimplemented(),
+};
+
+impl Gate {
+    pub(super) fn new(knows: Option<Arc<Knows>>, secrets: &[String]) -> Self {
+        // This fails only if a provider is already installed.
+        PROVIDER.install_default().ok();
+        let keys = secrets.iter().filter_map(|it| DecodingKey::from_secret(it.as_bytes()).ok());
+        Self { knows, keys: keys.collect() }
+    }
+
+    fn verify(&self, token: &str) -> Result<User, String> {
+        let mut rules = Validation::new(Algorithm::HS256);
+        rules.validate_nbf = true;
+        // A token that names another audience must not open the chat.
+        rules.set_audience(&["chat"]);
+        let mut why = "the password or the signature is wrong".to_owned();
+        for key in &self.keys {
+            match jsonwebtoken::decode::<User>(token, key, &rules).map_err(|it| it.into_kind()) {
+                Ok(token) if !token.claims.has_expired() => {
+                    let name = frames::composed(&token.claims.name);
+                    frames::name(&name, true).map_err(|why| format!("invalid sub: {why}"))?;
+                    return Ok(User { name, ..token.claims });
+                }
+                Ok(_) | Err(ErrorKind::ExpiredSignature) => {
+                    why = "the token has expired".to_owned();
+                }
+                Err(ErrorKind::InvalidSignature | ErrorKind::InvalidToken) => {}
+                Err(ErrorKind::InvalidAlgorithm) => why = "tokens must use HS256".to_owned(),
+                Err(ErrorKind::InvalidAudience) => why = "aud must be \"chat\"".to_owned(),
+                Err(other) => {
+                    why = format!("invalid token: {}", jsonwebtoken::errors::Error::from(other));
+                }
+            }
+        }
+        Err(why)
+    }
+}
+
+#[derive(Deserialize)]
+struct Parameters {
+    access_token: String,
+}
+
+/// Admits a request with a password or a token, and attaches a token's [`User`] to it. Browsers
+/// cannot add headers to a WebSocket handshake, so a token may also be in the query.
+pub(super) async fn admit(
+    State(gate): State<Arc<Gate>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let header = request.headers().get(AUTHORIZATION).and_then(|it| it.to_str().ok());
+    let bearer =
+        header.and_then(|it| it.split_once(' ')).filter(|it| it.0.eq_ignore_ascii_case("bearer"));
+    let bearer = bearer.map(|(_, credential)| credential.to_owned());
+    if bearer.as_ref().zip(gate.knows.as_ref()).is_some_and(|(it, knows)| knows(it.as_bytes())) {
+        return next.run(request).await;
+    }
+    let in_query =
+        || Query::<Parameters>::try_from_uri(request.uri()).ok().map(|it| it.0.access_token);
+    let missing = || "a password or a token is required".to_owned();
+    match bearer.or_else(in_query).ok_or_else(missing).and_then(|token| gate.verify(&token)) {
+        Ok(user) => {
+            request.extensions_mut().insert(user);
+            next.run(request).await
+        }
+        Err(why) => {
+            let error = Error::new(StatusCode::UNAUTHORIZED, "Unauthorized").with("detail", why);
+            ([(WWW_AUTHENTICATE, "Bearer")], error).into_response()
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! Translation of `EVAL`, `EVALSHA` and `SCRIPT`, and of the commands that scripts call.
+
+use std::time::SystemTime;
+
+use squall_node::Refusal;
+use squall_wire::resp::{Reply, write_reply};
+
+use super::commands::{self, Asked, Context, all, number, wrong_arity};
+use super::replies;
+use crate::message::Word;
+use crate::script::{self, Job, SCRIPT_BYTES_MAX};
+use crate::words::Change;
+use crate::words::added::SCRIPT;
+
+/// A request to run a script.
+pub(crate) struct Script<'s> {
+    pub(crate) job: Job<'s>,
+    pub(crate) is_readonly: bool,
+    /// Whether it may access only the slot of its keys.
+    pub(crate) is_in_cluster: bool,
+}
+
+impl<'s> Script<'s> {
+    fn encode(&self) -> Word {
+        let Job { source, keys, args, is_third, is_check } = self.job;
+        let flags = [is_third, is_check, self.is_readonly, self.is_in_cluster].map(u8::from);
+        let head = [SCRIPT.into(), flags.to_vec(), source.to_vec(), keys.len().to_string().into()];
+        Word::Change(Change::Call([&head, keys, args].concat()))
+    }
+
+    /// Decodes the arguments of a call to [`SCRIPT`].
+    pub(crate) fn decode(words: &'s [Vec<u8>]) -> Option<Self> {
+        let [flags, source, count, rest @ ..] = words else { return None };
+        let flags = <[u8; 4]>::try_from(&flags[..]).ok()?.map(|flag| flag == 1);
+        let [is_third, is_check, is_readonly, is_in_cluster] = flags;
+        let (keys, args) = rest.split_at_checked(String::from_utf8_lossy(count).parse().ok()?)?;
+        Some(Self {
+            job: Job { source, keys, args, is_third, is_check },
+            is_readonly,
+            is_in_cluster,
+        })
+    }
+}
+
+fn check_size(source: &[u8]) -> Result<(), String> {
+    let too_long = || format!("ERR a script may have at most {SCRIPT_BYTES_MAX} bytes");
+    (source.len() <= SCRIPT_BYTES_MAX).then_some(()).ok_or_else(too_long)
+}
+
+/// Translates `EVAL`, `EVALSHA` and their read-only variants.
+pub(super) fn asked(name: &str, args: &[&[u8]], context: Context) -> Option<Asked> {
+    let ("eval" | "eval_ro" | "evalsha" | "evalsha_ro", [script, count, rest @ ..]) = (name, args)
+    else {
+        return None;
+    };
+    let translate = || {
+        let count =
+            usize::try_from(number(count)?).map_err(|_| "ERR Number of keys can't be negative")?;
+        let too_many = "ERR Number of keys can't be greater than number of args";
+        let (keys, args) = rest.split_at_checked(count).ok_or(too_many)?;
+        let source = if name.starts_with("evalsha") {
+            script::loaded(script).ok_or("NOSCRIPT No matching script. Please use EVAL.")?
+        } else {
+            check_size(script).map(|()| drop(script::load(script)))?;
+            script.to_vec()
+        };
+        let Context { is_third, is_in_cluster } = context;
+        let job =
+            Job { source: &source, keys: &all(keys), args: &all(args), is_third, is_check: false };
+        Ok(Script { job, is_readonly: name.ends_with("_ro"), is_in_cluster }.encode())
+    };
+    Some(translate())
+}
+
+/// Returns the reply to a `SCRIPT` command.
+pub(super) fn manage(verb: &str, args: &[&[u8]], is_third: bool) -> Vec<u8> {
+    let mut out = Vec::new();
+    let mut say = |reply: Reply<'_>| write_reply(&mut out, reply, is_third);
+    match (verb, args) {
+        ("load", [source]) => {
+            let job = Job { source, keys: &[], args: &[], is_third, is_check: true };
+            match check_size(source).map(|()| script::run(job, &mut |_| Vec::new()).0) {
+                Ok(Ok(reply)) if reply.starts_with(b"-") => return reply,
+                Ok(Ok(_)) => say(Reply::Bulk(script::load(source).as_bytes())),
+                Ok(Err(limit)) => {
+                    say(Reply::Error(&format!("ERR the script exceeds a limit: {limit}")));
+                }
+                Err(text) => say(Reply::Error(&text)),
+            }
+        }
+        ("exists", [_, ..]) => {
+            say(Reply::Array(args.len()));
+            args.iter().for_each(|hash| say(Reply::Integer(script::loaded(hash).is_some().into())));
+        }
+        ("flush", [] | [_]) => {
+            script::flush();
+            say(Reply::Simple("OK"));
+        }
+        ("kill", []) => say(Reply::Error("NOTBUSY No scripts in execution right now.")),
+        ("load" | "exists" | "flush" | "kill", _) => {
+            say(Reply::Error(&wrong_arity(&format!("script|{verb}"))));
+        }
+        _ => say(Reply::Error("ERR unknown subcommand for 'script'")),
+    }
+    out
+}
+
+/// Returns the reply to `TIME`.
+pub(super) fn time() -> Vec<u8> {
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let mut out = Vec::new();
+    write_reply(&mut out, Reply::Array(2), false);
+    for part in [now.as_secs(), now.subsec_micros().into()] {
+        write_reply(&mut out, Reply::Bulk(part.to_string().as_bytes()), false);
+    }
+    out
+}
+
+/// Translates a command that a script calls. Returns the reply instead if it needs no state.
+pub(crate) fn translate_for_script(words: &[Vec<u8>]) -> Result<Word, Vec<u8>> {
+    let parts: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
+    let (name, args) = parts.split_first().ok_or_else(Vec::new)?;
+    let name = String::from_utf8_lossy(name).to_ascii_lowercase();
+    let reply = |reply: Reply<'_>| {
+        let mut out = Vec::new();
+        write_reply(&mut out, reply, false);
+        out
+    };
+    let error = |text: &str| Err(reply(Reply::Error(text)));
+    if name.starts_with("eval")
+        || ["config", "multi", "script", "subscribe", "watch"].contains(&&*name)
+    {
+        return error("ERR This Redis command is not allowed from script");
+    }
+    match commands::asked(&name, args, Context::default()) {
+        Some(Ok(word)) => Ok(word),
+        Some(Err(text)) if text == wrong_arity(&name) && !name.starts_with("mset") => {
+            error("ERR Wrong number of args calling Redis command from script")
+        }
+        Some(Err(text)) => error(&text),
+        None if name == "time" => Err(time()),
+        None => match super::transaction::local_reply(&name, args) {
+            Some(local) => Err(reply(local)),
+            None => error("ERR Unknown Redis command called from script"),
+        },
+    }
+}
+
+/// Appends the result of a command that a script has called.
+pub(crate) fn write_result(out: &mut Vec<u8>, result: &Result<Word, Refusal>) {
+    match result {
+        Ok(word) => replies::write(out, word, false),
+        Err(refusal) => write_reply(out, Reply::Error(&replies::refused(refusal)), false),
+    }
+}
+
+/// Replaces the scripts that release or extend a lock with commands that older members support.
+pub(crate) fn replace_lock_scripts(request: &mut Word) {
+    if let Word::Exec(transaction) = request {
+        return transaction.words.iter_mut().for_each(replace_lock_scripts);
+    }
+    let script = request.call(SCRIPT).and_then(Script::decode).filter(|it| !it.is_readonly);
+    if let Some(command) = script.and_then(|script| script::as_lock_command(script.job)) {
+        *request = command;
+    }
+}

@@ -1,0 +1,117 @@
+//! The number of subscribers of each channel and pattern, on this member and on the connected ones.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use squall_node::binary::{Reader, put_bytes, put_u64};
+use squall_wire::resp::{Reply, write_reply};
+
+use crate::store::matches;
+
+/// A member shares at most this many bytes of names. The others do not count the rest.
+const SHARED_BYTES_MAX: usize = 4 << 20;
+
+/// The subscribers of each channel, and of each pattern.
+type Counts = [BTreeMap<Vec<u8>, i64>; 2];
+
+#[derive(Default)]
+struct Subscribers {
+    own: Counts,
+    /// The number of changes to `own`.
+    version: u64,
+    others: BTreeMap<usize, Counts>,
+}
+
+thread_local! {
+    /// A member serves all its clients on one thread.
+    static SUBSCRIBERS: RefCell<Subscribers> = RefCell::default();
+}
+
+impl Subscribers {
+    fn all(&self, is_pattern: bool) -> impl Iterator<Item = &BTreeMap<Vec<u8>, i64>> {
+        self.others.values().chain([&self.own]).map(move |counts| &counts[usize::from(is_pattern)])
+    }
+
+    fn names(&self, is_pattern: bool) -> BTreeSet<&Vec<u8>> {
+        self.all(is_pattern).flat_map(BTreeMap::keys).collect()
+    }
+
+    fn of(&self, channel: &[u8]) -> i64 {
+        self.all(false).filter_map(|channels| channels.get(channel)).sum()
+    }
+}
+
+pub(super) fn count_subscriber(is_pattern: bool, name: &[u8], change: i64) {
+    let update = |subscribers: &RefCell<Subscribers>| {
+        let Subscribers { own, version, .. } = &mut *subscribers.borrow_mut();
+        let counts = &mut own[usize::from(is_pattern)];
+        let count = counts.remove(name).unwrap_or(0) + change;
+        counts.extend((count > 0).then(|| (name.to_vec(), count)));
+        *version += 1;
+    };
+    // This fails only while the thread exits.
+    SUBSCRIBERS.try_with(update).ok();
+}
+
+pub(super) fn version() -> u64 {
+    SUBSCRIBERS.with_borrow(|subscribers| subscribers.version)
+}
+
+/// Encodes this member's counts, for [`hear`] on the others.
+pub(super) fn encode(out: &mut Vec<u8>) {
+    SUBSCRIBERS.with_borrow(|Subscribers { own: [channels, patterns], .. }| {
+        let all = patterns.iter().map(|it| (1, it)).chain(channels.iter().map(|it| (0, it)));
+        for (kind, (name, count)) in all {
+            if out.len() + name.len() <= SHARED_BYTES_MAX {
+                out.push(kind);
+                put_bytes(out, name);
+                put_u64(out, count.unsigned_abs());
+            }
+        }
+    });
+}
+
+/// Replaces the counts of another member.
+pub(super) fn hear(member: usize, data: &[u8]) {
+    let (mut from, mut counts) = (Reader::new(data), Counts::default());
+    while let (Ok(kind), Ok(name), Ok(count)) = (from.u8(), from.bytes(), from.u64()) {
+        let count = u32::try_from(count).unwrap_or(u32::MAX);
+        counts[usize::from(kind == 1)].insert(name.to_vec(), count.into());
+    }
+    SUBSCRIBERS.with_borrow_mut(|subscribers| subscribers.others.insert(member, counts));
+}
+
+/// Returns the number of subscriptions that match a channel.
+pub(super) fn receivers(channel: &[u8]) -> i64 {
+    SUBSCRIBERS.with_borrow(|subscribers| {
+        let patterns = subscribers.all(true).flatten();
+        let matching = patterns.filter(|(pattern, _)| matches(pattern, channel));
+        matching.map(|(_, count)| count).sum::<i64>() + subscribers.of(channel)
+    })
+}
+
+/// Returns the reply to `PUBSUB`.
+pub(super) fn describe(verb: &str, args: &[&[u8]]) -> Vec<u8> {
+    let mut out = Vec::new();
+    let mut say = |reply: Reply<'_>| write_reply(&mut out, reply, false);
+    SUBSCRIBERS.with_borrow(|subscribers| match (verb, args) {
+        ("channels", [] | [_]) => {
+            let mut found = subscribers.names(false);
+            found.retain(|channel| args.iter().all(|pattern| matches(pattern, channel)));
+            say(Reply::Array(found.len()));
+            found.into_iter().for_each(|channel| say(Reply::Bulk(channel)));
+        }
+        ("numsub", _) => {
+            say(Reply::Array(2 * args.len()));
+            for channel in args {
+                say(Reply::Bulk(channel));
+                say(Reply::Integer(subscribers.of(channel)));
+            }
+        }
+        ("numpat", []) => {
+            say(Reply::Integer(i64::try_from(subscribers.names(true).len()).unwrap_or(i64::MAX)));
+        }
+        _ => say(Reply::Error("ERR unknown subcommand or wrong number of arguments for 'pubsub'")),
+    });
+    out
+}

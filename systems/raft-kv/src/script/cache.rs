@@ -1,0 +1,50 @@
+//! The scripts that this member's clients have sent, by hash. As in Redis, the cache is volatile:
+//! after `NOSCRIPT`, client libraries send the script again.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use sha1::{Digest, Sha1};
+
+/// Maximum size of the cache. At this limit, it is cleared.
+const CACHE_BYTES_MAX: usize = 64 << 20;
+/// The memory of an entry, apart from its script.
+const ENTRY_BYTES: usize = 128;
+
+struct Cache {
+    scripts: BTreeMap<String, Vec<u8>>,
+    bytes: usize,
+}
+
+fn cache() -> MutexGuard<'static, Cache> {
+    static CACHE: Mutex<Cache> = Mutex::new(Cache { scripts: BTreeMap::new(), bytes: 0 });
+    CACHE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(super) fn sha1_hex(bytes: &[u8]) -> String {
+    format!("{:x}", Sha1::digest(bytes))
+}
+
+/// Caches a script, and returns the hash by which clients invoke it.
+#[must_use]
+pub fn load(script: &[u8]) -> String {
+    let (hash, mut cache) = (sha1_hex(script), cache());
+    if !cache.scripts.contains_key(&hash) {
+        if cache.bytes >= CACHE_BYTES_MAX {
+            *cache = Cache { scripts: BTreeMap::new(), bytes: 0 };
+        }
+        cache.bytes += script.len() + ENTRY_BYTES;
+        cache.scripts.insert(hash.clone(), script.to_vec());
+    }
+    hash
+}
+
+/// Returns the cached script with this hash.
+#[must_use]
+pub fn loaded(hash: &[u8]) -> Option<Vec<u8>> {
+    cache().scripts.get(&String::from_utf8_lossy(hash).to_lowercase()).cloned()
+}
+
+pub(crate) fn flush() {
+    *cache() = Cache { scripts: BTreeMap::new(), bytes: 0 };
+}

@@ -1,0 +1,137 @@
+//! The library `cjson`, with the defaults that it has in Redis.
+
+use mlua::{Error, Function, Lua, LuaString, Result, Table, Value};
+use serde_json::Value as Json;
+
+/// Maximum nesting depth of an encoded value, and its maximum size. Beyond them, it is an error.
+const DEPTH_MAX: usize = 128;
+const BYTES_MAX: usize = 32 << 20;
+/// An array may have holes if it is at most this long, or at least half full.
+const SPARSE_MAX: i64 = 10;
+
+pub(super) fn library(lua: &Lua) -> Result<Table> {
+    let format: Function = lua.globals().get::<Table>("string")?.get("format")?;
+    let encode = move |lua: &Lua, value: Value| {
+        let mut encoder = Encoder { format: &format, out: Vec::new() };
+        encoder.value(&value, 0)?;
+        lua.create_string(encoder.out)
+    };
+    let decode = |lua: &Lua, text: LuaString| {
+        decoded(lua, &serde_json::from_slice(&text.as_bytes()).map_err(Error::runtime)?)
+    };
+    let library = lua.create_table()?;
+    library.raw_set("encode", lua.create_function(encode)?)?;
+    library.raw_set("decode", lua.create_function(decode)?)?;
+    library.raw_set("null", Value::NULL)?;
+    Ok(library)
+}
+
+fn decoded(lua: &Lua, json: &Json) -> Result<Value> {
+    Ok(match json {
+        Json::Null => Value::NULL,
+        Json::Bool(flag) => Value::Boolean(*flag),
+        Json::Number(number) => Value::Number(number.as_f64().unwrap_or(f64::NAN)),
+        Json::String(text) => Value::String(lua.create_string(text)?),
+        Json::Array(elements) => {
+            let table = lua.create_table()?;
+            elements.iter().try_for_each(|element| table.raw_push(decoded(lua, element)?))?;
+            Value::Table(table)
+        }
+        Json::Object(fields) => {
+            let table = lua.create_table()?;
+            fields.iter().try_for_each(|(name, it)| table.raw_set(&**name, decoded(lua, it)?))?;
+            Value::Table(table)
+        }
+    })
+}
+
+/// Writes JSON. Unlike `serde_json`, it passes on strings that are not UTF-8.
+struct Encoder<'e> {
+    /// Lua's `string.format`.
+    format: &'e Function,
+    out: Vec<u8>,
+}
+
+fn cannot(what: &str) -> Error {
+    Error::runtime(format!("Cannot serialise {what}"))
+}
+
+impl Encoder<'_> {
+    fn value(&mut self, value: &Value, depth: usize) -> Result<()> {
+        match value {
+            _ if depth > DEPTH_MAX || self.out.len() > BYTES_MAX => {
+                return Err(cannot("a value that is so deep or so large"));
+            }
+            _ if value.is_nil() || value.is_null() => self.out.extend(b"null"),
+            Value::Boolean(flag) => self.out.extend(flag.to_string().bytes()),
+            Value::Number(number) if !number.is_finite() => {
+                return Err(cannot("number: must not be NaN or Inf"));
+            }
+            Value::Integer(_) | Value::Number(_) => {
+                self.out.extend(&*self.format.call::<LuaString>(("%.14g", value))?.as_bytes());
+            }
+            Value::String(text) => self.string(&text.as_bytes()),
+            Value::Table(table) => self.table(table, depth + 1)?,
+            other => return Err(cannot(&format!("{}: type not supported", other.type_name()))),
+        }
+        Ok(())
+    }
+
+    fn string(&mut self, bytes: &[u8]) {
+        self.out.push(b'"');
+        for &byte in bytes {
+            match b"\"\\/\x08\x0c\n\r\t".iter().position(|it| *it == byte) {
+                Some(at) => self.out.extend([b'\\', b"\"\\/bfnrt"[at]]),
+                None if byte.is_ascii_control() => {
+                    self.out.extend(format!("\\u{byte:04x}").bytes());
+                }
+                None => self.out.push(byte),
+            }
+        }
+        self.out.push(b'"');
+    }
+
+    /// Writes an array if all keys are positive integers, and otherwise an object.
+    fn table(&mut self, table: &Table, depth: usize) -> Result<()> {
+        let (mut count, mut length) = (0, Some(0));
+        table.for_each(|key: Value, _: Value| {
+            count += 1;
+            length = length.zip(key.as_integer().filter(|at| *at > 0)).map(|(a, b)| b.max(a));
+            Ok(())
+        })?;
+        let start = self.out.len();
+        let brackets = match length {
+            Some(length) if length > SPARSE_MAX.max(2 * count) => {
+                return Err(cannot("table: excessively sparse array"));
+            }
+            Some(length @ 1..) => {
+                for at in 1..=length {
+                    self.out.push(b',');
+                    self.value(&table.raw_get(at)?, depth)?;
+                }
+                b"[]"
+            }
+            _ => {
+                table.for_each(|key: Value, value: Value| self.field(&key, &value, depth))?;
+                b"{}"
+            }
+        };
+        // The opening bracket replaces the first comma.
+        self.out.resize(self.out.len().max(start + 1), 0);
+        self.out[start] = brackets[0];
+        self.out.push(brackets[1]);
+        Ok(())
+    }
+
+    fn field(&mut self, key: &Value, value: &Value, depth: usize) -> Result<()> {
+        let quote: &[u8] = match key {
+            Value::String(_) => b"",
+            Value::Integer(_) | Value::Number(_) => b"\"",
+            _ => return Err(cannot("table key must be a number or string")),
+        };
+        self.out.extend([b",", quote].concat());
+        self.value(key, depth)?;
+        self.out.extend([quote, b":"].concat());
+        self.value(value, depth)
+    }
+}

@@ -1,0 +1,123 @@
+-- Builds the environment of scripts, and returns the function that runs one.
+-- The interpreter is reused, so nothing that a script can reach may be writable.
+local host = ...
+local error, pcall, rawget, rawset, select, type = error, pcall, rawget, rawset, select, type
+local format = string.format
+
+-- Executes a command for the current script.
+local execute
+
+local function command(...)
+  local args, count = { ... }, select('#', ...)
+  if count == 0 then
+    return { err = 'ERR Please specify at least one argument for this redis lib call' }
+  end
+  for i = 1, count do
+    if type(args[i]) == 'number' then
+      args[i] = format('%.17g', args[i])
+    elseif type(args[i]) ~= 'string' then
+      return { err = 'ERR Lua redis lib command arguments must be strings or integers' }
+    end
+  end
+  return execute(args)
+end
+
+local redis = {
+  pcall = command,
+  sha1hex = host.sha1hex,
+  log = function() end,
+  LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
+  replicate_commands = function() return true end,
+  REDIS_VERSION = '7.0.15', REDIS_VERSION_NUM = 0x07000f,
+}
+
+function redis.call(...)
+  local reply = command(...)
+  if type(reply) == 'table' and reply.err then error(reply) end
+  return reply
+end
+
+local WRONG_ARGUMENTS = 'ERR wrong number or type of arguments'
+
+function redis.status_reply(text)
+  return type(text) == 'string' and { ok = text } or { err = WRONG_ARGUMENTS }
+end
+
+function redis.error_reply(text)
+  if type(text) ~= 'string' then return { err = WRONG_ARGUMENTS } end
+  text = text:gsub('^%-', '')
+  return { err = text:find(' ', 1, true) and text or 'ERR ' .. text }
+end
+
+function redis.setresp(version)
+  if version ~= 2 then error('scripts support only RESP2', 2) end
+end
+
+-- A script must not survive its limits by catching their errors.
+local function checked(ok, ...)
+  if ok then return true, ... end
+  local problem = ...
+  if host.is_exhausted(problem) then error(problem, 0) end
+  if type(problem) == 'table' and rawget(problem, 'err') then return false, problem.err end
+  return false, type(problem) == 'userdata' and host.describe(problem) or problem
+end
+
+local function guarded_pcall(...)
+  return checked(pcall(...))
+end
+
+local proxies = {}
+
+local function deny()
+  error('Attempt to modify a readonly table', 2)
+end
+
+local function readonly(contents)
+  local proxy = setmetatable({}, { __index = contents, __newindex = deny, __metatable = false })
+  proxies[proxy] = true
+  return proxy
+end
+
+-- Guards a function that bypasses `__newindex`.
+local function writing(write)
+  return function(target, ...)
+    if proxies[target] then deny() end
+    return write(target, ...)
+  end
+end
+
+getmetatable('').__metatable = false
+string.dump = nil
+table.insert = writing(table.insert)
+
+local globals = {
+  pcall = guarded_pcall,
+  rawset = writing(rawset),
+  -- The handler runs after the stack has unwound, where the instruction limit applies to it.
+  xpcall = function(body, handler)
+    return (function(ok, ...)
+      if ok then return true, ... end
+      return false, handler((...))
+    end)(guarded_pcall(body))
+  end,
+}
+for name in ([[assert error getmetatable ipairs next pairs rawequal rawget select setmetatable
+               tonumber tostring type unpack _VERSION]]):gmatch('%S+') do
+  globals[name] = _G[name]
+end
+for name, library in pairs({
+  redis = redis, string = string, table = table, math = math, cjson = host.cjson, bit = host.bit,
+}) do
+  globals[name] = readonly(library)
+end
+setmetatable(globals, {
+  __index = function(_, name)
+    error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
+  end,
+})
+globals._G = readonly(globals)
+
+return function(script, keys, args, commands)
+  execute, globals.KEYS, globals.ARGV = commands, keys, args
+  return xpcall(setfenv(script, globals._G), host.locate)
+end

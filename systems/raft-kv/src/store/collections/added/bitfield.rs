@@ -1,0 +1,142 @@
+//! `BITFIELD`: integers of any width at any bit offset in a string.
+
+use squall_node::Refusal;
+
+use super::super::super::{Store, refused};
+use super::super::{Args, SYNTAX, integer};
+use super::bits::{bit, offset};
+use super::is;
+use crate::words::{Expiry, Reply};
+
+#[derive(Clone, Copy)]
+enum Overflow {
+    Wrap,
+    Saturate,
+    Fail,
+}
+
+#[derive(Clone, Copy)]
+enum Action {
+    Get,
+    Set(i64),
+    Add(i64),
+}
+
+struct Field {
+    is_signed: bool,
+    width: usize,
+    offset: usize,
+    action: Action,
+    overflow: Overflow,
+}
+
+impl Field {
+    fn parse(kind: &[u8], at: &[u8], overflow: Overflow) -> Result<Self, Refusal> {
+        let is_signed = matches!(kind.first(), Some(b'i' | b'I'));
+        let width = kind.split_first().filter(|(sign, _)| b"iuIU".contains(sign));
+        let width = width.and_then(|(_, width)| usize::try_from(integer(width).ok()?).ok());
+        let width = width.filter(|width| (1..64 + usize::from(is_signed)).contains(width));
+        let width = width.ok_or_else(|| {
+            refused(
+                "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported \
+                 but i64 is.",
+            )
+        })?;
+        let offset = at.strip_prefix(b"#").map_or_else(|| offset(at, 1), |it| offset(it, width))?;
+        Ok(Self { is_signed, width, offset, action: Action::Get, overflow })
+    }
+
+    /// Returns the lowest value and the number of values.
+    const fn span(&self) -> (i128, i128) {
+        (if self.is_signed { -(1 << (self.width - 1)) } else { 0 }, 1 << self.width)
+    }
+
+    const fn wrapped(&self, number: i128) -> i128 {
+        let (min, count) = self.span();
+        (number - min).rem_euclid(count) + min
+    }
+
+    fn read(&self, value: &[u8]) -> i128 {
+        let bits = (self.offset..self.offset + self.width).map(|at| i128::from(bit(value, at)));
+        self.wrapped(bits.fold(0, |number, bit| number << 1 | bit))
+    }
+
+    /// Executes the action on a value that contains the field, and returns its reply.
+    fn apply(&self, value: &mut [u8]) -> Option<i128> {
+        let (old, (min, count)) = (self.read(value), self.span());
+        let wanted = match self.action {
+            Action::Get => return Some(old),
+            Action::Set(new) if self.is_signed => new.into(),
+            Action::Set(new) => new.cast_unsigned().into(),
+            Action::Add(more) => old + i128::from(more),
+        };
+        let new = match self.overflow {
+            Overflow::Wrap => self.wrapped(wanted),
+            Overflow::Saturate => wanted.clamp(min, min + count - 1),
+            Overflow::Fail => Some(wanted).filter(|it| (min..min + count).contains(it))?,
+        };
+        for (shift, at) in (self.offset..self.offset + self.width).rev().enumerate() {
+            let mask = 0x80 >> (at % 8);
+            value[at / 8] = value[at / 8] & !mask | if new >> shift & 1 == 1 { mask } else { 0 };
+        }
+        Some(if matches!(self.action, Action::Set(_)) { old } else { new })
+    }
+}
+
+fn parse(mut args: Args<'_>) -> Result<Vec<Field>, Refusal> {
+    let (mut fields, mut overflow) = (Vec::new(), Overflow::Wrap);
+    while !args.is_empty() {
+        args = match args {
+            [verb, kind, at, rest @ ..] if is(verb, "get") => {
+                fields.push(Field::parse(kind, at, overflow)?);
+                rest
+            }
+            [verb, kind, at, number, rest @ ..] if is(verb, "set") || is(verb, "incrby") => {
+                let (field, number) = (Field::parse(kind, at, overflow)?, integer(number)?);
+                let action =
+                    if is(verb, "set") { Action::Set(number) } else { Action::Add(number) };
+                fields.push(Field { action, ..field });
+                rest
+            }
+            [verb, mode, rest @ ..] if is(verb, "overflow") => {
+                overflow = match &*mode.to_ascii_lowercase() {
+                    b"wrap" => Overflow::Wrap,
+                    b"sat" => Overflow::Saturate,
+                    b"fail" => Overflow::Fail,
+                    _ => return Err(refused("Invalid OVERFLOW type specified")),
+                };
+                rest
+            }
+            _ => return Err(refused(SYNTAX)),
+        };
+    }
+    Ok(fields)
+}
+
+fn reply(number: Option<i128>) -> Reply {
+    number.and_then(|number| number.try_into().ok()).map_or(Reply::Nothing, Reply::Number)
+}
+
+impl Store {
+    pub(super) fn read_fields(&self, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
+        let fields = parse(args)?;
+        if !fields.iter().all(|field| matches!(field.action, Action::Get)) {
+            return Err(refused("BITFIELD_RO only supports the GET subcommand"));
+        }
+        let value = self.text(key)?.unwrap_or_default();
+        Ok(Reply::List(fields.iter().map(|field| reply(Some(field.read(value)))).collect()))
+    }
+
+    pub(super) fn change_fields(&mut self, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
+        let (fields, old) = (parse(args)?, self.text(key)?.unwrap_or_default());
+        let written = fields.iter().filter(|field| !matches!(field.action, Action::Get));
+        let length = written.map(|field| (field.offset + field.width).div_ceil(8)).max();
+        let mut value = old.to_vec();
+        value.resize(old.len().max(length.unwrap_or(0)), 0);
+        let replies = fields.iter().map(|field| reply(field.apply(&mut value))).collect();
+        if value != old {
+            self.set(key, &value, Expiry::Unchanged);
+        }
+        Ok(Reply::List(replies))
+    }
+}

@@ -1,0 +1,206 @@
+//! The commands of feature level 1.
+
+mod bitfield;
+mod bits;
+mod combine;
+mod lcs;
+
+use squall_node::Refusal;
+use squall_replica::not_yet;
+
+use super::super::{Store, no_request, refused};
+use super::lists::is_left;
+use super::sets::{REPEATS_MAX, chosen};
+use super::{Args, Head, SYNTAX, check_size, flag, integer};
+use crate::words::{Expiry, Kind, Reply};
+
+fn is(word: &[u8], option: &str) -> bool {
+    word.eq_ignore_ascii_case(option.as_bytes())
+}
+
+/// Parses a number that must be at least `min`.
+fn at_least(min: usize, text: &[u8], error: &str) -> Result<usize, Refusal> {
+    let number = integer(text).ok().and_then(|number| usize::try_from(number).ok());
+    number.filter(|number| *number >= min).ok_or_else(|| refused(error))
+}
+
+/// The arguments of `LMPOP` and `ZMPOP`.
+pub(super) struct MultiPop<'a> {
+    pub(super) keys: Args<'a>,
+    pub(super) kind: Kind,
+    /// The command that pops from one key, and its count.
+    command: &'static str,
+    count: usize,
+}
+
+impl<'a> MultiPop<'a> {
+    /// Parses `numkeys key… end [COUNT count]`.
+    pub(super) fn parse(is_sorted: bool, args: Args<'a>) -> Result<Self, Refusal> {
+        let (count, rest) = args.split_first().ok_or_else(no_request)?;
+        let count = at_least(1, count, "numkeys should be greater than 0")?;
+        let Some((keys, [end, options @ ..])) = rest.split_at_checked(count) else {
+            return Err(refused(SYNTAX));
+        };
+        let (kind, command) = match is_sorted {
+            true if is(end, "min") => (Kind::SortedSet, "zpopmin"),
+            true if is(end, "max") => (Kind::SortedSet, "zpopmax"),
+            true => return Err(refused(SYNTAX)),
+            false => (Kind::List, if is_left(end)? { "lpop" } else { "rpop" }),
+        };
+        let count = match options {
+            [] => 1,
+            [option, count] if is(option, "count") => {
+                at_least(1, count, "count should be greater than 0")?
+            }
+            _ => return Err(refused(SYNTAX)),
+        };
+        Ok(Self { keys, kind, command, count })
+    }
+}
+
+impl Store {
+    pub(super) fn change_added(&mut self, name: &str, args: Args<'_>) -> Result<Reply, Refusal> {
+        match (name, args) {
+            ("setbit", [key, offset, bit]) => self.set_bit(key, offset, bit),
+            ("bitop", [operation, key, sources @ ..]) => self.combine_bits(operation, key, sources),
+            ("bitfield", [key, rest @ ..]) => self.change_fields(key, rest),
+            ("copy", [key, to, options @ ..]) => self.copy(key, to, options),
+            ("lmpop" | "zmpop", _) => {
+                Ok(self.pop_first(name == "zmpop", args)?.unwrap_or(Reply::NoList))
+            }
+            ("blmpop" | "bzmpop", [_, rest @ ..]) => {
+                self.pop_first(name == "bzmpop", rest)?.ok_or_else(not_yet)
+            }
+            ("zdiffstore" | "zinterstore" | "zunionstore", [key, rest @ ..]) => {
+                let (members, _) = self.combined(name, rest)?;
+                Ok(self.store_sorted(key, &members))
+            }
+            ("zrangestore", [key, source, rest @ ..]) => {
+                let members = self.range_with_scores(source, rest)?;
+                Ok(self.store_sorted(key, &members))
+            }
+            _ => Err(no_request()),
+        }
+    }
+
+    /// The door appends a random seed and the protocol version to the commands that need them.
+    pub(super) fn look_at_added(&self, name: &str, args: Args<'_>) -> Result<Reply, Refusal> {
+        match (name, args) {
+            ("getbit", [key, offset]) => self.get_bit(key, offset),
+            ("bitcount", [key, range @ ..]) => self.count_bits(key, range),
+            ("bitpos", [key, bit, range @ ..]) => self.find_bit(key, bit, range),
+            ("bitfield_ro", [key, rest @ ..]) => self.read_fields(key, rest),
+            ("lcs", [a, b, options @ .., _, version]) => self.lcs([a, b], options, version == b"3"),
+            ("hrandfield" | "zrandmember", [key, options @ .., seed, version]) => {
+                let kind = if name == "hrandfield" { Kind::Hash } else { Kind::SortedSet };
+                self.sample((key, kind), options, integer(seed)?.cast_unsigned(), version == b"3")
+            }
+            ("sintercard" | "zintercard", _) => self.count_common(name, args),
+            ("zdiff" | "zinter" | "zunion", _) => Ok(match self.combined(name, args)? {
+                (members, true) => Reply::Scores(members),
+                (members, false) => {
+                    Reply::List(members.into_iter().map(|it| Reply::Value(it.0)).collect())
+                }
+            }),
+            _ => Err(no_request()),
+        }
+    }
+
+    /// Pops from the first key that exists.
+    fn pop_first(&mut self, is_sorted: bool, args: Args<'_>) -> Result<Option<Reply>, Refusal> {
+        let MultiPop { keys, kind, command, count } = MultiPop::parse(is_sorted, args)?;
+        for key in keys {
+            if self.collection(key, kind)?.is_none() {
+                continue;
+            }
+            let pair =
+                |(member, score)| Reply::List(vec![Reply::Value(member), Reply::Score(score)]);
+            let popped =
+                match self.call(&[command.into(), key.clone(), count.to_string().into()])? {
+                    Reply::Scores(members) => Reply::List(members.into_iter().map(pair).collect()),
+                    values => values,
+                };
+            return Ok(Some(Reply::List(vec![Reply::Value(key.clone()), popped])));
+        }
+        Ok(None)
+    }
+
+    fn copy(&mut self, key: &[u8], to: &[u8], mut options: Args<'_>) -> Result<Reply, Refusal> {
+        let mut replaces = false;
+        while !options.is_empty() {
+            options = match options {
+                [option, rest @ ..] if is(option, "replace") => {
+                    replaces = true;
+                    rest
+                }
+                [option, db, rest @ ..] if is(option, "db") && integer(db)? == 0 => rest,
+                [option, _, ..] if is(option, "db") => {
+                    return Err(refused("DB index is out of range"));
+                }
+                _ => return Err(refused(SYNTAX)),
+            };
+        }
+        if key == to {
+            return Err(refused("source and destination objects are the same"));
+        }
+        let is_allowed = replaces || self.value(to).is_none();
+        let Some(value) = self.value(key).filter(|_| is_allowed).map(<[u8]>::to_vec) else {
+            return Ok(flag(false));
+        };
+        self.set(to, &value, Expiry::Never);
+        if let Some(source) = self.collections.head(key) {
+            let head = Head { number: self.collections.begin(source.kind).number, ..source };
+            let parts =
+                self.collections.from(source, &[]).map(|(name, it)| (name.to_vec(), it.to_vec()));
+            for (name, value) in parts.collect::<Vec<_>>() {
+                self.collections.put(head, &name, &value);
+            }
+            self.keep(to, head);
+        }
+        if let Some(deadline) = self.deadlines.of(key) {
+            self.deadlines.put(to.into(), deadline);
+        }
+        Ok(flag(true))
+    }
+
+    /// Executes `HRANDFIELD` or `ZRANDMEMBER`.
+    fn sample(
+        &self,
+        (key, kind): (&[u8], Kind),
+        options: Args<'_>,
+        seed: u64,
+        is_third: bool,
+    ) -> Result<Reply, Refusal> {
+        let wanted = options.first().map_or(Ok(1), |count| integer(count))?;
+        let has_values = match options {
+            [] | [_] => false,
+            [_, it] if is(it, if kind == Kind::Hash { "withvalues" } else { "withscores" }) => true,
+            _ => return Err(refused(SYNTAX)),
+        };
+        let all: Vec<(Vec<u8>, Reply)> = match self.collection(key, kind)? {
+            None => Vec::new(),
+            Some(_) if wanted < -REPEATS_MAX => return Err(refused("value is out of range")),
+            Some(head) if kind == Kind::Hash => {
+                let fields = self.collections.from(head, &[]);
+                fields.map(|(field, value)| (field.into(), Reply::Value(value.into()))).collect()
+            }
+            Some(head) => {
+                self.scored(head).into_iter().map(|(it, score)| (it, Reply::Score(score))).collect()
+            }
+        };
+        let found = chosen(seed, wanted, all.len());
+        check_size(found.iter().flat_map(|at| match &all[*at] {
+            (name, Reply::Value(value)) if has_values => [&name[..], value],
+            (name, _) => [&name[..], &[]],
+        }))?;
+        let mut found = found.into_iter().map(|at| (Reply::Value(all[at].0.clone()), &all[at].1));
+        Ok(match options {
+            [] => found.next().map_or(Reply::Nothing, |(name, _)| name),
+            _ if !has_values => Reply::List(found.map(|(name, _)| name).collect()),
+            _ if is_third => {
+                Reply::List(found.map(|(a, b)| Reply::List(vec![a, b.clone()])).collect())
+            }
+            _ => Reply::List(found.flat_map(|(name, value)| [name, value.clone()]).collect()),
+        })
+    }
+}

@@ -1,0 +1,128 @@
+//! Runs scripts on the leader, and turns them into their effects.
+
+use squall_node::{Duration, Wire};
+use squall_replica::{Applied, Evaluation};
+use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
+
+use super::changes::TRANSACTION_GROWTH_MAX;
+use super::{Store, only_removes};
+use crate::command_table::keys_of;
+use crate::message::Word;
+use crate::redis::{Script, translate_for_script, write_result};
+use crate::script::run;
+use crate::slots::slot;
+use crate::words::added::{PUBLISH, SCRIPT};
+use crate::words::{Change, Question};
+
+impl Store {
+    /// Replaces each script in a command with its effects.
+    pub(super) fn evaluate_scripts(&self, at: Applied, command: &mut Word) -> Evaluation {
+        let mut copy = self.clone();
+        copy.hear(at);
+        let words = match command {
+            Word::Exec(transaction) => &mut transaction.words[..],
+            command => std::slice::from_mut(command),
+        };
+        let mut budget = Budget { took: Duration::ZERO, bytes: REQUEST_BYTES_MAX };
+        let mut may_free_space = true;
+        for word in words {
+            if let Some(script) = word.call(SCRIPT).and_then(Script::decode) {
+                let (reply, writes) = copy.run_script(&script, &mut budget);
+                may_free_space &= writes.iter().all(only_removes);
+                *word = Word::effects(reply, writes);
+            } else {
+                may_free_space &= only_removes(word);
+                // Later scripts must see the write. The log entry produces its result.
+                copy.execute_nested(word).ok();
+            }
+        }
+        let growth = copy.data_bytes().saturating_sub(self.data_bytes());
+        Evaluation { took: budget.took, growth, may_free_space }
+    }
+
+    /// Returns a script's reply and its writes. If it exceeds a limit, they are undone.
+    fn run_script(&mut self, script: &Script<'_>, budget: &mut Budget) -> (Vec<u8>, Vec<Word>) {
+        let (before, mut writes, mut bytes) = (self.clone(), Vec::new(), 0);
+        let is_too_much = |store: &Self, bytes: usize| {
+            bytes > budget.bytes
+                || store.data_bytes() > before.data_bytes() + TRANSACTION_GROWTH_MAX
+        };
+        let mut commands = |words: Vec<Vec<u8>>| {
+            let word = match translate(script, &words) {
+                Ok(_) if is_too_much(self, bytes) => return error("ERR too many writes"),
+                Ok(word) => word,
+                Err(reply) => return reply,
+            };
+            let (result, mut reply) = (self.execute_nested(&word), Vec::new());
+            write_result(&mut reply, &result);
+            if !is_read(&word) {
+                let mut encoded = Vec::new();
+                word.encode(&mut encoded);
+                bytes += encoded.len() + WRITE_BYTES;
+                writes.push(word);
+            }
+            reply
+        };
+        let (outcome, took) = match budget.took < TRANSACTION_TIME_MAX {
+            true => run(script.job, &mut commands),
+            false => (Err("the time of its transaction".to_owned()), Default::default()),
+        };
+        let outcome = outcome.and_then(|reply| match is_too_much(self, bytes + reply.len()) {
+            true => Err("the size of its writes and its reply".to_owned()),
+            false => Ok(reply),
+        });
+        budget.took = Duration(budget.took.0 + u64::try_from(took.as_nanos()).unwrap_or(0));
+        match outcome {
+            Ok(reply) => {
+                budget.bytes -= bytes + reply.len();
+                (reply, writes)
+            }
+            Err(limit) => {
+                *self = before;
+                let text =
+                    format!("ERR the script had no effect, because it exceeded a limit: {limit}");
+                (error(&text), Vec::new())
+            }
+        }
+    }
+}
+
+/// No further script of a transaction starts after this long.
+const TRANSACTION_TIME_MAX: Duration = Duration::from_millis(100);
+/// The size of a write in the log, apart from its arguments.
+const WRITE_BYTES: usize = 16;
+
+/// The time that a command's scripts have taken, and the space that remains in its log entry.
+struct Budget {
+    took: Duration,
+    bytes: usize,
+}
+
+fn error(text: &str) -> Vec<u8> {
+    let mut out = Vec::new();
+    write_reply(&mut out, Reply::Error(text), false);
+    out
+}
+
+const fn is_read(word: &Word) -> bool {
+    matches!(word, Word::Get(_) | Word::Ask(_) | Word::Change(Change::Ttl { .. }))
+}
+
+/// Translates a script's command. Returns the reply instead if it does not involve the state.
+fn translate(script: &Script<'_>, words: &[Vec<u8>]) -> Result<Word, Vec<u8>> {
+    let word = translate_for_script(words)?;
+    let is_on_all_keys = matches!(
+        word,
+        Word::Ask(Question::DbSize | Question::Keys(_) | Question::Scan { .. })
+            | Word::Change(Change::FlushAll)
+    );
+    let own = script.job.keys.first().map(|key| slot(key));
+    let is_foreign = || is_on_all_keys || keys_of(words).iter().any(|key| Some(slot(key)) != own);
+    if script.is_readonly && !is_read(&word) {
+        Err(error("ERR Write commands are not allowed from read-only scripts."))
+    } else if script.is_in_cluster && (is_foreign() || word.call(PUBLISH).is_some()) {
+        Err(error("ERR Script attempted to access a non local key in a cluster node"))
+    } else {
+        Ok(word)
+    }
+}

@@ -1,0 +1,57 @@
+//! Request templates for Lua scripts.
+
+use crate::connection::Request;
+
+/// Returns a script that makes a request and returns its response.
+pub(crate) fn wrap(request: Request) -> Request {
+    let script = ["EVAL", "return redis.call(unpack(ARGV))", "0"];
+    script.iter().map(|word| word.as_bytes().to_vec()).chain(request).collect()
+}
+
+/// Sources, and templates for their keys and arguments.
+pub(crate) const SCRIPTS: &[(&str, &str)] = &[
+    ("return {KEYS[1], ARGV[1], #KEYS, #ARGV}", "1 K V V"),
+    ("return {1, 2.9, -3.9, 'a', true, false, {4, {5}}, nil, 6}", "0"),
+    ("return {ok = 'fine'}", "0"),
+    ("return {err = 'MINE went wrong'}", "0"),
+    ("return redis.status_reply('PONG')", "0"),
+    ("return redis.error_reply('MINE went wrong')", "0"),
+    ("return tonumber(ARGV[1]) or 'none'", "0 R"),
+    ("return redis.sha1hex(ARGV[1])", "0 V"),
+    ("return type(redis.call('get', KEYS[1]))", "1 K"),
+    ("return redis.call('set', KEYS[1], ARGV[1]).ok", "1 K V"),
+    ("return redis.pcall('incr', KEYS[1])", "1 K"),
+    ("return {pcall(redis.call, 'incr', KEYS[1])}", "1 K"),
+    ("redis.call('set', KEYS[1], 1.5) return redis.call('get', KEYS[1])", "1 K"),
+    // The first write stays if the second one fails.
+    ("redis.call('append', KEYS[1], 'x') redis.call('lpush', KEYS[2], 'y')", "2 K K"),
+    ("redis.call('set', KEYS[1], 'before') error('stop')", "1 K"),
+    (
+        "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end \
+         return 0",
+        "1 K V",
+    ),
+    (
+        "local n = redis.call('incrby', KEYS[1], 2) \
+         if n == 2 then redis.call('expire', KEYS[1], ARGV[1]) end return n % 1000",
+        "1 K T",
+    ),
+    (
+        "local moved = 0 for _, it in ipairs(redis.call('lrange', KEYS[1], 0, -1)) do \
+         moved = moved + redis.call('zadd', KEYS[2], #it, it) end return moved",
+        "2 I Z",
+    ),
+    ("return cjson.encode(redis.call('zrange', KEYS[1], 0, -1, 'withscores'))", "1 same"),
+    ("return cjson.encode({a = {1, 2.5, 'x/\"y', true, cjson.null}})", "0"),
+    ("return cjson.decode('{\"a\": [1, \"\\\\u00e9\", {\"b\": 2}]}').a", "0"),
+    ("return {bit.band(ARGV[1] % 256, 6), bit.lshift(1, 31), bit.bxor(5, 3, 1)}", "0 T"),
+    ("return string.format('%05d %s', 42, ARGV[1]:upper():rep(2))", "0 R"),
+    ("return redis.call('nothing')", "0"),
+    ("return redis.call('get')", "0"),
+    ("return redis.call('multi')", "0"),
+    ("return redis.call('get', {})", "0"),
+    ("leak = 1", "0"),
+    ("return os", "0"),
+    ("return (", "0"),
+    ("return 1", "N"),
+];
