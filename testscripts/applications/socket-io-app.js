@@ -7,7 +7,7 @@ const { setTimeout: sleep } = require("node:timers/promises");
 const { createAdapter } = require("@socket.io/redis-adapter");
 const { Server } = require("socket.io");
 const { io } = require("socket.io-client");
-const { connect, duringFailover, errors, fail, ports, report, tolerate } = require("./failover");
+const { connect, duringFailover, fail, ports, report } = require("./failover");
 
 const TIMEOUT_MS = 30_000;
 
@@ -39,15 +39,12 @@ async function startSite(port) {
 
 async function broadcast(sites, origin) {
   const number = sites[origin].sent++;
-  const errorCount = errors.length;
   sites[origin].server.to("room").emit("number", origin, number);
   const isDelivered = () => sites.every(({ received }) => received[origin].includes(number));
-  await until(`broadcast ${number}`, () => isDelivered() || errors.length > errorCount);
+  await until(`broadcast ${number}`, isDelivered);
 }
 
 async function main() {
-  // The adapter ignores the promise of PUBLISH, so an error reply would terminate the process.
-  process.on("unhandledRejection", tolerate);
   const sites = await Promise.all(ports.map(startSite));
   const steps = sites.map((_, origin) => () => broadcast(sites, origin));
 
@@ -62,7 +59,7 @@ async function main() {
       lost += sites[origin].sent - numbers.length;
     }
   }
-  assert(lost <= errors.length, `${lost} broadcasts were lost, with ${errors.length} errors`);
+  assert.equal(lost, 0, "broadcasts were lost");
   report(`${sites[0].sent + sites[1].sent} broadcasts, ${lost} lost`);
 
   const ids = sites.map(({ client }) => client.id).sort();
