@@ -411,7 +411,7 @@ impl Directory {
             (0, _) if their_disk_of_us == 0 => Admission::Waits,
             (0, _) => Admission::Mistaken(format!(
                 "{our_name} has lost its data: {their_name} has a different directory on record \
-                 for it. To avoid losing acknowledged writes, start it with --recover \
+                 for it. Check --data first. If the data is gone, start it with --recover \
                  {our_name}, which restores its data from the other members. (If this is meant \
                  to be a new group, {their_name} still has data from an old one.)"
             )),

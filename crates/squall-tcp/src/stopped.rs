@@ -6,7 +6,7 @@ use squall_disk::{DirectoryLock, FileDevice, Store};
 use squall_node::{Disk, DiskError};
 
 use crate::directory::{FIRST_SYSTEM, IDENTITY, ORIGIN, SYSTEM, identity, take};
-use crate::list::MemberList;
+use crate::list::{MemberList, Standing};
 use crate::options::ServeError;
 
 /// A locked data directory.
@@ -18,6 +18,8 @@ pub struct Stopped {
     pub system: String,
     /// The member's position in the member list.
     pub me: usize,
+    /// Whether the member knows that it was removed from its cluster, or was being removed.
+    pub has_left: bool,
 }
 
 impl Stopped {
@@ -30,6 +32,9 @@ impl Stopped {
             let path = data.display();
             ServeError::Foreign(format!("{path} is not the data directory of one member"))
         };
+        if !data.exists() {
+            return Err(ServeError::Foreign(format!("{} does not exist", data.display())));
+        }
         if !data.join("LOCK").is_file() {
             return Err(foreign());
         }
@@ -39,12 +44,15 @@ impl Stopped {
         };
         let (owner, system) = (text(IDENTITY)?.ok_or_else(foreign)?, text(SYSTEM)?);
         let (name, names) = owner.split_once(" of ").ok_or_else(foreign)?;
-        let me = match MemberList::load(data)? {
+        let list = MemberList::load(data)?;
+        let me = match &list {
             Some(list) => list.position(name),
             None => names.replace(" and ", ",").split(',').position(|it| it == name),
         };
         let system = system.unwrap_or_else(|| FIRST_SYSTEM.to_owned());
-        Ok(Self { store, _lock, system, me: me.ok_or_else(foreign)? })
+        let me = me.ok_or_else(foreign)?;
+        let has_left = list.is_some_and(|list| list.members[me].standing != Standing::Active);
+        Ok(Self { store, _lock, system, me, has_left })
     }
 
     /// Creates the directory of founder `me` of a new cluster. The founders accept each other only
@@ -62,7 +70,7 @@ impl Stopped {
         store.put(SYSTEM, system.as_bytes())?;
         store.put(IDENTITY, identity(&names[me], names, names.len()).as_bytes())?;
         store.put(ORIGIN, &origin.to_le_bytes())?;
-        Ok(Self { store, _lock, system: system.to_owned(), me })
+        Ok(Self { store, _lock, system: system.to_owned(), me, has_left: false })
     }
 
     /// Returns the member's files.

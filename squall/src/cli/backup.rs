@@ -11,8 +11,8 @@ Examples:
   squall backup rescue.backup --data queue/n1        snapshot a stopped member
   squall restore monday.backup --data restored       write the directories of a new cluster
 
-  squall backup monday.resp --at 127.0.0.1:7101      export the keys behind a Redis port
-  squall restore monday.resp --at 127.0.0.1:7201     import them into an empty store
+  squall backup monday.resp --at 127.0.0.1:7001      export the keys behind a Redis port
+  squall restore monday.resp --at 127.0.0.1:7501     import them into an empty store
   redis-cli -p 6379 --pipe < monday.resp             import them into Redis";
 
 #[derive(Debug, Args)]

@@ -36,6 +36,7 @@ def until(chat, kind):
 for wrong in [
     None, "a.b.c", token("ada", "x" * 32), token("ada", exp=1), token("ada", None, "none"),
     token("ada", aud="billing"), token("ada", nbf=2**40), jwt.encode({"sub": "ada"}, SECRET),
+    token("ada", exp=int(time.time() * 1000)),
 ]:
     assert ask("GET", ROOM, wrong)[0] == 401, wrong
 
@@ -50,6 +51,8 @@ with connect(f"ws://{second}/ws?access_token={ada}", origin=FRONT) as chat:
     assert ask("POST", ROOM, ada, {"content": "regrettable"})[0] == 200
     assert until(chat, "message")["content"] == "regrettable"
     assert ask("DELETE", f"{ROOM}/1", ada)[0] == 403
+    chat.send(json.dumps({"type": "clear_history", "room": "lobby"}))
+    assert until(chat, "error")["code"] == "forbidden"
     assert "regrettable" in ask("GET", ROOM, ada)[1]
     deadline = time.monotonic() + 30
     # The members first have to agree that all of them support deletion.

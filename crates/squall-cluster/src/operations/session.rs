@@ -14,8 +14,8 @@ use squall_terminal::out::Status;
 use super::protocol::{Error, Report, Request, call};
 
 /// Advice for a user who has given some other address.
-pub const ADDRESS_HINT: &str = "--at takes a member's address from --members. Without that flag, \
-                                it is the member's client port plus 10000.";
+pub const ADDRESS_HINT: &str = "--at takes a member's address from --members. By default, that \
+                                is its client port plus 10000.";
 /// The interval between attempts, and their number while the cluster is unavailable.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 const ATTEMPTS_MAX: usize = 100;
@@ -120,6 +120,20 @@ impl Session {
         self.refresh()
     }
 
+    /// Describes why the cluster stayed unavailable.
+    fn unavailable(&self, why: &str) -> Failure {
+        let down = self.report.current().filter(|(at, _)| !self.report.is_connected[*at]);
+        let down: Vec<_> = down.map(|(_, member)| &member.name[..]).collect();
+        let advice = match down.join(", ") {
+            names if names.is_empty() => names,
+            names => format!(
+                "\nStart the unreachable members: {names}. If their disks are lost, see \"Recover \
+                 from a single surviving member\" in docs/operations.md."
+            ),
+        };
+        Failure::input_output(format!("the cluster is unavailable: {why}{advice}"))
+    }
+
     /// Runs `act` on a group's leader, and repeats it while it may still succeed.
     pub(super) fn retry<T>(
         &mut self,
@@ -132,9 +146,10 @@ impl Session {
                 Ok(done) => break Ok(done),
                 Err(Error::Refused(why)) => break Err(Failure::configuration(why)),
                 Err(Error::Unavailable(why)) if attempts == ATTEMPTS_MAX => {
-                    break Err(Failure::input_output(format!("the cluster is unavailable: {why}")));
+                    break Err(self.unavailable(&why));
                 }
-                Err(Error::Unavailable(_)) => {
+                Err(Error::Unavailable(why)) => {
+                    status.set(&format!("waiting: {why}"));
                     attempts += 1;
                     self.addresses.rotate_left(1);
                 }

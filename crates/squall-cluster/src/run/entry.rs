@@ -70,7 +70,7 @@ pub fn passwords(path: &Path) -> Result<Vec<String>, Failure> {
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
     let lines: Vec<_> = lines.map(str::to_owned).collect();
     if lines.is_empty() {
-        Err(wrong("no passwords found; write one per line (lines that start with # are comments)"))
+        Err(wrong("no entries found; write one per line (lines that start with # are comments)"))
     } else {
         Ok(lines)
     }

@@ -18,6 +18,9 @@ use squall_web::{Error, Knows};
 use super::frames;
 use super::hub::now_ms;
 
+/// A time in the year 5138. A later expiry is in milliseconds, and would never be reached.
+const EXP_MAX: f64 = 1e11;
+
 /// The user that a token names.
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct User {
@@ -84,6 +87,9 @@ impl Gate {
         let mut why = "the password or the signature is wrong".to_owned();
         for key in &self.keys {
             match jsonwebtoken::decode::<User>(token, key, &rules).map_err(|it| it.into_kind()) {
+                Ok(token) if token.claims.exp > EXP_MAX => {
+                    return Err("exp must be in seconds, not milliseconds".to_owned());
+                }
                 Ok(token) if !token.claims.has_expired() => {
                     let name = frames::composed(&token.claims.name);
                     frames::name(&name, true).map_err(|why| format!("invalid sub: {why}"))?;

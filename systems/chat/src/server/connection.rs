@@ -348,6 +348,9 @@ impl Client {
     }
 
     async fn clear(&mut self, room: String) -> Done {
+        if self.signed_in.as_ref().is_some_and(|user| !user.admin) {
+            return self.refuse("Only an administrator may delete messages", "forbidden").await;
+        }
         match self.hub.part(&room, None, 0).await {
             Ok(part) if part.edition > 0 => {}
             Ok(_) => {

@@ -56,19 +56,20 @@ pub fn restore(
             .and_then(|()| File::open(&data)?.sync_all());
         written.inspect_err(|_| drop(fs::remove_dir_all(&staged))).map_err(failed)?;
     }
-    let is_local = me.is_none() && names.iter().zip(1..).all(|(it, n)| *it == format!("n{n}"));
-    let flags = match me {
-        _ if is_local => format!("--node-count {}", names.len()),
-        me => {
-            let list: Vec<_> = names.iter().map(|name| format!("{name}=HOST:PORT")).collect();
-            let list = if members.iter().all(|it| it.contains('=')) { members } else { &list };
-            format!("--me {} --members {}", me.unwrap_or("NAME"), list.join(","))
-        }
+    let data = data.display().to_string();
+    let run = format!("\n  squall run {} --data {}", system.name, shell_word(&data));
+    let restored: Vec<_> = chosen.iter().map(|at| &names[*at][..]).collect();
+    let has_addresses = members.iter().all(|it| it.contains('='));
+    let is_default = names.iter().zip(1..).all(|(it, n)| *it == format!("n{n}"));
+    let commands = if me.is_none() && is_default && !has_addresses {
+        format!("{run} --node-count {}", names.len())
+    } else {
+        let blank: Vec<_> = names.iter().map(|name| format!("{name}=HOST:PORT")).collect();
+        let list = if has_addresses { members } else { &blank }.join(",");
+        let start = |me| format!("{run} --me {me} --members {list} --listen HOST:PORT");
+        restored.iter().map(start).collect()
     };
-    let (restored, data) =
-        (me.map_or_else(|| names.join(", "), String::from), data.display().to_string());
-    let start = format!("squall run {} --data {} {flags}", system.name, shell_word(&data));
-    Ok(format!("Restored {restored} in {data}. To start:\n\n  {start}"))
+    Ok(format!("Restored {} in {data}. To start:\n{commands}", restored.join(", ")))
 }
 
 /// Returns the members' names in the order that `squall run` uses.

@@ -9,6 +9,7 @@ use squall_replica::control::{EntryId, Index, Term};
 use squall_replica::groups::voting_groups;
 use squall_tcp::Stopped;
 use squall_terminal::exit::Failure;
+use squall_terminal::out::remark;
 
 use super::file::{CONTENTS, ENTRY, Header, STATE, Writer};
 use super::find;
@@ -75,6 +76,9 @@ pub fn save_stopped(
             "{} holds only a part of the cluster's data; back up the running cluster with --at",
             data.display()
         )));
+    }
+    if member.has_left {
+        remark("warning: this member was removed from its cluster, so it lacks all later writes");
     }
     let unwritable = |error| Failure::cannot_create(format!("{}: {error}", path.display()));
     let mut file = create(path, system).map_err(unwritable)?;
