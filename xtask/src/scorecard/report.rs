@@ -13,7 +13,8 @@ const INTRODUCTION: &str = "\
 This page lists every performance figure that squall claims, with its target and method.
 `cargo xtask scorecard --out docs/scorecard.md` generates it, so do not edit it by hand. Add a topic
 to that command to measure only its rows; the others keep their result and commit. The terminal
-output also shows the individual samples and the machine's load.
+output also shows the individual samples and the machine's load. The machine named below ran the
+last update; this page's git history names the machine behind each older row.
 
 Numbered challenges, such as 3d, are those of [Gossip Glomers](maelstrom.md).
 ";

@@ -715,7 +715,7 @@ const CORE: &[Row] = &[
     row(
         "store",
         "write throughput relative to Redis with `WAIT 1`, three members",
-        AS_FAST,
+        Target::at_least(1.2, "x"),
         store::three,
     ),
     row(
@@ -737,6 +737,12 @@ const CORE: &[Row] = &[
         "1 M keys: restart time relative to Redis",
         Target::shown("x"),
         store::restart::<0>,
+    ),
+    row(
+        "store",
+        "1 M keys: snapshot time relative to `redis-cli --rdb`",
+        Target::at_most(3.0, "x"),
+        store::snapshot,
     ),
     row("store", "1 M keys: backup under load, plus restore", Target::shown("s"), store::copy::<0>),
     row("store", "10 M keys: memory relative to Redis", AS_SMALL, store::memory::<1>),

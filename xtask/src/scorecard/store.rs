@@ -49,6 +49,11 @@ pub(super) fn restart<const SIZE: usize>(effort: Effort) -> Result<Figure, Error
     ratio(&SIZES[SIZE], effort, "restart", "ms to the first read")
 }
 
+/// Returns the time of a snapshot backup of 1 M keys, relative to `redis-cli --rdb`.
+pub(super) fn snapshot(effort: Effort) -> Result<Figure, Error> {
+    ratio(&SIZES[0], effort, "snapshot", "ms; median of 3 pairs")
+}
+
 /// Returns the combined time of a backup and a restore, in seconds. The program fails if the
 /// restored data differs.
 pub(super) fn copy<const SIZE: usize>(effort: Effort) -> Result<Figure, Error> {

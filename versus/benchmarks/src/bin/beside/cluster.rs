@@ -11,6 +11,8 @@ use crate::servers::{Server, addresses, ask, redis_command, until};
 /// A set of servers and the commands that restart them.
 pub(crate) struct Cluster {
     pub(crate) servers: Vec<Server>,
+    /// The member ports of a store.
+    pub(crate) peers: Vec<SocketAddr>,
     commands: Vec<Command>,
     /// The expected numbers of primaries and replicas once the cluster is stable.
     roles: [usize; 2],
@@ -19,7 +21,8 @@ pub(crate) struct Cluster {
 impl Cluster {
     fn start(mut commands: Vec<Command>, clients: &[SocketAddr], roles: [usize; 2]) -> Self {
         let start = |(command, address): (_, &SocketAddr)| Server::start(command, *address);
-        Self { servers: commands.iter_mut().zip(clients).map(start).collect(), commands, roles }
+        let servers = commands.iter_mut().zip(clients).map(start).collect();
+        Self { servers, peers: Vec::new(), commands, roles }
     }
 
     /// Starts `count` store members, each leading its share of the keys.
@@ -43,7 +46,7 @@ impl Cluster {
         };
         let cluster = Self::start((0..count).map(member).collect(), clients, [count, 0]);
         cluster.settle();
-        cluster
+        Self { peers: all[..count].to_vec(), ..cluster }
     }
 
     /// Starts three Redis primaries with one replica each.

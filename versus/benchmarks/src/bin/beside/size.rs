@@ -85,6 +85,7 @@ pub(crate) fn measure(squall: &Path, data: &Path, keys: u32) -> Value {
     both.iter().for_each(|address| pass(*address, count, true));
     let memory =
         compared(1, || [&ours.servers[0], &theirs[0]].map(|it| memory(it) / f64::from(keys)));
+    let snapshot = compared(3, || snapshots(squall, data, [ours.peers[0], both[1]]));
     let (backup, restore) = copy(squall, data, both[0], count);
     let set = compared(3, || both.map(|it| benchmark(it, "set", 16, count)));
     let answers =
@@ -103,10 +104,27 @@ pub(crate) fn measure(squall: &Path, data: &Path, keys: u32) -> Value {
     });
     serde_json::json!({
         "memory": memory, "set": set, "restart": restart, "backup": backup, "restore": restore,
+        "snapshot": snapshot,
     })
 }
 
-/// Returns the seconds taken by a backup during writes, and by restoring it into a new member.
+/// Returns the milliseconds taken by `squall backup` and by `redis-cli --rdb`.
+fn snapshots(squall: &Path, data: &Path, [member, redis]: [SocketAddr; 2]) -> [f64; 2] {
+    // By default, Redis waits 5 s for more replicas before it sends a snapshot.
+    ask(redis, &[b"CONFIG", b"SET", b"repl-diskless-sync-delay", b"0"]);
+    let (mut ours, mut theirs) = (Command::new(squall), Command::new("redis-cli"));
+    ours.args(["backup", "--at", &member.to_string()]);
+    theirs.args(["-p", &redis.port().to_string(), "--rdb"]);
+    [ours, theirs].map(|mut command| {
+        let file = data.join("snapshot");
+        command.arg(&file).stdout(Stdio::null()).stderr(Stdio::null());
+        let taken = seconds(|| assert!(command.status().expect("the program starts").success()));
+        fs::remove_file(file).expect("the snapshot was written");
+        taken * 1e3
+    })
+}
+
+/// Returns the seconds taken by an export during writes, and by restoring it into a new member.
 fn copy(squall: &Path, data: &Path, from: SocketAddr, keys: usize) -> (f64, f64) {
     let run = |verb: &str, at: SocketAddr| {
         let mut command = Command::new(squall);
