@@ -62,7 +62,7 @@ fn equal_seeds_give_equal_tables_and_plots() {
 #[test]
 fn broken_combination_is_listed_and_sets_the_exit_code() {
     let shell = Shell::new();
-    let ended = shell.run("bench echo --vary assert=ok-count<1,ok-count>1 --time-limit 2");
+    let ended = shell.run("bench echo --vary assert=ok-count<1,ok-count>1 --time-limit 2 --seed 1");
     ended.assert_code(1).assert_says("ok-count<1  broken").assert_says("ok-count>1  held");
     ended.assert_says("assertion ok-count<1 failed").assert_says("squall replay store/echo/");
 }
@@ -72,7 +72,7 @@ fn broken_combination_is_listed_and_sets_the_exit_code() {
 fn list_values_can_be_varied() {
     let shell = Shell::new();
     let line = "bench lin-kv --vary faults=,kill,partition+kill --time-limit 10 \
-        --nemesis-interval 1 --latency 1 --json";
+        --nemesis-interval 1 --latency 1 --seed 1 --json";
     let struck: Vec<_> = shell.run(line).json()[1..4]
         .iter()
         .map(|line| {

@@ -51,7 +51,7 @@ fn run_is_saved_and_linked_as_latest() {
     assert!(shell.read("store/latest/results.edn").contains(":valid? true"));
     // A second run updates the links, even if it has the same timestamp.
     let first = fs::read_link(shell.path("store/latest")).unwrap();
-    shell.run("test -w echo --time-limit 1").assert_code(0);
+    shell.run("test -w echo --time-limit 1 --seed 1").assert_code(0);
     assert_ne!(first, fs::read_link(shell.path("store/latest")).unwrap());
     assert!(shell.path("store/broadcast/latest/plan.json").is_file());
 }
@@ -75,7 +75,7 @@ fn saved_files_do_not_depend_on_the_environment() {
 #[test]
 fn failed_write_leaves_no_partial_run() {
     let shell = Shell::new();
-    shell.run("test -w echo --time-limit 1").assert_code(0);
+    shell.run("test -w echo --time-limit 1 --seed 1").assert_code(0);
     let latest = fs::read_link(shell.path("store/latest")).unwrap();
     // The limits, in 512-byte blocks, are too small for the plan, the trace and a sweep's results,
     // respectively.

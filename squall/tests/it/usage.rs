@@ -205,7 +205,8 @@ fn help_opens_with_examples() {
 #[test]
 fn pasted_en_dash_is_accepted_in_a_flag() {
     let shell = Shell::new();
-    let ended = shell.run("test -w broadcast \u{2013}-nemesis partition --time-limit 30 --json");
+    let ended =
+        shell.run("test -w broadcast \u{2013}-nemesis partition --time-limit 30 --seed 1 --json");
     ended.assert_code(0);
     assert_one_line(&ended);
     assert!(ended.err.contains("--nemesis"), "{ended:#?}");
@@ -231,7 +232,7 @@ fn spaces_around_list_commas_are_ignored() {
         assert!(verdict["faults"]["kill"].as_u64() > Some(0), "{list}: {verdict}");
         assert!(verdict["faults"]["partition"].as_u64() > Some(0), "{list}: {verdict}");
     }
-    let mut command = shell.command("test echo --time-limit 1 --nodes");
+    let mut command = shell.command("test echo --time-limit 1 --seed 1 --nodes");
     let ended = Ended::of("--nodes", command.arg("x, y ,z").output().unwrap());
     ended.assert_code(0).assert_says("3 nodes");
 }
@@ -250,7 +251,7 @@ fn durations_accept_units() {
 #[test]
 fn consistency_models_are_validated_and_can_be_combined() {
     let shell = Shell::new();
-    let test = "test -w txn-list-append --time-limit 2 --rate 20 --consistency-models";
+    let test = "test -w txn-list-append --time-limit 2 --rate 20 --seed 1 --consistency-models";
     let ended = shell.run(&format!("{test} serial"));
     ended.assert_code(64);
     assert_one_line(&ended);
@@ -262,10 +263,10 @@ fn consistency_models_are_validated_and_can_be_combined() {
 fn alternative_spellings_are_accepted() {
     let shell = Shell::new();
     for line in [
-        "test echo --time-limit 2",
-        "test --workload echo --time-limit 2 --nodes a,b --concurrency 2n",
+        "test echo --time-limit 2 --seed 1",
+        "test --workload echo --time-limit 2 --nodes a,b --concurrency 2n --seed 1",
         "test echo --time-limit 2 -n a -n b --rate 0.5e",
-        "test -w unique-ids --time-limit 2 --rate 10 --availability total --nemesis partition",
+        "test -w unique-ids --time-limit 2 --availability total --nemesis partition --seed 1",
         "test lin-kv --time-limit 9 --rate 50 --node-count 2 --concurrency 4n --latency 5 --seed 1",
     ] {
         let ended = shell.run(line);
