@@ -40,18 +40,20 @@ pub const fn hash_text(text: &str) -> u64 {
 #[must_use]
 pub const fn hash_bytes(bytes: &[u8]) -> u64 {
     let mut hash = mix(bytes.len() as u64 ^ PHI);
-    let mut at = 0;
-    while at < bytes.len() {
-        let mut chunk = 0;
-        let mut lane = 0;
-        while lane < 8 && at < bytes.len() {
-            chunk |= (bytes[at] as u64) << (8 * lane);
-            lane += 1;
-            at += 1;
-        }
-        hash = mix(hash ^ chunk).wrapping_add(PHI);
+    let mut rest = bytes;
+    while let Some((chunk, later)) = rest.split_first_chunk() {
+        hash = mix(hash ^ u64::from_le_bytes(*chunk)).wrapping_add(PHI);
+        rest = later;
     }
-    hash
+    if rest.is_empty() {
+        return hash;
+    }
+    let mut chunk = 0;
+    while let [earlier @ .., byte] = rest {
+        chunk = chunk << 8 | *byte as u64;
+        rest = earlier;
+    }
+    mix(hash ^ chunk).wrapping_add(PHI)
 }
 
 /// A small random number generator that yields the words of one key. Generators with different keys

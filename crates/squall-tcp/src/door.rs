@@ -23,6 +23,12 @@ pub trait Door {
         out: &mut Vec<u8>,
     );
 
+    /// Returns whether `request` can be handed to the node without being encoded and decoded again.
+    /// It must be one that decoding would accept, and no larger than the input it was parsed from.
+    fn is_direct(&self, _request: &Self::Message) -> bool {
+        false
+    }
+
     /// Receives the number assigned to the request just returned by [`Step::Ask`]. Responses may
     /// arrive out of order, so [`Door::answer`] receives the same number.
     fn asked(&self, _client: &mut Self::Client, _number: u64) {}

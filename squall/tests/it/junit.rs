@@ -25,7 +25,7 @@ fn every_run_is_a_test_case() {
             "tests=\"3\" failures=\"0\" errors=\"0\" skipped=\"0\"",
         ),
         ("echo --time-limit 2 --seeds 0..2 --assert ok-count<1", 1, "failures=\"2\" errors=\"0\""),
-        ("echo --time-limit 2 --test-count 3 --seed 1", 0, "tests=\"3\""),
+        ("echo --time-limit 2 --test-count 3", 0, "tests=\"3\""),
     ] {
         let shell = Shell::new();
         shell.run(&format!("test {test} --junit out.xml")).assert_code(code);

@@ -54,6 +54,10 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
         self.door.encode(client, inner(answer), out);
     }
 
+    fn is_direct(&self, request: &Message<Word>) -> bool {
+        matches!(request, Message::Client(word) | Message::At(_, word) if word.is_plain())
+    }
+
     fn asked(&self, client: &mut Dialect, number: u64) {
         self.door.asked(client, number);
     }

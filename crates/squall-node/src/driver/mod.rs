@@ -160,8 +160,9 @@ impl<N: Node> Driver<N> {
         stepped
     }
 
-    /// Like `step`, but for a message that needs no decoding.
-    fn step_decoded(
+    /// Like [`Driver::step`], but for a message that needs no decoding. It does not report changes
+    /// to the node's view.
+    pub fn step_decoded(
         &mut self,
         at: Moment,
         (from, body): (Sender, N::Message),

@@ -86,7 +86,7 @@ impl Runtime<'_> {
             self.disk.written = Some(self.now());
         }
         let names: Vec<_> = self.options.members.iter().map(|peer| peer.name.as_str()).collect();
-        self.driver.reconfigure(&names, self.peers.list.cluster(common));
+        self.driver.get_mut().reconfigure(&names, self.peers.list.cluster(common));
         self.introduce();
     }
 
@@ -177,7 +177,7 @@ impl Runtime<'_> {
             let (now, wall, lineage) =
                 (self.now(), wall_ns(), self.time.key.child(self.time.events));
             let moment = Moment { now, wall, event: EventNo(self.time.last_event), lineage };
-            self.driver.control(moment, request, &mut self.disk.store, &mut self.fx);
+            self.driver.get_mut().control(moment, request, &mut self.disk.store, &mut self.fx);
         }
     }
 

@@ -1,6 +1,7 @@
 //! A [`Door`] with its message and connection types erased.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 
 use squall_node::{ActorId, Form, Outgoing, View, Wire};
 
@@ -17,6 +18,13 @@ pub(super) struct Encoded {
     pub(super) body: Vec<u8>,
 }
 
+/// A parsed client request.
+pub(super) enum Parsed {
+    Encoded(Encoded),
+    /// The request is in the slot that the door shares with [`Direct`](super::direct::Direct).
+    Direct,
+}
+
 /// Appends an announcement in the protocol of one client, if that client has subscribed to it.
 pub(super) type Announcer<'a> = Box<dyn Fn(ActorId, &mut Vec<u8>) + 'a>;
 
@@ -24,7 +32,7 @@ pub(super) type Announcer<'a> = Box<dyn Fn(ActorId, &mut Vec<u8>) + 'a>;
 pub(super) trait AnyDoor {
     /// Resets the state of a connection, when it opens and when it closes.
     fn reset(&mut self, client: ActorId);
-    fn decode(&mut self, client: ActorId, bytes: &[u8]) -> Step<Encoded>;
+    fn decode(&mut self, client: ActorId, bytes: &[u8]) -> Step<Parsed>;
     fn asked(&mut self, client: ActorId, number: u64);
     fn answer(&mut self, number: u64, answer: &Outgoing, out: &mut Vec<u8>) -> Option<Encoded>;
     fn takes(&self, client: ActorId) -> Takes;
@@ -41,15 +49,17 @@ pub(super) trait AnyDoor {
 }
 
 /// A door and the state of its connections.
-pub(super) struct Sessions<D: Door> {
+pub(super) struct Sessions<'a, D: Door> {
     door: D,
+    /// Where to put direct requests, or `None` if all requests must be encoded.
+    slot: Option<&'a Cell<Option<D::Message>>>,
     /// Indexed by actor. Actor IDs are dense and are reused after a disconnect.
     clients: Vec<D::Client>,
 }
 
-impl<D: Door> Sessions<D> {
-    pub(super) const fn new(door: D) -> Self {
-        Self { door, clients: Vec::new() }
+impl<'a, D: Door> Sessions<'a, D> {
+    pub(super) const fn new(door: D, slot: Option<&'a Cell<Option<D::Message>>>) -> Self {
+        Self { door, slot, clients: Vec::new() }
     }
 }
 
@@ -59,7 +69,7 @@ fn encode(request: &impl Wire) -> Encoded {
     Encoded { name: request.name(), form: request.form(), body }
 }
 
-impl<D: Door> AnyDoor for Sessions<D> {
+impl<D: Door> AnyDoor for Sessions<'_, D> {
     fn reset(&mut self, client: ActorId) {
         match self.clients.get_mut(client.index()) {
             Some(state) => *state = D::Client::default(),
@@ -67,10 +77,16 @@ impl<D: Door> AnyDoor for Sessions<D> {
         }
     }
 
-    fn decode(&mut self, client: ActorId, bytes: &[u8]) -> Step<Encoded> {
+    fn decode(&mut self, client: ActorId, bytes: &[u8]) -> Step<Parsed> {
         match self.door.decode(&mut self.clients[client.index()], bytes) {
             Step::More => Step::More,
-            Step::Ask { used, request } => Step::Ask { used, request: encode(&request) },
+            Step::Ask { used, request } => match self.slot {
+                Some(slot) if self.door.is_direct(&request) => {
+                    slot.set(Some(request));
+                    Step::Ask { used, request: Parsed::Direct }
+                }
+                _ => Step::Ask { used, request: Parsed::Encoded(encode(&request)) },
+            },
             Step::Say { used, bytes } => Step::Say { used, bytes },
             Step::Look { used } => Step::Look { used },
             Step::Close { bytes } => Step::Close { bytes },

@@ -5,14 +5,15 @@ use std::net::Shutdown;
 
 use mio::event::Source;
 use mio::{Interest, Token};
-use squall_node::{ActorId, Arrival, DriverInput, Duration, Outgoing, PeerHint};
+use squall_node::{ActorId, Arrival, DriverInput, Duration, Outgoing, PeerHint, Sender};
 
-use super::door::Encoded;
+use super::door::{Encoded, Parsed};
 use super::{CLIENTS, MEMBERS, Runtime};
 use crate::client::{Client, Stage};
 use crate::connection::{Connection, Filled};
 use crate::door::{Step, Takes};
 use crate::secure::Security;
+use crate::system::wall_ns;
 
 /// Maximum number of connections on the member port: one per member, plus some that are closing.
 const PEER_CONNECTIONS_MAX: usize = 64;
@@ -115,7 +116,7 @@ impl Runtime<'_> {
         let me = &self.options.members[self.options.me].name;
         // No name is free, so the number of names in use is the next unused number.
         let number = self.inbound.by_actor.len() + self.callers.len();
-        (self.driver.meet(&format!("{me}.{:016x}.{number}", self.time.key.0)), 0)
+        (self.driver.get_mut().meet(&format!("{me}.{:016x}.{number}", self.time.key.0)), 0)
     }
 
     fn welcome(&mut self, token: Token) -> Role {
@@ -234,10 +235,11 @@ impl Runtime<'_> {
         }
         // Parse all buffered input before reading more; the rest stays in the socket.
         let mut has_more = client.stage == Stage::Talks;
-        let begun = self.now();
+        let (begun, wall) = (self.now(), wall_ns());
         for step in 0..STEPS_MAX {
             // Slow requests, such as scripts, must not delay the heartbeats.
-            if step > 0 && self.now().since(begun) > SLICE_MAX {
+            let now = if step == 0 { begun } else { self.now() };
+            if now.since(begun) > SLICE_MAX {
                 break;
             }
             let takes = self.door.takes(client.actor);
@@ -268,7 +270,17 @@ impl Runtime<'_> {
                 }
                 Step::Ask { used, request } => {
                     client.is_late = false;
-                    self.ask(client, &request);
+                    match request {
+                        Parsed::Encoded(request) => {
+                            let id = self.register(client, request.body.len());
+                            self.pass_on(client.actor, id, &request);
+                        }
+                        Parsed::Direct => {
+                            let msg_id = Some(self.register(client, used));
+                            let from = Sender { actor: client.actor, msg_id };
+                            self.step_direct(from, now, wall + now.since(begun).0);
+                        }
+                    }
                     connection.take(used);
                 }
                 Step::Say { used, bytes } => {
@@ -277,7 +289,7 @@ impl Runtime<'_> {
                 }
                 Step::Look { used } => {
                     let mut bytes = Vec::new();
-                    self.door.show(client.actor, &self.driver.view(), &mut bytes);
+                    self.door.show(client.actor, &self.driver.get().view(), &mut bytes);
                     client.say(bytes);
                     connection.take(used);
                 }
@@ -308,11 +320,12 @@ impl Runtime<'_> {
         }
     }
 
-    fn ask(&mut self, client: &mut Client, request: &Encoded) {
-        self.inbound.open_bytes += request.body.len();
-        let id = client.ask(request.body.len());
+    /// Registers a request of `size` bytes and returns its ID.
+    fn register(&mut self, client: &mut Client, size: usize) -> u64 {
+        self.inbound.open_bytes += size;
+        let id = client.ask(size);
         self.door.asked(client.actor, id);
-        self.pass_on(client.actor, id, request);
+        id
     }
 
     /// Delivers a request to the node.

@@ -2,6 +2,7 @@
 
 mod callers;
 mod cluster;
+mod direct;
 mod disk;
 mod door;
 mod guests;
@@ -22,12 +23,13 @@ use mio::{Events, Poll, Token};
 use squall_disk::{DirectoryLock, FileDevice, Store, SyncMark};
 use squall_node::clock::Hybrid;
 use squall_node::{
-    ActorId, DiskError, Drive, DriverInput, Duration, Effect, Effects, EventNo, Instant, Lineage,
-    Moment, Outgoing, PeerHint, Position, Timers,
+    ActorId, DiskError, DriverInput, Duration, Effect, Effects, EventNo, Instant, Lineage, Moment,
+    Outgoing, PeerHint, Position, Sender, Timers,
 };
 
 use self::callers::Callers;
 use self::cluster::Levels;
+use self::direct::AnyDriver;
 use self::door::{AnyDoor, Encoded};
 use self::guests::{Inbound, Role};
 pub use self::open::Member;
@@ -58,7 +60,7 @@ const CLIENTS_TURN: Duration = Duration::from_millis(5);
 
 /// The event loop of a member, compiled once for all nodes and protocols.
 struct Runtime<'a> {
-    driver: &'a mut dyn Drive,
+    driver: &'a mut dyn AnyDriver,
     door: &'a mut dyn AnyDoor,
     disk: DiskState,
     time: Time,
@@ -229,7 +231,7 @@ impl Runtime<'_> {
     }
 
     fn status(&self) -> Status {
-        Status { node: self.driver.view(), sent: self.handles.sent.clone() }
+        Status { node: self.driver.get().view(), sent: self.handles.sent.clone() }
     }
 
     /// Processes control requests from other threads.
@@ -240,7 +242,7 @@ impl Runtime<'_> {
                 // The caller may have stopped waiting.
                 Request::Status(answer) => drop(answer.send(self.status())),
                 Request::Follow => self.handles.is_followed = true,
-                Request::LimitMemory(bytes) => self.driver.limit_memory(bytes),
+                Request::LimitMemory(bytes) => self.driver.get_mut().limit_memory(bytes),
                 Request::Operators(accepted) => self.handles.operators = Some(accepted),
                 Request::Overview(answer) => drop(answer.send(self.overview())),
                 Request::Adopt(list, answer) => match self.adopt(&list) {
@@ -369,7 +371,7 @@ impl Runtime<'_> {
         let mut event = self.time.events;
         if let Some(recorder) = &mut self.recorder {
             let from = match &input {
-                DriverInput::Message(it) => self.driver.name(it.from),
+                DriverInput::Message(it) => self.driver.get().name(it.from),
                 _ => None,
             };
             event = recorder.event(at, &input, from.map(|name| MessageSource { name, sent }));
@@ -378,10 +380,19 @@ impl Runtime<'_> {
         let lineage = self.time.key.child(self.time.events);
         let moment = Moment { now, wall, event: EventNo(event), lineage };
         let before = self.fx.list.len();
-        self.driver.step(moment, input, &mut self.disk.store, &mut self.fx);
+        self.driver.get_mut().step(moment, input, &mut self.disk.store, &mut self.fx);
         if let Some(recorder) = &mut self.recorder {
             recorder.step(at, event, &self.fx.list[before..]);
         }
+    }
+
+    /// Delivers the request that the door has just left in the slot. Such a request is never traced.
+    fn step_direct(&mut self, from: Sender, now: Instant, wall: u64) {
+        self.time.events += 1;
+        self.time.last_event = self.time.events;
+        let (event, lineage) = (EventNo(self.time.events), self.time.key.child(self.time.events));
+        let moment = Moment { now, wall, event, lineage };
+        self.driver.step_direct(moment, from, &mut self.disk.store, &mut self.fx);
     }
 
     /// Ends the turn by executing the node's effects and flushing all output.
@@ -424,7 +435,7 @@ impl Runtime<'_> {
 
     fn apply_effects(&mut self) {
         if self.disk.syncing.is_none() {
-            self.driver.flush(&mut self.fx);
+            self.driver.get_mut().flush(&mut self.fx);
         }
         let (mut effects, now) = (std::mem::take(&mut self.fx.list), self.now());
         for effect in effects.drain(..) {
@@ -445,6 +456,10 @@ impl Runtime<'_> {
     }
 
     fn send(&mut self, now: Instant, message: &Outgoing) {
+        if message.to.index() >= self.peers.links.len() && self.recorder.is_none() {
+            // A response to a client needs no timestamp.
+            return self.respond(message);
+        }
         let stamp = self.time.clock.tick(wall_ns());
         let link = self.peers.links.get_mut(message.to.index()).and_then(Option::as_mut);
         let mut is_reached = true;
@@ -460,13 +475,20 @@ impl Runtime<'_> {
             self.peers.unreached.insert(message.to.index());
         }
         if let Some(recorder) = &mut self.recorder {
-            let to = self.driver.name(message.to).unwrap_or_default();
+            let to = self.driver.get().name(message.to).unwrap_or_default();
             let fate = (said == Some(false)).then_some("cut");
             recorder.sent(At { now, stamp }, to, message, fate);
         }
         if message.to.index() == self.options.me {
             self.announce(message);
-        } else if said.is_none() && !self.answer_caller(message) {
+        } else if said.is_none() {
+            self.respond(message);
+        }
+    }
+
+    /// Passes a response to the thread or connection that is waiting for it.
+    fn respond(&mut self, message: &Outgoing) {
+        if !self.answer_caller(message) {
             self.answer(message);
         }
     }

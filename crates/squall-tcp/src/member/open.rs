@@ -1,5 +1,6 @@
 //! Opens a member's data directory and listeners.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,12 +13,13 @@ use mio::{Poll, Waker};
 use squall_disk::{DirectoryLock, FileDevice, Store};
 use squall_node::clock::Hybrid;
 use squall_node::{
-    ActorId, DiskError, Drive, Driver, Effects, Identity, Instant, Lineage, Node, Roster, Rules,
-    Timers, Wire, draw_key, hash_text,
+    ActorId, DiskError, Driver, Effects, Identity, Instant, Lineage, Node, Roster, Rules, Timers,
+    Wire, draw_key, hash_text,
 };
 
 use super::callers::Callers;
 use super::cluster::Levels;
+use super::direct::{AnyDriver, Direct};
 use super::door::{AnyDoor, Sessions};
 use super::reports::Reported;
 use super::{CLIENTS, Connections, DiskState, LINKS, MEMBERS, Peers, Runtime, Time, WAKER};
@@ -39,7 +41,7 @@ const DOMAIN_TCP: u64 = 0x7463_705f_6e6f_6465;
 pub struct Member<N: Node, D: Door> {
     resources: Resources,
     driver: Driver<N>,
-    door: Sessions<D>,
+    door: D,
 }
 
 /// Everything whose acquisition can fail.
@@ -115,7 +117,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         let resources = Resources::open(options, system, founders, door.is_open())?;
         let node = node(resources.directory.recovers);
         let driver = Driver::new(node, resources.identity(), Rules::default());
-        Ok(Self { resources, driver, door: Sessions::new(door) })
+        Ok(Self { resources, driver, door })
     }
 
     /// Returns the address of the client listener, including the port if the OS chose it.
@@ -143,8 +145,11 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     ///
     /// # Errors
     /// If the node has to stop, for example because its disk failed.
-    pub fn run(mut self, stop: &AtomicBool) -> Result<(), ServeError> {
-        self.resources.run(&mut self.driver, &mut self.door, stop)
+    pub fn run(self, stop: &AtomicBool) -> Result<(), ServeError> {
+        let slot = &Cell::new(None);
+        // A trace needs every request in its encoded form.
+        let mut door = Sessions::new(self.door, self.resources.recorder.is_none().then_some(slot));
+        self.resources.run(&mut Direct { driver: self.driver, slot }, &mut door, stop)
     }
 }
 
@@ -214,7 +219,7 @@ impl Resources {
 
     fn run(
         self,
-        driver: &mut dyn Drive,
+        driver: &mut dyn AnyDriver,
         door: &mut dyn AnyDoor,
         stop: &AtomicBool,
     ) -> Result<(), ServeError> {

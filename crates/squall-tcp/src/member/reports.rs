@@ -94,7 +94,7 @@ impl Runtime<'_> {
             }
         }
         if is_told
-            && let Some(summary) = self.door.summary(&self.driver.view())
+            && let Some(summary) = self.door.summary(&self.driver.get().view())
             && summary != self.reported.summary
             && now.since(Instant(0)) >= SETTLED_AFTER
         {

@@ -62,6 +62,10 @@ impl Door for Guarded {
         Redis.encode(client, answer, out);
     }
 
+    fn is_direct(&self, request: &Message<Word>) -> bool {
+        Redis.is_direct(request)
+    }
+
     fn asked(&self, client: &mut Dialect, number: u64) {
         Redis.asked(client, number);
     }
@@ -182,6 +186,10 @@ impl Door for Redis {
                 write_reply(out, Reply::Error(&replies::refused(&refusal)), client.is_third);
             }
         }
+    }
+
+    fn is_direct(&self, request: &Message<Word>) -> bool {
+        matches!(request, Message::Client(word) if word.is_plain())
     }
 
     fn asked(&self, client: &mut Dialect, number: u64) {

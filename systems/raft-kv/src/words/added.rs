@@ -38,6 +38,13 @@ impl Word {
         words.split_first().filter(|(first, _)| *first == name.as_bytes()).map(|(_, args)| args)
     }
 
+    /// Returns whether this request consists only of the arguments of one command. A transaction or
+    /// a script may be much larger than the `EXEC` or `EVALSHA` that produced it.
+    #[must_use]
+    pub fn is_plain(&self) -> bool {
+        !matches!(self, Self::Exec(_)) && self.call(SCRIPT).is_none()
+    }
+
     /// Returns whether this request, or a part of this transaction, satisfies `test`.
     pub(crate) fn any(&self, test: &impl Fn(&Self) -> bool) -> bool {
         if let Self::Exec(transaction) = self {
