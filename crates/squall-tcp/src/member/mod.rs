@@ -386,7 +386,7 @@ impl Runtime<'_> {
         }
     }
 
-    /// Delivers the request that the door has just left in the slot. Such a request is never traced.
+    /// Delivers the request that the door has just left in the slot. It is never traced.
     fn step_direct(&mut self, from: Sender, now: Instant, wall: u64) {
         self.time.events += 1;
         self.time.last_event = self.time.events;
