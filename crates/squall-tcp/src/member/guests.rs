@@ -5,7 +5,7 @@ use std::net::Shutdown;
 
 use mio::event::Source;
 use mio::{Interest, Token};
-use squall_node::{ActorId, Arrival, DriverInput, Duration, Outgoing, PeerHint, Sender};
+use squall_node::{ActorId, Arrival, DriverInput, Duration, Instant, Outgoing, PeerHint, Sender};
 
 use super::door::{Encoded, Parsed};
 use super::{CLIENTS, MEMBERS, Runtime};
@@ -270,17 +270,7 @@ impl Runtime<'_> {
                 }
                 Step::Ask { used, request } => {
                     client.is_late = false;
-                    match request {
-                        Parsed::Encoded(request) => {
-                            let id = self.register(client, request.body.len());
-                            self.pass_on(client.actor, id, &request);
-                        }
-                        Parsed::Direct => {
-                            let msg_id = Some(self.register(client, used));
-                            let from = Sender { actor: client.actor, msg_id };
-                            self.step_direct(from, now, wall + now.since(begun).0);
-                        }
-                    }
+                    self.ask(client, (request, used), now, wall + now.since(begun).0);
                     connection.take(used);
                 }
                 Step::Say { used, bytes } => {
@@ -320,12 +310,24 @@ impl Runtime<'_> {
         }
     }
 
-    /// Registers a request of `size` bytes and returns its ID.
-    fn register(&mut self, client: &mut Client, size: usize) -> u64 {
+    /// Registers a request that took `used` bytes of input, and delivers it to the node.
+    fn ask(
+        &mut self,
+        client: &mut Client,
+        (request, used): (Parsed, usize),
+        now: Instant,
+        wall: u64,
+    ) {
+        let size = if let Parsed::Encoded(request) = &request { request.body.len() } else { used };
         self.inbound.open_bytes += size;
         let id = client.ask(size);
         self.door.asked(client.actor, id);
-        id
+        match request {
+            Parsed::Encoded(request) => self.pass_on(client.actor, id, &request),
+            Parsed::Direct => {
+                self.step_direct(Sender { actor: client.actor, msg_id: Some(id) }, now, wall);
+            }
+        }
     }
 
     /// Delivers a request to the node.
