@@ -7,7 +7,7 @@
 # A design problem needs its own libraries too, so pass its starter directory.
 set -euo pipefail
 
-starters=("$(dirname "$0")/../projects/common" "$@")
+starters=("$(dirname "$0")/../lessons/projects/common" "$@")
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 

@@ -1,4 +1,4 @@
-//! Embeds every lesson in `lessons/`, and every session in `projects/`.
+//! Embeds every lesson in `lessons/`, and every session in `lessons/projects/`.
 
 mod scan;
 
@@ -6,13 +6,13 @@ use std::path::Path;
 use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
-    embed("lessons", scan::paths)?;
-    embed("projects", scan::project_paths)
+    println!("cargo::rerun-if-changed=../../lessons");
+    embed("lessons", "../../lessons", scan::paths)?;
+    embed("projects", "../../lessons/projects", scan::project_paths)
 }
 
-fn embed(name: &str, paths: fn(&Path) -> io::Result<Vec<String>>) -> io::Result<()> {
-    println!("cargo::rerun-if-changed=../../{name}");
-    let home = Path::new("../..").join(name).canonicalize()?;
+fn embed(name: &str, home: &str, paths: fn(&Path) -> io::Result<Vec<String>>) -> io::Result<()> {
+    let home = Path::new(home).canonicalize()?;
     let entry = |path: String| format!("({path:?}, include_str!({:?})),\n", home.join(&path));
     let entries: String = paths(&home)?.into_iter().map(entry).collect();
     let out = env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?;

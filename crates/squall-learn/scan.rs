@@ -27,7 +27,7 @@ pub(crate) fn paths(home: &Path) -> io::Result<Vec<String>> {
     Ok(paths)
 }
 
-/// The names in `projects/` that learners never see: those for authors, and tools' leftovers.
+/// The names in a project that learners never see: those for authors, and tools' leftovers.
 const HIDDEN: &[&str] =
     &["mistakes.toml", "__pycache__", "node_modules", ".mypy_cache", ".ruff_cache", ".DS_Store"];
 

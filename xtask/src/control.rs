@@ -52,7 +52,7 @@ pub fn run() -> Result<bool, Error> {
 /// Builds the control program outside this workspace, so that the workspace's settings do not apply
 /// to it.
 fn build(scratch: &Scratch) -> Result<PathBuf, Error> {
-    let (from, to) = (root().join("testscripts/control"), scratch.path().join("program"));
+    let (from, to) = (root().join("tests/control"), scratch.path().join("program"));
     let failed = |error| Error::Io(to.display().to_string(), error);
     fs::create_dir_all(to.join("src")).map_err(failed)?;
     for file in ["Cargo.toml", "src/main.rs"] {

@@ -1,4 +1,4 @@
-//! The `fuzz` command, which briefly runs each target in `fuzz/`.
+//! The `fuzz` command, which briefly runs each target in `tests/fuzz/`.
 //!
 //! `cargo fuzz` has more features, but must be installed separately. Without a sanitizer, it only
 //! needs compiler flags that stable Rust also supports. The fuzzed code has no `unsafe`, so a
@@ -39,7 +39,7 @@ pub enum Budget {
 /// # Errors
 /// Fails if the targets cannot be built, for example because there is no C++ compiler.
 pub fn run(budget: Budget) -> Result<bool, Error> {
-    let folder = root().join("fuzz");
+    let folder = root().join("tests/fuzz");
     let host = Program::new("rustc").args(["--print", "host-tuple"]).run()?;
     let host = host.stdout.trim();
 
@@ -47,7 +47,7 @@ pub fn run(budget: Budget) -> Result<bool, Error> {
     tell("fuzz: building the targets");
     let built = cargo(&folder, host, "build").run()?;
     if built.code != Some(0) {
-        return Err(Error::Program(format!("cannot build fuzz/:\n{}", built.stderr)));
+        return Err(Error::Program(format!("cannot build tests/fuzz/:\n{}", built.stderr)));
     }
     tell(&format!("fuzz: built in {:.1} s", started.elapsed().as_secs_f64()));
 
@@ -114,7 +114,7 @@ fn ending(ran: &Finished) -> String {
     let story = ran.stderr.lines().filter(|line| !line.starts_with('#'));
     tell(&story.collect::<Vec<_>>().join("\n"));
     match after("Test unit written to ") {
-        Some(input) => format!("failed on input fuzz/{input}"),
+        Some(input) => format!("failed on input tests/fuzz/{input}"),
         None => "failed".to_owned(),
     }
 }

@@ -220,7 +220,7 @@ pub fn squall_for_debugging() -> Result<PathBuf, Error> {
     build(&["--package", "squall"])
 }
 
-/// Builds a program of `versus/benchmarks` in release mode, and returns its path.
+/// Builds a program of `benches/benchmarks` in release mode, and returns its path.
 ///
 /// # Errors
 /// Fails if the build fails.

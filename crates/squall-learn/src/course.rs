@@ -1,7 +1,7 @@
 //! The lessons' texts, metadata and programs, all compiled into the binary.
 //!
 //! Each lesson is a directory in `lessons/`, which the build script finds. The sessions and
-//! design problems in `projects/` are lessons too, but their programs are real services.
+//! design problems in `lessons/projects/` are lessons too, but their programs are real services.
 
 mod files;
 mod session;

@@ -7,7 +7,7 @@
 //! the learner's program ─────┴→ check, watch  → stars, hint   squall learn check
 //! ```
 //!
-//! The sessions and design problems in `projects/` take the same routes. `project` has the steps
+//! The sessions and design problems take the same routes. `project` has the steps
 //! that differ for them.
 
 pub mod cli;

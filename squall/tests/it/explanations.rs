@@ -1,4 +1,4 @@
-//! Runs `testscripts/check/*`. Each script holds an invalid history, the command that checks it and
+//! Runs `tests/check/*`. Each script holds an invalid history, the command that checks it and
 //! the expected output.
 //!
 //! The core of each history must show the same anomaly, and removing any one of its operations must
@@ -17,7 +17,7 @@ use crate::shell::Shell;
 
 #[test]
 fn broken_histories_are_explained() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../testscripts/check");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/check");
     let mut scripts: Vec<_> = fs::read_dir(folder).unwrap().map(|f| f.unwrap().path()).collect();
     scripts.sort();
     assert!(scripts.len() >= 13, "only {} scripts", scripts.len());

@@ -1,4 +1,4 @@
-//! Runs `testscripts/play/*`: interactive commands and their expected responses.
+//! Runs `tests/play/*`: interactive commands and their expected responses.
 //!
 //! `UPDATE_GOLDENFILES=1 cargo test -p squall --test it` regenerates the expected responses.
 
@@ -29,7 +29,7 @@ fn play(shell: &Shell, script: &str) -> Ended {
 
 #[test]
 fn scripted_sessions_match_their_output_and_replay() {
-    let scripts = fs::read_dir(repository("testscripts/play")).unwrap().map(|f| f.unwrap().path());
+    let scripts = fs::read_dir(repository("tests/play")).unwrap().map(|f| f.unwrap().path());
     let mut count = 0;
     for script in scripts {
         let text = fs::read_to_string(&script).unwrap();

@@ -1,4 +1,4 @@
-//! Runs `testscripts/report/*`. Each script holds a command whose run violates a guarantee, and the
+//! Runs `tests/report/*`. Each script holds a command whose run violates a guarantee, and the
 //! expected report.
 //!
 //! `UPDATE_GOLDENFILES=1 cargo test -p squall --test it` regenerates the expected output.
@@ -13,7 +13,7 @@ const COLUMNS: usize = 80;
 
 #[test]
 fn broken_runs_are_reported() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../testscripts/report");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/report");
     let files = fs::read_dir(folder).unwrap().map(|f| f.unwrap().path());
     let scripts: Vec<_> = files.filter(|path| path.is_file()).collect();
     assert!(scripts.len() >= 3, "only {} scripts", scripts.len());

@@ -37,7 +37,8 @@ fn a_new_directory_starts_from_the_previous_solution() {
     shell.run("learn start s1").assert_code(0).assert_says("The language is python");
     let ended = run_in(&shell, "my-queue", "learn start s2 --dir again");
     ended.assert_code(0).assert_says("solution of session 1").assert_says("cd ../again");
-    let solution = fs::read_dir(repository("projects/queue/s1-leases/solution/python")).unwrap();
+    let solution =
+        fs::read_dir(repository("lessons/projects/queue/s1-leases/solution/python")).unwrap();
     for file in solution.flatten().filter(|file| file.path().is_file()) {
         let own = fs::read(shell.path("again").join(file.file_name())).unwrap();
         assert_eq!(own, fs::read(file.path()).unwrap());

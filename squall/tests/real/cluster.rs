@@ -63,7 +63,7 @@ fn python_and_built_in_nodes_interoperate() {
 /// immediately.
 #[test]
 fn python_nodes_return_an_error_for_unserializable_responses() {
-    let Some(node) = python("testscripts/nodes/unwritable.py") else { return };
+    let Some(node) = python("tests/nodes/unwritable.py") else { return };
     let shell = Shell::new();
     let line = format!("test -w echo {node} --node-count 1 --rate 10 --time-limit 1 --recovery 1");
     run(&shell, &line).assert_code(1);
@@ -136,7 +136,7 @@ fn wall_clock_seeds_run_sequentially_until_one_fails() {
 
 #[test]
 fn log_stderr_shows_node_output() {
-    let Some(bin) = python("testscripts/nodes/switch.py") else { return };
+    let Some(bin) = python("tests/nodes/switch.py") else { return };
     let shell = Shell::new();
     let line = format!("test -w echo {bin} --node-count 1 --rate 20 --time-limit 1 --log-stderr");
     let ended = run(&shell, &format!("{line} -- --bug dies-later"));

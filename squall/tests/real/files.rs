@@ -13,11 +13,11 @@ fn has_boto3() -> bool {
     is_there("python3 -c 'import boto3'")
 }
 
-/// Runs a script in `testscripts/clients`.
+/// Runs a script in `tests/clients`.
 #[track_caller]
 fn run_script(name: &str, args: &[&str], (key, secret): (&str, &str)) {
     let mut python = Command::new("python3");
-    python.arg(format!("{}/../testscripts/clients/{name}", env!("CARGO_MANIFEST_DIR"))).args(args);
+    python.arg(format!("{}/../tests/clients/{name}", env!("CARGO_MANIFEST_DIR"))).args(args);
     python.env("AWS_ACCESS_KEY_ID", key).env("AWS_SECRET_ACCESS_KEY", secret);
     let output = python.env("AWS_EC2_METADATA_DISABLED", "true").output().unwrap();
     print!("{}", String::from_utf8_lossy(&output.stdout));

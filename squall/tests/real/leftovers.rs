@@ -11,7 +11,7 @@ fn long_run() -> Option<String> {
 }
 
 fn with_children(flags: &str) -> Option<String> {
-    let bin = python("testscripts/nodes/hostile.py")?;
+    let bin = python("tests/nodes/hostile.py")?;
     let test = format!("test -w echo {bin} --node-count 2 --rate 10 --seed 1 {flags}");
     Some(format!("{test} -- --mode children"))
 }

@@ -8,7 +8,7 @@ use crate::shell::Shell;
 
 #[test]
 fn program_gets_stars_and_a_relevant_hint() {
-    if python("testscripts/nodes/beginner.py").is_none() {
+    if python("tests/nodes/beginner.py").is_none() {
         return;
     }
     let shell = Shell::new();
@@ -44,7 +44,7 @@ for line in sys.stdin:
 
 #[test]
 fn watch_discards_the_verdict_if_the_program_changes() {
-    if python("testscripts/nodes/beginner.py").is_none() {
+    if python("tests/nodes/beginner.py").is_none() {
         return;
     }
     let shell = Shell::new();
@@ -70,7 +70,7 @@ fn missing_lesson_or_program_is_reported() {
 
 #[test]
 fn faults_from_a_broken_run_are_applied_to_the_learners_program() {
-    if python("testscripts/nodes/beginner.py").is_none() {
+    if python("tests/nodes/beginner.py").is_none() {
         return;
     }
     let shell = Shell::new();

@@ -8,7 +8,7 @@
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 #![allow(clippy::print_stdout, reason = "failed commands print their output")]
 
-#[path = "../../../testscripts/skip.rs"]
+#[path = "../../../tests/skip.rs"]
 mod skip;
 
 #[path = "../it/shell.rs"]

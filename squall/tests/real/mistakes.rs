@@ -1,4 +1,4 @@
-//! Runs `testscripts/report/mistakes/*`: beginner mistakes and the resulting terminal output. Lines
+//! Runs `tests/report/mistakes/*`: beginner mistakes and the resulting terminal output. Lines
 //! that start with `$` are setup commands. Lines that start with `>` are commands under test,
 //! followed by their output.
 //!
@@ -21,7 +21,7 @@ const NEEDED: &str = "  needed     …\n";
 
 #[test]
 fn every_mistake_gets_actionable_advice() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../testscripts/report/mistakes");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/report/mistakes");
     let scripts: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|f| f.unwrap().path()).collect();
     assert!(scripts.len() >= 10, "only {} scripts", scripts.len());
     if python("nodes/python").is_none() {

@@ -15,7 +15,7 @@ fn holds(tool: &str, build: &str, load: &str) {
         skip(&format!("{tool} fails"));
         return;
     }
-    let nodes = repository("testscripts/nodes").canonicalize().unwrap();
+    let nodes = repository("tests/nodes").canonicalize().unwrap();
     let build = build.replace("NODES", &nodes.display().to_string());
     assert!(succeeds(&build, &shell.path("")), "{build}");
     run(&shell, &format!("test {load} --bin ./node")).assert_code(0).assert_closing(HELD);
@@ -50,7 +50,7 @@ fn go_node_implements_a_counter() {
 #[test]
 fn run_without_responses_never_passes() {
     let shell = Shell::new();
-    let node = repository("testscripts/nodes/silent.py").canonicalize().unwrap();
+    let node = repository("tests/nodes/silent.py").canonicalize().unwrap();
     for workload in WORKLOADS {
         let load = "--node-count 1 --time-limit 0.3 --rpc-timeout 0.1 --recovery 0";
         let ended = run(&shell, &format!("test {} {load} --bin {}", workload.name, node.display()));

@@ -11,7 +11,7 @@ use crate::running::each;
 use crate::shell::{SQUALL, Shell};
 use crate::starters::succeeds;
 
-const DRILL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../testscripts/operations/drill.py");
+const DRILL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/operations/drill.py");
 
 #[test]
 fn every_system_is_resized_and_restored_under_load() {

@@ -12,7 +12,7 @@ use crate::shell::{HELD, SQUALL, Shell, repository};
 use crate::skip::skip;
 use crate::starters::succeeds;
 
-const NODE: &str = "testscripts/nodes/sleeper.py";
+const NODE: &str = "tests/nodes/sleeper.py";
 /// The message id of the node's 1.5 s `sleep` request.
 const LONG: u64 = 14;
 
@@ -133,7 +133,7 @@ fn clock_skew_applies_to_the_timer_service() {
 
 /// Calls `test` with the `patience` program in each installed language.
 fn with_each_library(test: impl Fn(&Shell, &str)) {
-    let nodes = repository("testscripts/nodes").canonicalize().unwrap();
+    let nodes = repository("tests/nodes").canonicalize().unwrap();
     let nodes = nodes.display();
     let build = format!("cp {nodes}/patience.go main.go && go build -o node .");
     for (tool, build, program) in [

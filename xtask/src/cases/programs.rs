@@ -80,7 +80,7 @@ pub(super) const CASES: &[Case] = &[
 /// Cases that run as shell commands. `$ROOT` is the repository root.
 pub(super) const SHELL: &[Case] = &[
     Case {
-        line: "squall test -w echo --bin $ROOT/testscripts/nodes/beginner.py --time-limit 2 \
+        line: "squall test -w echo --bin $ROOT/tests/nodes/beginner.py --time-limit 2 \
                --recovery 1 -- one-name",
         codes: &[76],
         says: &["n0"],

@@ -193,7 +193,7 @@ impl Sandbox {
         // flushed.
         program
             .env(FOLDER_VARIABLE, lessons)
-            .env(PROJECTS_VARIABLE, root().join("projects"))
+            .env(PROJECTS_VARIABLE, root().join("lessons/projects"))
             .env("PYTHONUNBUFFERED", "")
             .run()
     }

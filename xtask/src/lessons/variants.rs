@@ -6,7 +6,7 @@ use super::programs::{Candidate, REFUSED, solution, text};
 use super::{Check, Complaint, Lesson, Sandbox, read, table};
 use crate::{Error, root};
 
-/// The lazy nodes in `testscripts/lazy`. Every lesson must reject each one or explain why it may
+/// The lazy nodes in `tests/lazy`. Every lesson must reject each one or explain why it may
 /// pass.
 const LAZY: [&str; 4] = ["constant", "one-copy", "silent", "refusing"];
 /// The last line of a solution. A lazy node's code is inserted before it.
@@ -87,6 +87,6 @@ fn prove_lazy(
     let Some(end) = program.rfind(RUN) else {
         return Ok(Some(format!("the solution does not contain {RUN}")));
     };
-    program.insert_str(end, &read(&root().join(format!("testscripts/lazy/{kind}.py")))?);
+    program.insert_str(end, &read(&root().join(format!("tests/lazy/{kind}.py")))?);
     Candidate { place, lesson, language: "python", name: kind }.prove(&program, &[(star, REFUSED)])
 }

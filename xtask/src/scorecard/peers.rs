@@ -1,4 +1,4 @@
-//! Compares squall's checkers with third-party checkers, using the program in `versus/`.
+//! Compares squall's checkers with third-party checkers, using the program in `benches/`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,7 +18,7 @@ const LONG_MS: f64 = 1.0;
 
 /// Builds the `versus` program and returns its path.
 pub(super) fn versus() -> Result<PathBuf, Error> {
-    let folder = root().join("versus");
+    let folder = root().join("benches");
     let target = folder.join("target");
     let build = Program::new("cargo").args(["build", "--release", "--locked"]);
     build.in_folder(&folder).env("CARGO_TARGET_DIR", &target).run_checked()?;
@@ -35,7 +35,7 @@ fn porcupine(versus: &Path) -> Result<BTreeMap<String, f64>, Error> {
     let scratch = Scratch::new("porcupine")?;
     let path = |name: &str| scratch.path().join(name);
     let io = |path: PathBuf| move |error| Error::Io(path.display().to_string(), error);
-    let source = root().join("versus/porcupine/main.go");
+    let source = root().join("benches/porcupine/main.go");
     fs::copy(&source, path("main.go")).map_err(io(source))?;
     let module = format!(
         "module versus\n\ngo 1.18\n\nrequire github.com/anishathalye/porcupine v0.0.0\n\n\

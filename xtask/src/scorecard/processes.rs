@@ -150,7 +150,7 @@ const HOSTILE: [&str; 7] =
 const HOSTILE_SECONDS: f64 = 1.0;
 
 fn hostile(mode: &str) -> Result<Arc<Trial>, Error> {
-    let node = "-w echo --clock wall --bin testscripts/nodes/hostile.py --node-count 2";
+    let node = "-w echo --clock wall --bin tests/nodes/hostile.py --node-count 2";
     test(&format!("{node} --time-limit {HOSTILE_SECONDS} --recovery 1 --seed 1 -- --mode {mode}"))
 }
 

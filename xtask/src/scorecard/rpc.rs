@@ -1,4 +1,4 @@
-//! Compares `squall-rpc` with tarpc, using the program in `versus/rpc`.
+//! Compares `squall-rpc` with tarpc, using the program in `benches/rpc`.
 
 use super::{Effort, Figure};
 use crate::measure::{Program, load, number_at};
@@ -7,9 +7,9 @@ use crate::{Error, root};
 /// Returns the calls per second relative to tarpc, for the number of callers at which that is
 /// lower.
 pub(super) fn calls(_: Effort) -> Result<Figure, Error> {
-    let versus = root().join("versus");
+    let benches = root().join("benches");
     let run = Program::new("cargo").args(["run", "--release", "--locked", "--quiet"]);
-    let run = run.in_folder(&versus.join("rpc")).env("CARGO_TARGET_DIR", versus.join("target"));
+    let run = run.in_folder(&benches.join("rpc")).env("CARGO_TARGET_DIR", benches.join("target"));
     let (mut value, mut note) = (f64::INFINITY, String::new());
     for line in run.run_checked()?.json_lines()? {
         value = value.min(number_at(&line, "/ratio")?);

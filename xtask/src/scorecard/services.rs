@@ -1,4 +1,4 @@
-//! Compares RPC, the gossip agents, the balancer and file storage with their peers in `versus/`.
+//! Compares RPC, the gossip agents, the balancer and file storage with their peers in `benches/`.
 
 use std::sync::OnceLock;
 
@@ -69,7 +69,7 @@ impl Script {
         let (results, load) = match self.output.get() {
             Some(output) => output,
             None => {
-                let path = root().join("versus/services").join(self.name);
+                let path = root().join("benches/services").join(self.name);
                 let run = Program::new("python3").args(["-B"]).args([path, squall()?]);
                 let mut lines = run.args([self.argument]).run_checked()?.json_lines()?;
                 self.output.get_or_init(|| (lines.pop().unwrap_or_default(), load()))

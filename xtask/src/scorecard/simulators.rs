@@ -1,4 +1,4 @@
-//! Compares the World with other simulators, using the program in `versus/`.
+//! Compares the World with other simulators, using the program in `benches/`.
 
 use std::sync::Mutex;
 

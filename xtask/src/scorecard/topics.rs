@@ -134,7 +134,7 @@ const METHODS: &[Method] = &[
     Method {
         topic: "memory",
         title: "Hostile nodes",
-        text: "Runs `squall test -w echo` against `testscripts/nodes/hostile.py`. Each result is \
+        text: "Runs `squall test -w echo` against `tests/nodes/hostile.py`. Each result is \
                the worst of seven kinds of misbehavior, such as huge lines, invalid UTF-8 and \
                never reading input.",
     },
@@ -167,7 +167,7 @@ const METHODS: &[Method] = &[
     Method {
         topic: "peers",
         title: "Other checkers",
-        text: "The program in `versus/` compares squall with adya, porcupine-rs and todc-utils; \
+        text: "The program in `benches/` compares squall with adya, porcupine-rs and todc-utils; \
                lower time ratios are better. Porcupine itself is left out unless `$PORCUPINE` \
                points to a checkout of it.",
     },
@@ -205,7 +205,7 @@ const METHODS: &[Method] = &[
     Method {
         topic: "rpc",
         title: "RPC",
-        text: "`versus/rpc` calls an idempotent method that returns a short string, with JSON over \
+        text: "`benches/rpc` calls an idempotent method that returns a short string, with JSON over \
                one loopback TCP connection. Client and server share a thread. The result is the \
                lower of the ratios for 1 and 64 calls in flight, each the median of 7 rounds.",
     },

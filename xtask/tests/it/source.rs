@@ -50,7 +50,9 @@ impl Source {
     pub(crate) fn new(path: &str, text: &str) -> Self {
         let (uncommented, code) = blank_out(text);
         let tests = test_items(&code);
-        let is_test = path.split('/').any(|part| matches!(part, "tests" | "tests.rs" | "benches"));
+        // The top-level `tests` and `benches` directories hold ordinary programs.
+        let is_test =
+            path.split('/').skip(1).any(|part| matches!(part, "tests" | "tests.rs" | "benches"));
         Self { path: path.into(), text: text.into(), uncommented, code, is_test, tests }
     }
 

@@ -1,4 +1,4 @@
-//! A session: one step in building a real service. See `projects/README.md`.
+//! A session: one step in building a real service. See `lessons/projects/README.md`.
 
 use std::collections::BTreeMap;
 
@@ -15,9 +15,9 @@ pub(crate) type Tree = BTreeMap<&'static str, &'static str>;
 pub(crate) struct Session {
     /// The name of the service that it belongs to, such as `queue`.
     pub(crate) project: &'static str,
-    /// Its path below `projects/`.
+    /// Its path below `lessons/projects/`.
     pub(super) directory: &'static str,
-    /// All files below `projects/`.
+    /// All files below `lessons/projects/`.
     pub(super) files: Files,
 }
 

@@ -20,8 +20,8 @@ type Files = &'static [(&'static str, &'static str)];
 macro_rules! example {
     ($name:literal: $($file:literal),*) => {
         ($name, &[
-            $(($file, include_str!(concat!("../../../../clusters/", $name, "/", $file))),)*
-            ("README.md", include_str!(concat!("../../../../clusters/", $name, "/README.md"))),
+            $(($file, include_str!(concat!("../../clusters/", $name, "/", $file))),)*
+            ("README.md", include_str!(concat!("../../clusters/", $name, "/README.md"))),
         ])
     };
 }
@@ -41,7 +41,7 @@ const EXAMPLES: &[(&str, Files)] = &[
 
 macro_rules! template {
     ($file:literal) => {
-        ($file, include_str!(concat!("../../../../clients/adapter/templates/", $file)))
+        ($file, include_str!(concat!("../../../squall-clients/src/adapter/templates/", $file)))
     };
 }
 
@@ -133,7 +133,7 @@ fn adapter(args: &NewArgs) -> Result<u8, Failure> {
         found.ok_or_else(|| not_known("adapter language", &args.language, known))?;
     let rename = |text: &str| text.replace("node.ts", main.0).replace("node.js", "adapter.js");
     let (cluster, server) =
-        (template!("cluster.toml"), include_str!("../../../../clusters/http/server.py"));
+        (template!("cluster.toml"), include_str!("../../clusters/http/server.py"));
     let own = [
         (main.0, main.1.to_owned()),
         (cluster.0, cluster.1.replace("ADAPTER", run)),

@@ -1,4 +1,4 @@
-//! Runs `testscripts/raft/*`. The first line of each script names the rule that it demonstrates;
+//! Runs `tests/raft/*`. The first line of each script names the rule that it demonstrates;
 //! disabling that rule must change the transcript.
 //!
 //! ```text
@@ -37,7 +37,7 @@ use crate::group::{Flying, Group};
 use crate::host::id;
 
 fn scripts() -> BTreeMap<String, PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testscripts/raft");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/raft");
     let files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
     files.map(|path| (path.file_name().unwrap().to_string_lossy().into_owned(), path)).collect()
 }

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 
-#[path = "../../../../testscripts/skip.rs"]
+#[path = "../../../../tests/skip.rs"]
 mod skip;
 
 mod calls;

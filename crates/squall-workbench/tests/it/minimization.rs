@@ -9,7 +9,7 @@ use squall_world::{EventPlan, Plan};
 
 use crate::bench::{judged, plan_of, settings, under};
 
-#[path = "../../../../versus/benchmarks/src/bin/bugs/mistakes.rs"]
+#[path = "../../../../benches/benchmarks/src/bin/bugs/mistakes.rs"]
 mod mistakes;
 
 /// Returns `settings` with `rule` disabled.

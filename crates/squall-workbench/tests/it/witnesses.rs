@@ -1,7 +1,7 @@
 //! One plan for each Raft rule that the client guarantees depend on. With the rule disabled the
 //! plan violates a guarantee, and with it enabled the same plan passes. Most plans were found by
 //! sweeps and saved unchanged; those for `keep-vote`, `own-term-commits`, `vote-for-complete` and
-//! `change-after-first` use triggers to hit the critical moment. `testscripts/raft` covers the
+//! `change-after-first` use triggers to hit the critical moment. `tests/raft` covers the
 //! other effects of each rule.
 
 use std::path::Path;
@@ -37,7 +37,7 @@ const WITNESSES: &[(&str, &str, &str)] = &[
 const NO_CHECKSUMS: &str = "no-checksums";
 
 fn plan(rule: &str, is_kept: bool) -> Arc<Plan> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testscripts/plans");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/plans");
     let text = std::fs::read_to_string(folder.join(format!("raft_{rule}.json"))).unwrap();
     let mut plan: Value = serde_json::from_str(&text).unwrap();
     if rule == NO_CHECKSUMS {

@@ -1,4 +1,4 @@
-//! Runs `testscripts/world/*`. The first lines of each script explain what it demonstrates and why.
+//! Runs `tests/world/*`. The first lines of each script explain what it demonstrates and why.
 //!
 //! ```text
 //! cluster nodes=3 latency=100 sync=4 rule=off seed=7    times in ms
@@ -24,7 +24,7 @@ use crate::transcript::transcript;
 
 #[test]
 fn scripts_produce_their_expected_output() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testscripts/world");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/world");
     let mut scripts: Vec<_> =
         std::fs::read_dir(folder).unwrap().map(|f| f.unwrap().path()).collect();
     scripts.sort();

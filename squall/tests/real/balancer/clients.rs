@@ -17,7 +17,7 @@ fn websockets_and_large_bodies_pass_between_node_clients_and_servers() {
     if !has_ws.is_ok_and(|output| output.status.success()) {
         return skip("node or its package ws is not installed");
     }
-    let script = repository("testscripts/clients/through-balancer.js");
+    let script = repository("tests/clients/through-balancer.js");
     let output = Command::new("node").arg(script).arg(crate::shell::SQUALL).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

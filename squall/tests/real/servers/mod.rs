@@ -22,7 +22,7 @@ const BRIEF: &str = "--nemesis none --time-limit 1 --recovery 0";
 
 /// Returns a shell in a copy of the `http` example, or `None` if this machine cannot run it.
 fn example() -> Option<Shell> {
-    python("clusters/http/server.py")?;
+    python("crates/squall-learn/clusters/http/server.py")?;
     let shell = Shell::new();
     let found = shell.run("doctor --json").json();
     if let Some(power) = found.iter().find(|it| it["name"] == "power" && it["state"] != "ok") {

@@ -2,7 +2,7 @@
 
 #![allow(clippy::print_stdout, reason = "what is skipped is said")]
 
-#[path = "../../../../testscripts/skip.rs"]
+#[path = "../../../../tests/skip.rs"]
 mod skip;
 
 mod beanstalkd;

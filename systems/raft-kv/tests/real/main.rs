@@ -4,7 +4,7 @@
 #![allow(clippy::disallowed_methods, reason = "a test waits, but not for ever")]
 #![allow(clippy::print_stdout, reason = "what is skipped is said")]
 
-#[path = "../../../../testscripts/skip.rs"]
+#[path = "../../../../tests/skip.rs"]
 mod skip;
 
 mod collections;

@@ -1,5 +1,5 @@
-//! Tests the sessions and design problems in `projects/`. Every service goes through `squall learn
-//! start` and `squall learn check`, just as a learner's would.
+//! Tests the sessions and design problems in `lessons/projects/`. Every service goes through
+//! `squall learn start` and `squall learn check`, just as a learner's would.
 
 mod containers;
 mod project;
@@ -84,7 +84,7 @@ pub fn run(options: &Options) -> Result<bool, Error> {
 
 /// Returns the sessions with these short names, or all of them, in order.
 fn sessions(names: &[String]) -> Result<Vec<Lesson>, Error> {
-    let home = root().join("projects");
+    let home = root().join("lessons/projects");
     let entries = fs::read_dir(&home).map_err(|error| Error::Io(home.display().to_string(), error));
     let mut sessions = Vec::new();
     for project in entries?.flatten().map(|entry| entry.path()).filter(|path| path.is_dir()) {

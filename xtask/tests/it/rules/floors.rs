@@ -21,7 +21,7 @@ macro_rules! member {
     };
 }
 
-/// The floor of each crate. Crates in `systems/` are on floor 8 and need no entry. Adding an entry
+/// The floor of each crate. The systems are on floor 8 and need no entry. Adding an entry
 /// is a design decision: a crate must have a one-sentence purpose, belong to one floor, and have
 /// either two users or a reason to be published.
 const FLOORS: &[(&str, u8)] = &[
@@ -62,6 +62,16 @@ const FLOORS: &[(&str, u8)] = &[
 
 const SYSTEMS_FLOOR: u8 = 8;
 
+/// The directories of the crates in [`FLOORS`] that are not in `crates/`.
+pub(super) const DIRECTORIES: &[(&str, &str)] = &[
+    ("squall", "squall"),
+    ("squall-balance", "systems/balancer/core"),
+    ("squall-benchmarks", "benches/benchmarks"),
+    ("squall-shards", "systems/files/core"),
+    ("squall-swim", "systems/gossip/core"),
+    ("squall-workloads", "workloads"),
+];
+
 /// The only dependencies allowed between crates on the same floor.
 const WITHIN_A_FLOOR: &[(&str, &str)] =
     &[("squall-replica", "squall-raft"), ("squall-store", "squall-raft-kv")];
@@ -72,7 +82,7 @@ const KNOWS_ONLY: &[(&str, &[&str])] =
 
 /// Returns the floor of a member, or `None` if it has not been assigned one.
 fn floor_of(member: &Member) -> Option<u8> {
-    if member.folder.starts_with("systems/") {
+    if is_system(&member.folder) {
         return Some(SYSTEMS_FLOOR);
     }
     floor(&member.name)
@@ -158,11 +168,10 @@ fn homes(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for Member { name, folder, .. } in &members(tree) {
         let home = match floor(name) {
-            Some(_) if name == "squall" => String::from("squall"),
-            Some(_) if name == "squall-workloads" => String::from("workloads"),
-            Some(_) if name == "squall-clients" => String::from("clients"),
-            Some(_) if name == "squall-benchmarks" => String::from("versus/benchmarks"),
-            Some(_) => format!("crates/{name}"),
+            Some(_) => match DIRECTORIES.iter().find(|(listed, _)| listed == name) {
+                Some((_, directory)) => String::from(*directory),
+                None => format!("crates/{name}"),
+            },
             None if name == "xtask" => String::from("xtask"),
             None if is_system(folder) => continue,
             None => {

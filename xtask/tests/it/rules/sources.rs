@@ -195,6 +195,7 @@ pub(crate) const NO_STD: Rule = Rule {
     check: no_std,
     bad: &[
         &[("crates/squall-node/src/lib.rs", "//! A\n")],
+        &[("systems/gossip/core/src/lib.rs", "//! A\n")],
         &[("crates/squall-node/src/a.rs", "//! A\nuse std::fmt;\n")],
         &[("crates/squall-node/src/a.rs", "//! A\nfn f(a: f64) {}\n")],
     ],
@@ -220,9 +221,11 @@ fn no_std(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Returns the name of the crate that contains `path`, or an empty string outside `crates/`.
+/// Returns the name of the crate that contains `path`, or an empty string for a system.
 fn crate_of(path: &str) -> &str {
-    path.strip_prefix("crates/").and_then(|rest| rest.split('/').next()).unwrap_or_default()
+    let listed = floors::DIRECTORIES.iter().find(|(_, directory)| path.starts_with(directory));
+    let library = path.strip_prefix("crates/").and_then(|rest| rest.split('/').next());
+    listed.map(|(name, _)| *name).or(library).unwrap_or_default()
 }
 
 /// Reports each occurrence of `words` in the production code of the sources selected by `of`.
