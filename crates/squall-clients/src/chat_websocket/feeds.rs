@@ -21,7 +21,8 @@ pub(super) struct Feed {
     pub(super) is_live: bool,
     /// The sequence number after which the unread messages should start.
     pub(super) read: u64,
-    /// The highest sequence number received.
+    /// The highest sequence number pushed, or the one after which the subscription started. It is
+    /// less than `read` while the pushes of skipped messages are still in flight.
     pub(super) newest: u64,
     unread: VecDeque<Value>,
 }
@@ -32,8 +33,13 @@ impl Feeds {
         let message = &frame["data"];
         let room = message["room"].as_str().filter(|_| kind(frame) == "message");
         let Some(feed) = room.and_then(|room| self.0.get_mut(room)) else { return };
-        feed.newest = feed.newest.max(sequence(message));
-        feed.unread.push_back(message.clone());
+        let sequence = sequence(message);
+        // Only the first push of a skipped message is dropped. A second one is the server's fault.
+        let is_skipped = feed.newest < sequence && sequence <= feed.read;
+        feed.newest = feed.newest.max(sequence);
+        if !is_skipped {
+            feed.unread.push_back(message.clone());
+        }
         if feed.unread.len() > UNREAD_MAX {
             *feed = Feed::default();
         }
@@ -45,13 +51,23 @@ impl Feeds {
 }
 
 impl Feed {
-    /// Skips the messages up to `last`, which the client has obtained in another way.
+    /// Starts a subscription in which the server must push only the messages after `last`.
+    pub(super) fn start_after(&mut self, last: u64) {
+        self.skip_to(last);
+        self.newest = self.newest.max(last);
+    }
+
+    /// Skips one push of each message up to `last`, whether or not it has arrived. The client has
+    /// obtained these messages in another way.
     pub(super) fn skip_to(&mut self, last: u64) {
-        while last > self.read && self.unread.front().is_some_and(|it| sequence(it) <= last) {
+        while let Some(next) = self.unread.front().map(sequence)
+            && self.read < next
+            && next <= last
+        {
             self.unread.pop_front();
+            self.read = next;
         }
         self.read = self.read.max(last);
-        self.newest = self.newest.max(last);
     }
 
     /// Removes and returns the next messages.
@@ -72,4 +88,52 @@ pub(super) fn row(message: &Value) -> Value {
     let content = &message["content"];
     let text = content.as_str().map_or_else(|| content.clone(), |text| parsed(text.as_bytes()));
     json!([message["sequence"], message["user"], text])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A client joins after message 2, and fetches the messages up to `fetched` from the history.
+    /// Returns its next page, if only the first `early` pushes arrive before it skips them.
+    fn next_page(pushes: &[u64], early: usize, fetched: u64) -> Vec<u64> {
+        let push = |feeds: &mut Feeds, sequences: &[u64]| {
+            for sequence in sequences {
+                let data = json!({ "room": "garden", "sequence": sequence });
+                feeds.record(&json!({ "type": "message", "data": data }));
+            }
+        };
+        let mut feeds = Feeds::default();
+        feeds.of("garden").start_after(2);
+        push(&mut feeds, &pushes[..early]);
+        feeds.of("garden").skip_to(fetched);
+        push(&mut feeds, &pushes[early..]);
+        feeds.of("garden").take(usize::MAX).iter().map(sequence).collect()
+    }
+
+    #[test]
+    fn a_fetched_message_is_not_delivered_again_when_its_push_is_late() {
+        for fetched in 2..=6 {
+            for early in 0..=4 {
+                let expected: Vec<_> = (fetched + 1..=6).collect();
+                assert_eq!(next_page(&[3, 4, 5, 6], early, fetched), expected, "{early} early");
+            }
+        }
+    }
+
+    #[test]
+    fn a_message_that_is_pushed_twice_reaches_the_checker() {
+        for (position, repeated) in (0..=4).flat_map(|at| (2..=6).map(move |it| (at, it))) {
+            let mut pushes = vec![3, 4, 5, 6];
+            pushes.insert(position, repeated);
+            for fetched in 2..=6 {
+                for early in 0..=pushes.len() {
+                    let page = next_page(&pushes, early, fetched);
+                    let count = page.iter().filter(|it| **it == repeated).count();
+                    let allowed = usize::from(repeated > fetched);
+                    assert!(count > allowed, "{pushes:?}, {early} early, {fetched}: {page:?}");
+                }
+            }
+        }
+    }
 }

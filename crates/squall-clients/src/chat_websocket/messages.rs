@@ -63,7 +63,7 @@ impl Subscriber {
             Entry::Occupied(feed) => Some(feed.get().newest),
             Entry::Vacant(feed) => {
                 let since = since.filter(|_| self.resumes);
-                feed.insert(Default::default()).skip_to(since.unwrap_or(0));
+                feed.insert(Default::default()).start_after(since.unwrap_or(0));
                 since
             }
         };
@@ -78,7 +78,7 @@ impl Subscriber {
             let join = json!({ "type": "join", "room": room });
             let history = connection.call(join, ("history", &in_room), record).await?;
             let last = messages(&history).iter().map(sequence).max();
-            self.feeds.of(room).skip_to(last.unwrap_or(0));
+            self.feeds.of(room).start_after(last.unwrap_or(0));
         }
         self.feeds.of(room).is_live = true;
         Ok(())
