@@ -225,8 +225,7 @@ pub fn squall_for_debugging() -> Result<PathBuf, Error> {
 /// # Errors
 /// Fails if the build fails.
 pub fn benchmark(name: &str) -> Result<PathBuf, Error> {
-    let switches: &[&str] = if name == "bugs" { &["--features", "switches"] } else { &[] };
-    build(&[&["--release", "--package", "squall-benchmarks", "--bin", name], switches].concat())
+    build(&["--release", "--package", "squall-benchmarks", "--bin", name])
 }
 
 /// Runs `cargo build` and returns the path of the resulting executable.
@@ -264,12 +263,19 @@ fn collected(report: &str) -> Option<u64> {
     line.rsplit(':').next()?.trim().parse().ok()
 }
 
-/// Returns the directory of real-world histories: `$HISTORIES_DIR`, or a default location next to
-/// the workspace.
-#[must_use]
-pub fn histories() -> PathBuf {
-    let folder = std::env::var_os("HISTORIES_DIR").map(PathBuf::from);
-    folder.unwrap_or_else(|| root().join("../shared/data/histories"))
+/// Returns `$HISTORIES_DIR`, the directory of third-party histories.
+///
+/// # Errors
+/// Fails if the variable is not set.
+pub fn histories() -> Result<PathBuf, Error> {
+    external_directory("HISTORIES_DIR", "third-party histories")
+}
+
+/// Returns the directory that `variable` names, whose `contents` are not part of the repository.
+pub(crate) fn external_directory(variable: &str, contents: &str) -> Result<PathBuf, Error> {
+    let unset = || Error::Usage(format!("set {variable} to the directory of {contents}"));
+    let path = PathBuf::from(std::env::var_os(variable).ok_or_else(unset)?);
+    path.canonicalize().map_err(|error| Error::Io(format!("{variable}={}", path.display()), error))
 }
 
 /// A temporary directory that is removed on drop.

@@ -1,6 +1,6 @@
 //! The rules that make Raft safe and live. Each can be disabled to show why it is needed.
 //!
-//! Disabling a rule requires the `switches` feature, which is meant for tests, never for real data.
+//! Only the simulator's built-in nodes disable a rule. Real members have no option that does.
 
 /// The description of a rule.
 #[derive(Clone, Copy, Debug)]
@@ -192,6 +192,6 @@ impl Rule {
     #[inline]
     #[must_use]
     pub fn holds(self, without: Option<Self>) -> bool {
-        !cfg!(feature = "switches") || without != Some(self)
+        without != Some(self)
     }
 }

@@ -33,8 +33,7 @@ pub fn options(args: &[String]) -> Result<Options, String> {
             }
             "--wait-ms" => options.wait = Duration::from_millis(number()?),
             "--shuffle-ms" => options.shuffle = Some(Duration::from_millis(number()?)),
-            // Available only in test builds, to demonstrate why each rule is needed.
-            "--without" if cfg!(feature = "switches") => {
+            "--without" => {
                 let rule = args.next().and_then(|name| Rule::find(name));
                 let names: Vec<_> = RULES.iter().map(|known| known.name).collect();
                 let names = names.join(" ");
@@ -44,8 +43,8 @@ pub fn options(args: &[String]) -> Result<Options, String> {
             _ => {
                 let known = "--snapshot-entries N, --election-ms N, --append-bytes N (approximate \
                      size of the entries in one message), --wait-ms N (how long a request waits \
-                     for a leader) and --shuffle-ms N (how often the voters change, ten times in \
-                     all)";
+                     for a leader), --shuffle-ms N (how often the voters change, ten times in \
+                     all) and --without RULE";
                 return Err(format!("raft accepts {known}; got {arg:?}"));
             }
         }

@@ -62,8 +62,8 @@ pub fn without(args: &[String], known: &'static [Rule]) -> Result<Option<&'stati
     let rule = known.iter().find(|rule| rule.name == name);
     match rule {
         Some(rule) => Ok(Some(rule.name)),
-        // Test builds can also disable Raft's rules.
-        None if cfg!(feature = "switches") => Ok(None),
+        // Raft's rules are among the node's other options.
+        None if squall_replica::Rule::find(name).is_some() => Ok(None),
         None => {
             let names: Vec<_> = known.iter().map(|rule| rule.name).collect();
             Err(format!("--without {name}: unknown rule; expected one of: {}", names.join(", ")))

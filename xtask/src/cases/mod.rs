@@ -10,7 +10,9 @@ mod programs;
 
 use std::path::{Path, PathBuf};
 
-use crate::measure::{Finished, Program, Scratch, squall, squall_for_debugging};
+use crate::measure::{
+    Finished, Program, Scratch, external_directory, squall, squall_for_debugging,
+};
 use crate::{Error, root, say};
 
 /// A command and its expected result.
@@ -116,11 +118,7 @@ fn shortened(text: &str) -> String {
 /// # Errors
 /// Fails if squall cannot be built or started, or if the cases directory is missing.
 pub fn run(topic: Option<&str>, is_quick: bool) -> Result<bool, Error> {
-    let cases = std::env::var_os("CASES_DIR").map(PathBuf::from);
-    let cases = cases.unwrap_or_else(|| root().join("../shared/cases"));
-    let cases = cases.canonicalize().map_err(|error| {
-        Error::Io(format!("{} (set CASES_DIR to use another directory)", cases.display()), error)
-    })?;
+    let cases = external_directory("CASES_DIR", "cases")?;
     let squall = if is_quick { squall_for_debugging()? } else { squall()? };
     let place = Sandbox { squall, cases, scratch: Scratch::new("cases")? };
     let (mut count, mut right) = (0, 0);

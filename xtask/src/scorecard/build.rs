@@ -3,7 +3,7 @@
 use std::thread;
 
 use super::{Effort, Figure};
-use crate::measure::{Program, Scratch, histories};
+use crate::measure::{Program, Scratch};
 use crate::{Error, root};
 
 /// Times `cargo build --release` in a clean clone, excluding downloads.
@@ -24,8 +24,7 @@ fn cold(arguments: &[&str]) -> Result<Figure, Error> {
     Program::new("git").args(["clone", "--quiet"]).args(from_here).run_checked()?;
     let cargo = || Program::new("cargo").in_folder(&clone).env("CARGO_TARGET_DIR", &target);
     cargo().args(["fetch", "--locked"]).run_checked()?;
-    // The histories are next to the original workspace, not next to the clone.
-    let ran = cargo().args(arguments).env("HISTORIES_DIR", histories()).run_checked()?;
+    let ran = cargo().args(arguments).run_checked()?;
     let cores = thread::available_parallelism().map_or(1, usize::from);
     let note = format!("`cargo {}`, {cores} cores, crates already downloaded", arguments.join(" "));
     Ok(Figure { value: ran.wall.as_secs_f64() / 60.0, note })

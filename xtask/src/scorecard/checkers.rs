@@ -152,7 +152,7 @@ pub(super) fn registers_from_file(_: Effort) -> Result<Figure, Error> {
 
 /// Times `squall check` on the longest of Porcupine's invalid key-value histories, in seconds.
 pub(super) fn crowded_texts(_: Effort) -> Result<Figure, Error> {
-    let path = histories().join("kv/c50-bad.txt");
+    let path = histories()?.join("kv/c50-bad.txt");
     let mut least = f64::INFINITY;
     for _ in 0..RUNS {
         let ran = Program::new(measure::squall()?).args(["check"]).args([&path]).run()?;
@@ -172,7 +172,7 @@ pub(super) fn crowded_texts(_: Effort) -> Result<Figure, Error> {
 /// Returns the total time to check all real-world histories with a known verdict, in milliseconds.
 pub(super) fn real_histories(_: Effort) -> Result<Figure, Error> {
     let mut files = Vec::new();
-    let mut folders = vec![histories()];
+    let mut folders = vec![histories()?];
     while let Some(folder) = folders.pop() {
         let failed = |error| Error::Io(folder.display().to_string(), error);
         for entry in std::fs::read_dir(&folder).map_err(failed)? {

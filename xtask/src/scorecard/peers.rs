@@ -46,7 +46,7 @@ fn porcupine(versus: &Path) -> Result<BTreeMap<String, f64>, Error> {
     let go = Program::new("go").in_folder(scratch.path()).args(["build", "-o", "judge", "."]);
     go.env("GOFLAGS", "-mod=mod").run_checked()?;
     let operations =
-        Program::new(versus).args(["operations"]).args([&histories()]).run_checked()?;
+        Program::new(versus).args(["operations"]).args([&histories()?]).run_checked()?;
     fs::write(path("operations"), operations.stdout).map_err(io(path("operations")))?;
     let ran = Program::new(path("judge")).args([path("operations")]).run_checked()?;
     let time = |line: &Value| {
@@ -67,7 +67,7 @@ fn times() -> Result<Vec<(String, f64, f64)>, Error> {
     }
     let versus = versus()?;
     let porcupine = porcupine(&versus)?;
-    let ran = Program::new(versus).args(["files"]).args([&histories()]).run_checked()?;
+    let ran = Program::new(versus).args(["files"]).args([&histories()?]).run_checked()?;
     let mut times = ran.json_lines()?.iter().map(time).collect::<Result<Vec<_>, _>>()?;
     for (file, _, best) in &mut times {
         *best = porcupine.get(file).map_or(*best, |ms| ms.min(*best));

@@ -205,9 +205,9 @@ const METHODS: &[Method] = &[
     Method {
         topic: "rpc",
         title: "RPC",
-        text: "`benches/rpc` calls an idempotent method that returns a short string, with JSON over \
-               one loopback TCP connection. Client and server share a thread. The result is the \
-               lower of the ratios for 1 and 64 calls in flight, each the median of 7 rounds.",
+        text: "`benches/rpc` calls an idempotent method that returns a short string, with JSON \
+               over one loopback TCP connection. Client and server share a thread. The result is \
+               the lower of the ratios for 1 and 64 calls in flight, each the median of 7 rounds.",
     },
     Method {
         topic: "gossip",
