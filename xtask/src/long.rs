@@ -80,7 +80,7 @@ pub fn members(count: u64, seed: u64, tests: &str) -> Result<bool, Error> {
     let mut cargo = command("cargo");
     cargo.env("ROUNDS", count.to_string()).env("SEED", seed.to_string());
     cargo.args(["test", "--release", "--locked", "--package=squall", "--test=real"]);
-    cargo.args(["--", "--nocapture", "--test-threads=1", tests]);
+    cargo.args(["--", "--include-ignored", "--nocapture", "--test-threads=1", tests]);
     let status = cargo.status().map_err(|error| Error::Io("cargo".into(), error))?;
     Ok(status.success())
 }
@@ -91,6 +91,10 @@ pub fn members(count: u64, seed: u64, tests: &str) -> Result<bool, Error> {
 /// Fails if `cargo` cannot be started.
 pub fn mutants(args: &[String]) -> Result<bool, Error> {
     let mut cargo = command("cargo");
-    let status = cargo.args(["mutants", "--package", "squall-check"]).args(args).status();
+    cargo.args(["mutants", "--package", "squall-check"]).args(args);
+    if !args.iter().any(|arg| arg == "--") {
+        cargo.args(["--", "--", "--include-ignored", "--skip=real_histories"]);
+    }
+    let status = cargo.status();
     Ok(status.map_err(|error| Error::Io("cargo mutants".into(), error))?.success())
 }

@@ -78,7 +78,7 @@ enum Verb {
         seconds: u64,
     },
     /// Repeatedly kills raft-kv and queue members under load, and injects the same number of sync
-    /// failures into raft-kv.
+    /// failures into raft-kv. Needs strace.
     Rounds {
         /// Number of rounds.
         #[arg(default_value_t = 200)]
@@ -106,7 +106,7 @@ enum Verb {
     /// Sends every command of every system with extreme arguments.
     Extremes {
         /// Number of requests, as a multiple of the number in the test suite.
-        #[arg(default_value_t = 20)]
+        #[arg(default_value_t = 100)]
         times: u64,
         /// Seed for choosing the arguments.
         #[arg(long, default_value_t = 1)]

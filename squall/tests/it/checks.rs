@@ -448,14 +448,11 @@ fn history_of_a_saved_run_gets_a_consistent_verdict() {
     }
 }
 
-#[cfg(feature = "histories")]
 #[test]
+#[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn real_histories_get_the_expected_verdicts() {
-    use std::path::{Path, PathBuf};
-
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/data/histories");
-    let folder = std::env::var_os("HISTORIES_DIR").map_or(beside, PathBuf::from);
-    let folder = folder.canonicalize().expect("HISTORIES_DIR holds the histories");
+    let folder = std::env::var_os("HISTORIES_DIR").expect("HISTORIES_DIR is set");
+    let folder = fs::canonicalize(folder).expect("HISTORIES_DIR holds the histories");
     let shell = Shell::new();
     let verdicts = fs::read_to_string(folder.join("etcd-register/VERDICTS.tsv")).unwrap();
     let mut expected = Vec::new();

@@ -22,9 +22,23 @@ fn shown(shell: &Shell, command: &str, rule: &Rule) -> Option<u64> {
 }
 
 #[test]
+fn the_first_rule_of_each_workload_prevents_an_anomaly() {
+    let mut seen = BTreeSet::new();
+    let first: Vec<_> = rules().filter(|(workload, ..)| seen.insert(*workload)).collect();
+    assert!(first.len() >= 20, "{}", first.len());
+    assert_needed(&first, "--seed 0");
+}
+
+#[test]
+#[ignore = "slow: searches up to 20 seeds for every rule"]
 fn each_rule_prevents_an_anomaly() {
     let all: Vec<_> = rules().collect();
     assert!(all.len() >= 40, "{}", all.len());
+    assert_needed(&all, "--seeds 0..3");
+}
+
+/// Asserts that each rule's anomaly appears without the rule, and that `seeds` hold with it.
+fn assert_needed(all: &[(&str, &str, &'static Rule)], seeds: &str) {
     let passed = Mutex::new(BTreeSet::new());
     let judge = |(workload, node, rule): (&str, &str, &'static Rule)| {
         let shell = Shell::new();
@@ -32,7 +46,7 @@ fn each_rule_prevents_an_anomaly() {
         let seed = shown(&shell, &command, rule);
         // Many rules share a command, which needs to pass only once.
         if passed.lock().unwrap().insert(command.clone()) {
-            shell.run(&format!("{command} --seeds 0..3")).assert_code(0);
+            shell.run(&format!("{command} {seeds}")).assert_code(0);
         }
         let Rule { name, without, anomaly, .. } = rule;
         println!("{workload:<16} {name:<12} {anomaly:<24} {seed:?}  {without}");
@@ -49,10 +63,20 @@ fn each_rule_prevents_an_anomaly() {
     assert!(unseen.is_empty(), "not shown by {SEEDS} seeds: {unseen:?}");
 }
 
-/// Groups are moved constantly, except at level `r2w2`, whose guarantee is weaker during a move.
 #[test]
 fn each_store_level_meets_its_guarantee_but_not_the_next_stronger_one() {
-    const STORM: &str = "--rate 50 --time-limit 10 --nemesis-interval 1 --seeds 2..22 --nemesis";
+    check_store_levels("2..4", "--no-shrink");
+}
+
+#[test]
+#[ignore = "slow: 18 seeds for each level"]
+fn each_store_level_meets_its_guarantee_with_more_seeds() {
+    check_store_levels("4..22", "");
+}
+
+/// Groups are moved constantly, except at level `r2w2`, whose guarantee is weaker during a move.
+fn check_store_levels(seeds: &str, flags: &str) {
+    const LOAD: &str = "--rate 50 --time-limit 10 --nemesis-interval 1";
     let shell = Shell::new();
     for (level, stronger) in [
         ("leader", None),
@@ -61,13 +85,14 @@ fn each_store_level_meets_its_guarantee_but_not_the_next_stronger_one() {
         ("r1w1", Some("fresh")),
         ("async", Some("durable")),
     ] {
-        let test = format!("test -w store --impl {level} {STORM}");
+        let test = format!("test -w store --impl {level} {LOAD} --seeds {seeds} --nemesis");
         let moves = if level == "r2w2" { "" } else { "-- --shuffle-ms 300" };
         let faults = "partition,kill,pause,disk,drop,dup,delay --latency 10";
         shell.run(&format!("{test} {faults} --node-count 5 {moves}")).assert_code(0);
         if let Some(promise) = stronger {
             let cuts = "--node-count 3 --rate 50 --nemesis partition --seeds 0..4";
-            let more = format!("test -w store --impl {level} {cuts} --consistency {promise}");
+            let more =
+                format!("test -w store --impl {level} {cuts} --consistency {promise} {flags}");
             shell.run(&more).assert_code(1);
         }
     }

@@ -48,7 +48,7 @@ const CASES: &[Case] = &[
 
 #[test]
 fn beginner_mistakes_are_diagnosed() {
-    let Some(bin) = python("tests/nodes/beginner.py") else { return };
+    let bin = python("tests/nodes/beginner.py");
     each(CASES, |(mistake, flags, code, finding, says)| {
         let shell = Shell::new();
         let outcome =

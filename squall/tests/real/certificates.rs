@@ -20,6 +20,7 @@ sys.exit(member.recv(99) != b"+OK\r\n")
 "#;
 
 #[test]
+#[ignore = "needs openssl"]
 fn members_with_server_only_certificates_use_a_second_one_for_peers() {
     let shell = Shell::new();
     sign(&shell.path("own"));

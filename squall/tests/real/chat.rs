@@ -3,13 +3,11 @@
 
 use std::fs;
 use std::io::Write;
-use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
 use crate::members::{Cluster, free_port, until};
-use crate::skip::skip;
 use crate::starters::succeeds;
 
 /// A Python client that sends messages through one member and resumes on another.
@@ -106,6 +104,7 @@ setTimeout(() => process.exit(1), 20000);
 "#;
 
 #[test]
+#[ignore = "needs curl, websockets and ws"]
 fn third_party_clients_can_chat_through_any_member() {
     let mut cluster = Cluster::of("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
@@ -113,26 +112,18 @@ fn third_party_clients_can_chat_through_any_member() {
     let [first, second, third] = cluster.addresses()[..] else { panic!("three members") };
     let messages = format!("curl -sf 'http://{third}/rooms/lobby/messages'");
     until("the chat answers", || succeeds(&messages, &folder));
-    if succeeds("python3 -c 'import websockets'", Path::new(".")) {
-        fs::write(folder.join("chat.py"), PYTHON).unwrap();
-        assert!(succeeds(&format!("python3 chat.py ws://{first}/ws ws://{second}/"), &folder));
-        assert!(succeeds(&format!("{messages} | grep '\"sequence\":2'"), &folder));
-        // The name is now registered, and this request cannot supply its token.
-        let address = format!("http://{first}/rooms/lobby/messages");
-        let (status, error) = curl(&[&address, "-d", r#"{"sender": "ada", "content": "hi"}"#]);
-        assert_eq!(status, "403", "{error}");
-        fs::write(folder.join("away.py"), AWAY).unwrap();
-        assert_eq!(curl(&[&format!("{address}/1"), "-X", "DELETE"]).0, "403");
-        assert!(succeeds(&format!("python3 away.py ws://{first}/ws ws://{second}/ws"), &folder));
-    } else {
-        skip("websockets is not installed");
-    }
-    if succeeds("node -e 'require(\"ws\")'", Path::new(".")) {
-        fs::write(folder.join("chat.cjs"), NODE).unwrap();
-        assert!(succeeds(&format!("node chat.cjs ws://{third}/ws"), &folder));
-    } else {
-        skip("ws is not installed");
-    }
+    fs::write(folder.join("chat.py"), PYTHON).unwrap();
+    assert!(succeeds(&format!("python3 chat.py ws://{first}/ws ws://{second}/"), &folder));
+    assert!(succeeds(&format!("{messages} | grep '\"sequence\":2'"), &folder));
+    // The name is now registered, and this request cannot supply its token.
+    let address = format!("http://{first}/rooms/lobby/messages");
+    let (status, error) = curl(&[&address, "-d", r#"{"sender": "ada", "content": "hi"}"#]);
+    assert_eq!(status, "403", "{error}");
+    fs::write(folder.join("away.py"), AWAY).unwrap();
+    assert_eq!(curl(&[&format!("{address}/1"), "-X", "DELETE"]).0, "403");
+    assert!(succeeds(&format!("python3 away.py ws://{first}/ws ws://{second}/ws"), &folder));
+    fs::write(folder.join("chat.cjs"), NODE).unwrap();
+    assert!(succeeds(&format!("node chat.cjs ws://{third}/ws"), &folder));
     let other =
         format!("curl -s -o /dev/null -w '%{{http_code}}' -H 'Origin: http://evil' {first}");
     assert!(succeeds(&format!("test $({other}) = 403"), &folder));
@@ -148,6 +139,7 @@ fn curl(arguments: &[&str]) -> (String, Value) {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn messages_can_be_posted_without_a_websocket() {
     let mut cluster = Cluster::of("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
@@ -195,6 +187,7 @@ fn messages_can_be_posted_without_a_websocket() {
 
 /// In a container, a member's listening address differs from the address that clients use.
 #[test]
+#[ignore = "needs curl"]
 fn member_announces_its_client_address() {
     let mut cluster = Cluster::of("chat", 1);
     let [announced, foreign] = [free_port(), free_port()];
@@ -303,10 +296,8 @@ asyncio.run(main(sys.argv[1]))
 "#;
 
 #[test]
+#[ignore = "needs curl and websockets"]
 fn clients_from_every_course_step_work() {
-    if !succeeds("python3 -c 'import websockets'", Path::new(".")) {
-        return skip("websockets is not installed");
-    }
     let mut cluster = Cluster::of("chat", 1);
     cluster.start(0, "");
     let folder = cluster.shell.path("");
@@ -414,10 +405,8 @@ asyncio.run(main(sys.argv[1]))
 "#;
 
 #[test]
+#[ignore = "needs curl and websockets"]
 fn invalid_input_is_rejected_without_affecting_other_clients() {
-    if !succeeds("python3 -c 'import websockets'", Path::new(".")) {
-        return skip("websockets is not installed");
-    }
     let mut cluster = Cluster::of("chat", 1);
     cluster.start(0, "");
     let folder = cluster.shell.path("");
@@ -431,6 +420,7 @@ fn invalid_input_is_rejected_without_affecting_other_clients() {
 
 /// The server crashes between two lines of input. Each line must be stored exactly once.
 #[test]
+#[ignore = "needs curl, websockets and npm"]
 fn bundled_clients_fail_over_to_another_server() {
     let mut cluster = Cluster::of("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
@@ -454,10 +444,7 @@ fn bundled_clients_fail_over_to_another_server() {
         ),
     ] {
         cluster.shell.run(&format!("new {language} chat-client --dir {language}")).assert_code(0);
-        if !succeeds(&prepare, &folder) {
-            skip(&format!("the client in {language}"));
-            continue;
-        }
+        assert!(succeeds(&prepare, &folder), "{prepare}");
         let mut client = Command::new("sh")
             .args(["-c", &format!("exec {program} {language}")])
             .current_dir(&folder)
@@ -523,10 +510,8 @@ asyncio.run(main(*sys.argv[1:]))
 "#;
 
 #[test]
+#[ignore = "needs curl and websockets"]
 fn member_without_a_quorum_completes_requests_later() {
-    if !succeeds("python3 -c 'import websockets'", Path::new(".")) {
-        return skip("websockets is not installed");
-    }
     let mut cluster = Cluster::of("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
     let folder = cluster.shell.path("");

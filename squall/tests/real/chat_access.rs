@@ -3,7 +3,6 @@
 use std::fs;
 
 use crate::members::{Cluster, until};
-use crate::queue::is_there;
 use crate::starters::succeeds;
 
 const CLIENT: &str = r#"
@@ -70,10 +69,8 @@ assert ask("GET", ROOM, ada, Origin="https://other.example")[0] == 403
 "#;
 
 #[test]
+#[ignore = "needs curl, PyJWT and websockets"]
 fn signed_tokens_admit_users_and_let_administrators_delete() {
-    if !is_there("python3 -c 'import jwt, websockets'") {
-        return;
-    }
     let mut cluster = Cluster::of("chat", 3);
     let folder = cluster.shell.path("");
     fs::write(folder.join("passwords"), "correct-horse-battery\n").unwrap();

@@ -15,11 +15,7 @@ const PARTED: &str = "-w broadcast --node-count 5 --rate 10 --time-limit 3 --rec
 
 #[test]
 fn python_nodes_pass() {
-    let (Some(echo), Some(broadcast)) =
-        (python("nodes/python/echo.py"), python("nodes/python/broadcast.py"))
-    else {
-        return;
-    };
+    let (echo, broadcast) = (python("nodes/python/echo.py"), python("nodes/python/broadcast.py"));
     let lines = [
         format!("test -w echo {echo} --node-count 1 --rate 20 --time-limit 2"),
         format!("test {WHOLE} {broadcast}"),
@@ -48,7 +44,7 @@ fn built_in_nodes_pass_as_processes() {
 /// Arguments after `--` go to external programs, not to in-process nodes.
 #[test]
 fn python_and_built_in_nodes_interoperate() {
-    let Some(broadcast) = python("nodes/python/broadcast.py") else { return };
+    let broadcast = python("nodes/python/broadcast.py");
     let lines = [
         format!("test {PARTED} {broadcast} --bin n0=squall --bin n3=squall -- node broadcast"),
         format!("test {PARTED} {broadcast} --bin n2=squall --bin n4=squall -- node broadcast"),
@@ -63,7 +59,7 @@ fn python_and_built_in_nodes_interoperate() {
 /// immediately.
 #[test]
 fn python_nodes_return_an_error_for_unserializable_responses() {
-    let Some(node) = python("tests/nodes/unwritable.py") else { return };
+    let node = python("tests/nodes/unwritable.py");
     let shell = Shell::new();
     let line = format!("test -w echo {node} --node-count 1 --rate 10 --time-limit 1 --recovery 1");
     run(&shell, &line).assert_code(1);
@@ -75,7 +71,7 @@ fn python_nodes_return_an_error_for_unserializable_responses() {
 /// that the previous one never sent.
 #[test]
 fn slow_starting_node_passes_under_kills() {
-    let Some(echo) = python("nodes/python/echo.py") else { return };
+    let echo = python("nodes/python/echo.py");
     let shell = Shell::new();
     let echo = echo.trim_start_matches("--bin ");
     let slow = shell.path("slow");
@@ -136,7 +132,7 @@ fn wall_clock_seeds_run_sequentially_until_one_fails() {
 
 #[test]
 fn log_stderr_shows_node_output() {
-    let Some(bin) = python("tests/nodes/switch.py") else { return };
+    let bin = python("tests/nodes/switch.py");
     let shell = Shell::new();
     let line = format!("test -w echo {bin} --node-count 1 --rate 20 --time-limit 1 --log-stderr");
     let ended = run(&shell, &format!("{line} -- --bug dies-later"));

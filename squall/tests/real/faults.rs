@@ -15,8 +15,8 @@ use squall_raft_kv::client::{Answer, Client};
 use squall_raft_kv::workload::Load;
 
 use crate::members::{Cluster, assert_held, free_port, rounds, until};
+use crate::running::signal;
 use crate::shell::Shell;
-use crate::skip::skip;
 use crate::wire::Wire;
 
 /// Client timeout. Members respond to every request within ten seconds, if only to report an
@@ -94,20 +94,17 @@ struct Stage {
 }
 
 impl Stage {
-    /// Starts the cluster. Prints a skip notice and returns `None` if there is no C compiler.
-    fn new() -> Option<Self> {
+    /// Starts the cluster.
+    fn new() -> Self {
         let cluster = Cluster::new(COUNT);
-        let Some(shim) = build_shim(&cluster.shell) else {
-            skip("there is no C compiler");
-            return None;
-        };
+        let shim = build_shim(&cluster.shell);
         let pairs = (0..COUNT).flat_map(|from| (0..COUNT).map(move |to| (from, to)));
         let wire =
             |(from, to): (usize, usize)| ((from, to), Wire::new(0, cluster.members[to].peers));
         let wires = pairs.filter(|(from, to)| from != to).map(wire).collect();
         let mut stage = Self { cluster, wires, shim };
         (0..COUNT).for_each(|at| stage.start(at));
-        Some(stage)
+        stage
     }
 
     /// Returns the path of the trigger file that enables the fault `what` on a member.
@@ -159,21 +156,19 @@ impl Stage {
 
     fn signal(&self, at: usize, name: &str) {
         if let Some(child) = &self.cluster.members[at].child {
-            let pid = child.id().to_string();
-            Command::new("kill").args([name, &pid]).status().unwrap();
+            signal(child, name);
         }
     }
 }
 
-/// Compiles the shim. Returns `None` if there is no C compiler.
-fn build_shim(shell: &Shell) -> Option<PathBuf> {
+fn build_shim(shell: &Shell) -> PathBuf {
     let (source, shim) = (shell.path("shim.c"), shell.path("shim.so"));
     fs::write(&source, SHIM).unwrap();
     let mut command = Command::new("cc");
     command.args(["-shared", "-fPIC", "-o"]).args([&shim, &source]).arg("-ldl");
-    let built = command.stderr(Stdio::inherit()).status().ok()?;
+    let built = command.stderr(Stdio::inherit()).status().expect("a C compiler is installed");
     assert!(built.success(), "the shim does not compile");
-    Some(shim)
+    shim
 }
 
 /// Waits for the duration of a fault.
@@ -199,9 +194,9 @@ fn strike(stage: &mut Stage, fault: &str, struck: &[usize], random: &mut Random)
             struck.iter().for_each(|&at| stage.start(at));
         }
         "pause" => {
-            struck.iter().for_each(|&at| stage.signal(at, "-STOP"));
+            struck.iter().for_each(|&at| stage.signal(at, "STOP"));
             last(time);
-            struck.iter().for_each(|&at| stage.signal(at, "-CONT"));
+            struck.iter().for_each(|&at| stage.signal(at, "CONT"));
         }
         "cut" => {
             // Cut one direction or both.
@@ -244,7 +239,7 @@ fn strike(stage: &mut Stage, fault: &str, struck: &[usize], random: &mut Random)
 
 #[test]
 fn members_under_any_faults_lose_nothing_and_answer_every_request() {
-    let Some(mut stage) = Stage::new() else { return };
+    let mut stage = Stage::new();
     let seed = std::env::var("SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
     let mut random = Random::new(draw_key(seed, 0, 0, 0));
     stage.cluster.ask(0, &[b"SET", b"warm", b"up"]);
@@ -295,7 +290,7 @@ fn members_under_any_faults_lose_nothing_and_answer_every_request() {
 /// When both followers' disks are full, nothing can be committed and writes fail immediately.
 #[test]
 fn writes_are_refused_while_most_disks_are_full() {
-    let Some(stage) = Stage::new() else { return };
+    let stage = Stage::new();
     stage.cluster.ask(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
     let others: Vec<usize> = (0..COUNT).filter(|&at| at != leader).collect();
@@ -329,7 +324,7 @@ fn writes_are_refused_while_most_disks_are_full() {
 /// the leader changes.
 #[test]
 fn oversized_value_does_not_prevent_freeing_space() {
-    let Some(stage) = Stage::new() else { return };
+    let stage = Stage::new();
     stage.cluster.ask(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
     for at in (0..COUNT).filter(|&at| at != leader) {
@@ -346,7 +341,7 @@ fn oversized_value_does_not_prevent_freeing_space() {
 /// A leader that loses its followers fails requests promptly instead of letting them time out.
 #[test]
 fn isolated_leader_steps_down_and_returns_an_error() {
-    let Some(stage) = Stage::new() else { return };
+    let stage = Stage::new();
     stage.cluster.ask(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
     for ((from, to), wire) in &stage.wires {
@@ -368,7 +363,7 @@ fn isolated_leader_steps_down_and_returns_an_error() {
 /// reply.
 #[test]
 fn member_reports_that_it_cannot_reach_the_leader() {
-    let Some(mut stage) = Stage::new() else { return };
+    let mut stage = Stage::new();
     stage.cluster.ask(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
     let (at, port) = ((leader + 1) % COUNT, free_port());
@@ -398,7 +393,7 @@ fn member_reports_that_it_cannot_reach_the_leader() {
 /// reject the original from then on.
 #[test]
 fn member_reports_that_its_files_were_used_elsewhere() {
-    let Some(mut stage) = Stage::new() else { return };
+    let mut stage = Stage::new();
     (0..COUNT).for_each(|at| drop(stage.cluster.ask(at, &[b"SET", b"k", b"v"])));
     let at = (stage.leader() + 1) % COUNT;
     let copy = stage.cluster.shell.path(&format!("copy/n{at}"));

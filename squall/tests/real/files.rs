@@ -1,17 +1,14 @@
-//! `squall run files` with unmodified boto3.
+//! `squall run files`, mostly with unmodified boto3.
 
 use std::net::TcpStream;
 use std::process::Command;
 
+use crate::http_requests::send;
 use crate::members::{Cluster, rounds, until};
-use crate::queue::{is_there, sign};
+use crate::queue::sign;
 use crate::shell::SQUALL;
 
 const OWN_CREDENTIALS: (&str, &str) = ("backup", "a secret of our own");
-
-fn has_boto3() -> bool {
-    is_there("python3 -c 'import boto3'")
-}
 
 /// Runs a script in `tests/clients`.
 #[track_caller]
@@ -30,35 +27,55 @@ fn start_all(cluster: &mut Cluster, flags: &str) {
 }
 
 #[test]
+#[ignore = "needs boto3"]
 fn boto3_works_over_http() {
-    if has_boto3() {
-        let mut cluster = Cluster::of("files", 3);
-        start_all(&mut cluster, "");
-        let url = format!("http://{}", cluster.addresses()[1]);
-        run_script("s3.py", &[&url], ("squall", "squall-secret"));
-    }
+    let mut cluster = Cluster::of("files", 3);
+    start_all(&mut cluster, "");
+    let url = format!("http://{}", cluster.addresses()[1]);
+    run_script("s3.py", &[&url], ("squall", "squall-secret"));
 }
 
 /// Over TLS, boto3 sends `aws-chunked` bodies with a trailing checksum.
 #[test]
+#[ignore = "needs boto3 and openssl"]
 fn boto3_works_over_tls_with_its_own_credentials() {
-    if has_boto3() && is_there("openssl version") {
-        let mut cluster = Cluster::of("files", 1);
-        sign(&cluster.shell.path("tls"));
-        let (key, secret) = OWN_CREDENTIALS;
-        std::fs::write(cluster.shell.path("keys"), format!("{key}:{secret}\r\n")).unwrap();
-        start_all(&mut cluster, "--tls-cert tls/n1.pem --tls-key tls/n1.key --passwords keys");
-        let url = format!("https://{}", cluster.addresses()[0]);
-        let authority = cluster.shell.path("tls/ca.pem");
-        run_script("s3.py", &[&url, authority.to_str().unwrap()], OWN_CREDENTIALS);
-    }
+    let mut cluster = Cluster::of("files", 1);
+    sign(&cluster.shell.path("tls"));
+    let (key, secret) = OWN_CREDENTIALS;
+    std::fs::write(cluster.shell.path("keys"), format!("{key}:{secret}\r\n")).unwrap();
+    start_all(&mut cluster, "--tls-cert tls/n1.pem --tls-key tls/n1.key --passwords keys");
+    let url = format!("https://{}", cluster.addresses()[0]);
+    let authority = cluster.shell.path("tls/ca.pem");
+    run_script("s3.py", &[&url, authority.to_str().unwrap()], OWN_CREDENTIALS);
 }
 
 #[test]
+#[ignore = "needs boto3"]
 fn kills_a_wiped_disk_and_corruption_lose_nothing() {
-    if has_boto3() {
-        run_script("s3_faults.py", &[SQUALL, &rounds(5).to_string()], ("", ""));
-    }
+    run_script("s3_faults.py", &[SQUALL, &rounds(5).to_string()], ("", ""));
+}
+
+/// Uses the routes of the cluster page, which need no S3 client.
+#[test]
+fn a_file_outlives_the_member_that_received_it() {
+    let mut cluster = Cluster::of("files", 3);
+    start_all(&mut cluster, "");
+    let addresses = cluster.addresses();
+    let post = |at: usize, route: &str, file: u32| {
+        let response = send(addresses[at], &format!("POST /_squall/{route}?name={file}"), "");
+        response.filter(|(status, _)| *status == 200).map(|(_, body)| body)
+    };
+    let (mut file, mut download) = (0, None);
+    until("the cluster accepts uploads", || {
+        file += 1;
+        post(0, "upload", file).is_some()
+    });
+    cluster.kill(0);
+    until("the survivors serve the file", || {
+        download = post(1, "download", file);
+        download.is_some()
+    });
+    assert_eq!(download.unwrap(), format!("read demo/{file} (its MD5 matches)"));
 }
 
 #[test]

@@ -21,7 +21,7 @@ const MODES: &[(&str, i32, &str)] = &[
 
 #[test]
 fn hostile_nodes_do_no_harm() {
-    let Some(bin) = python("tests/nodes/hostile.py") else { return };
+    let bin = python("tests/nodes/hostile.py");
     each(MODES, |(mode, code, finding)| {
         let shell = Shell::new();
         let line = format!(

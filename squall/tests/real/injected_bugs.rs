@@ -132,7 +132,7 @@ const TIMES: &str = "--init-timeout 10 --rpc-timeout 2 --seed 1";
 
 #[test]
 fn every_bug_is_diagnosed_correctly() {
-    let Some(bin) = python("tests/nodes/switch.py") else { return };
+    let bin = python("tests/nodes/switch.py");
     each(CASES, |case| check(case, &bin));
 }
 
@@ -177,7 +177,7 @@ fn check(case: &Case, bin: &str) {
 
 #[test]
 fn node_passes_without_its_bugs() {
-    let Some(bin) = python("tests/nodes/switch.py") else { return };
+    let bin = python("tests/nodes/switch.py");
     each(&[ECHO, UNIQUE, LIN_KV, PARTED], |load| {
         let shell = Shell::new();
         let ended = run(&shell, &format!("test {load} {bin} {TIMES}"));

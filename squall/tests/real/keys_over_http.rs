@@ -7,7 +7,7 @@ use std::time::Duration;
 use squall_raft_kv::client::{Answer, Client};
 
 use crate::members::{free_port, until};
-use crate::queue::{Program, is_there};
+use crate::queue::Program;
 use crate::shell::{Ended, Shell};
 
 const ASK: &str = r#"
@@ -57,9 +57,6 @@ print("done")
 
 #[test]
 fn keys_are_read_and_written_over_http() {
-    if !is_there("python3 -c 'import urllib.request'") {
-        return;
-    }
     for system in ["raft-kv", "store"] {
         let shell = Shell::new();
         let [peers, clients, web] = [free_port(), free_port(), free_port()];

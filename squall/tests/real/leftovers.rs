@@ -6,14 +6,14 @@ use crate::running::{Running, python};
 use crate::shell::{Shell, UNKNOWN};
 
 /// Returns the command for a long run in which each node has 50 child processes.
-fn long_run() -> Option<String> {
+fn long_run() -> String {
     with_children("--time-limit 600")
 }
 
-fn with_children(flags: &str) -> Option<String> {
-    let bin = python("tests/nodes/hostile.py")?;
+fn with_children(flags: &str) -> String {
+    let bin = python("tests/nodes/hostile.py");
     let test = format!("test -w echo {bin} --node-count 2 --rate 10 --seed 1 {flags}");
-    Some(format!("{test} -- --mode children"))
+    format!("{test} -- --mode children")
 }
 
 /// Lists the files that squall left in the temporary directory.
@@ -28,7 +28,7 @@ const ALL: usize = 1 + 1 + 2 * (1 + 50);
 
 #[test]
 fn ctrl_c_ends_the_run_with_the_verdict_so_far() {
-    let Some(line) = long_run() else { return };
+    let line = long_run();
     let shell = Shell::new();
     let running = Running::start(&shell, &line);
     running.wait_for_processes(ALL);
@@ -43,7 +43,7 @@ fn ctrl_c_ends_the_run_with_the_verdict_so_far() {
 
 #[test]
 fn killing_squall_leaves_nothing_behind() {
-    let Some(line) = long_run() else { return };
+    let line = long_run();
     let shell = Shell::new();
     let running = Running::start(&shell, &line);
     running.wait_for_processes(ALL);
@@ -57,7 +57,7 @@ fn killing_squall_leaves_nothing_behind() {
 #[test]
 fn panic_is_reported_as_a_squall_bug_and_leaves_only_a_report() {
     // The World's thread panics at the time limit, while all nodes are still running.
-    let Some(line) = with_children("--time-limit 6 --law-breaker panic") else { return };
+    let line = with_children("--time-limit 6 --law-breaker panic");
     let shell = Shell::new();
     let running = Running::start(&shell, &line);
     running.wait_for_processes(ALL);

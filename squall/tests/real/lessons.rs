@@ -3,14 +3,11 @@
 use std::fs;
 
 use crate::members::until;
-use crate::running::{Running, python};
+use crate::running::Running;
 use crate::shell::Shell;
 
 #[test]
 fn program_gets_stars_and_a_relevant_hint() {
-    if python("tests/nodes/beginner.py").is_none() {
-        return;
-    }
     let shell = Shell::new();
     shell.run("learn start 7 --lang python").assert_code(0);
     let begun = shell.run("learn check 7");
@@ -44,9 +41,6 @@ for line in sys.stdin:
 
 #[test]
 fn watch_discards_the_verdict_if_the_program_changes() {
-    if python("tests/nodes/beginner.py").is_none() {
-        return;
-    }
     let shell = Shell::new();
     shell.run("learn start 1 --lang python").assert_code(0);
     fs::write(shell.path("01-echo/next.txt"), shell.run("learn solution 1 --anyway").out).unwrap();
@@ -70,9 +64,6 @@ fn missing_lesson_or_program_is_reported() {
 
 #[test]
 fn faults_from_a_broken_run_are_applied_to_the_learners_program() {
-    if python("tests/nodes/beginner.py").is_none() {
-        return;
-    }
     let shell = Shell::new();
     shell.run("learn start 7 --lang python").assert_code(0);
     // This node catches up after a partition, but persists nothing.

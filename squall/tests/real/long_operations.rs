@@ -123,14 +123,12 @@ fn restore_writes_nothing_if_the_file_is_corrupt_near_the_end() {
 }
 
 #[test]
+#[ignore = "needs strace"]
 fn a_backup_syncs_its_directory_after_the_rename() {
     let cluster = Cluster::started(1);
     fill(&cluster, 1);
     let (squall, at) = (crate::shell::SQUALL, cluster.members[0].clients);
     let line = format!("strace -fyo calls -e trace=fsync,/^rename {squall} backup b --at {at}");
-    if !crate::queue::is_there("strace -o /dev/null true") {
-        return;
-    }
     assert!(crate::starters::succeeds(&line, &cluster.shell.path("")));
     let (calls, directory) = (cluster.shell.read("calls"), cluster.shell.path(""));
     let directory = format!("<{}>)", directory.canonicalize().unwrap().display());

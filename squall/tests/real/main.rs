@@ -1,15 +1,12 @@
 //! End-to-end tests of the binary with real processes in real time. Timeouts are short, and every
 //! wait polls a condition with a deadline.
 //!
-//! The nodes are Python programs from this repository. Without `python3`, their tests are skipped
-//! with a notice, or fail if `CI` is set.
+//! The nodes are Python programs from this repository. A test that needs any other tool is ignored,
+//! with that tool as the reason.
 
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 #![allow(clippy::print_stdout, reason = "failed commands print their output")]
-
-#[path = "../../../tests/skip.rs"]
-mod skip;
 
 #[path = "../it/shell.rs"]
 #[allow(dead_code, reason = "the other binary of tests uses the rest")]
@@ -31,6 +28,7 @@ mod hostile;
 mod http_requests;
 mod injected_bugs;
 mod keys_over_http;
+mod languages;
 mod leftovers;
 mod lessons;
 mod live;

@@ -19,7 +19,6 @@ use squall_raft_kv::client::{Answer, Client};
 use squall_raft_kv::workload::{Load, Working};
 
 use crate::shell::Shell;
-use crate::skip::skip;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -257,11 +256,8 @@ fn calls(text: &str) -> Vec<Call> {
 }
 
 #[test]
+#[ignore = "needs strace"]
 fn a_write_is_acknowledged_after_a_majority_has_synced_it() {
-    if Command::new("strace").arg("-V").output().is_err() {
-        skip("strace is not installed");
-        return;
-    }
     let mut cluster = Cluster::new(3);
     for at in 0..3 {
         let mut command = Command::new("strace");

@@ -3,7 +3,7 @@
 use std::process::{Command, Stdio};
 
 use crate::members::{free_port, until};
-use crate::queue::{Program, is_there};
+use crate::queue::Program;
 use crate::shell::Shell;
 
 const READ: &str = "
@@ -16,10 +16,8 @@ for family in text_string_to_metric_families(text):
 ";
 
 #[test]
+#[ignore = "needs prometheus-client"]
 fn prometheus_parses_member_and_log_metrics() {
-    if !is_there("python3 -c 'import prometheus_client'") {
-        return;
-    }
     for (system, figure) in [("raft-kv", "gauge squall_commit"), ("store", "gauge squall_groups")] {
         let shell = Shell::new();
         let [peers, clients, metrics] = [free_port(), free_port(), free_port()];
@@ -50,11 +48,9 @@ fn get(port: u16, path: &str, password: Option<&str>) -> (String, String) {
 }
 
 #[test]
+#[ignore = "needs curl and promtool"]
 fn readiness_follows_the_majority_and_needs_no_password() {
     const PASSWORD: &str = "operator:correct-horse-battery";
-    if !is_there("promtool --version") {
-        return;
-    }
     let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/alerts.yml");
     assert!(
         Command::new("promtool").args(["check", "rules", rules]).output().unwrap().status.success()

@@ -11,7 +11,7 @@ use std::process::Command;
 
 use squall_workbench::workloads::WORKLOADS;
 
-use crate::running::{each, python, run_words};
+use crate::running::{each, run_words};
 use crate::shell::{SQUALL, Shell, repository};
 
 /// The minimum terminal width.
@@ -24,9 +24,6 @@ fn every_mistake_gets_actionable_advice() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/report/mistakes");
     let scripts: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|f| f.unwrap().path()).collect();
     assert!(scripts.len() >= 10, "only {} scripts", scripts.len());
-    if python("nodes/python").is_none() {
-        return;
-    }
     each(&scripts, |script| {
         let text = fs::read_to_string(script).unwrap();
         let said = play(&text);

@@ -4,17 +4,11 @@ use squall_workbench::workloads::WORKLOADS;
 
 use crate::running::run;
 use crate::shell::{HELD, Shell, repository};
-use crate::skip::skip;
 use crate::starters::succeeds;
 
-/// Builds a program with `build` and runs a workload on it. Skips the test if the toolchain is
-/// missing.
-fn holds(tool: &str, build: &str, load: &str) {
+/// Builds a program with `build` and runs a workload on it.
+fn holds(build: &str, load: &str) {
     let shell = Shell::new();
-    if !succeeds(tool, &shell.path("")) {
-        skip(&format!("{tool} fails"));
-        return;
-    }
     let nodes = repository("tests/nodes").canonicalize().unwrap();
     let build = build.replace("NODES", &nodes.display().to_string());
     assert!(succeeds(&build, &shell.path("")), "{build}");
@@ -25,26 +19,29 @@ fn holds(tool: &str, build: &str, load: &str) {
 fn c_node_generates_unique_ids() {
     let load = "-w unique-ids --node-count 3 --rate 100 --time-limit 2 --recovery 0 \
         --nemesis partition,kill --nemesis-interval 1";
-    holds("cc --version", "cc -o node NODES/ids.c", load);
+    holds("cc -o node NODES/ids.c", load);
 }
 
 #[test]
+#[ignore = "needs Perl"]
 fn perl_node_implements_a_set() {
     let load = "-w g-set --node-count 3 --rate 50 --time-limit 1 --recovery 0.5";
-    holds("perl -MJSON::PP -e 1", "cp NODES/set.pl node", load);
+    holds("cp NODES/set.pl node", load);
 }
 
 #[test]
+#[ignore = "needs Node.js"]
 fn javascript_node_implements_registers() {
     let load = "-w lin-kv --node-count 1 --rate 100 --time-limit 1 --recovery 0";
-    holds("node --version", "cp NODES/kv.js node && chmod +x node", load);
+    holds("cp NODES/kv.js node && chmod +x node", load);
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn go_node_implements_a_counter() {
     let load = "-w g-counter --node-count 3 --rate 50 --time-limit 2 --recovery 1 \
         --nemesis partition --nemesis-interval 0.5";
-    holds("go version", "cp NODES/sum.go main.go && go build -o node main.go", load);
+    holds("cp NODES/sum.go main.go && go build -o node main.go", load);
 }
 
 #[test]

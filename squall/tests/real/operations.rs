@@ -6,7 +6,6 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::members::{Cluster, free_port, until};
-use crate::queue::is_there;
 use crate::running::each;
 use crate::shell::{SQUALL, Shell};
 use crate::starters::succeeds;
@@ -14,16 +13,16 @@ use crate::starters::succeeds;
 const DRILL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/operations/drill.py");
 
 #[test]
+#[ignore = "needs boto3 and redis-py"]
 fn every_system_is_resized_and_restored_under_load() {
-    if is_there("python3 -c 'import boto3, redis'") {
-        each(&["raft-kv chat queue", "store", "files"].map(str::to_owned), |systems| {
-            let line = format!("python3 '{DRILL}' --bin '{SQUALL}' {systems}");
-            assert!(succeeds(&line, &Shell::new().path("")));
-        });
-    }
+    each(&["raft-kv chat queue", "store", "files"].map(str::to_owned), |systems| {
+        let line = format!("python3 '{DRILL}' --bin '{SQUALL}' {systems}");
+        assert!(succeeds(&line, &Shell::new().path("")));
+    });
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn documented_commands_work() {
     let page = include_str!("../../../docs/operations.md");
     let blocks = page.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
@@ -57,6 +56,7 @@ fn a_damaged_backup_restores_nothing() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn waiting_tasks_are_listed_in_pages() {
     let mut cluster = Cluster::of("queue", 1);
     cluster.start(0, "");

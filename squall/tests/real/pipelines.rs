@@ -162,7 +162,7 @@ fn pipelining_clients_see_no_stale_reads() {
         let goals = counts.each_ref().map(|it| it.reads.load(Relaxed) + 3 * PAIRS);
         until("reads", || counts.iter().zip(goals).all(|(it, goal)| it.reads.load(Relaxed) > goal));
     };
-    let kills = rounds(4);
+    let kills = rounds(2);
     thread::scope(|scope| {
         let _stop = Stop(&is_over);
         for name in 0..4 {

@@ -14,9 +14,9 @@ use serde_json::{Value, json};
 use squall_queue::client::{Client, Reply};
 
 use crate::doc_examples::piece;
+use crate::http_requests::send;
 use crate::members::{free_port, until};
 use crate::shell::Shell;
-use crate::skip::skip;
 use crate::starters::succeeds;
 
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -113,21 +113,11 @@ impl Drop for Program {
     }
 }
 
-pub(crate) fn is_there(version: &str) -> bool {
-    let is_there = succeeds(version, Path::new("."));
-    if !is_there {
-        skip(&format!("{version} does not work"));
-    }
-    is_there
-}
-
 /// The example from the README. Each task appends a line to a file, and `worker-1` is killed before
 /// it completes any task.
 #[test]
+#[ignore = "needs curl"]
 fn tasks_complete_once_when_a_worker_and_the_leader_are_killed() {
-    if !is_there("curl --version") || !is_there("python3 --version") {
-        return;
-    }
     let mut queue = Queue::start("--no-workers", &[]);
     queue.shell.run("new python worker").assert_code(0);
     let worker = queue.shell.read("worker/worker.py");
@@ -187,8 +177,8 @@ fn bundled_workers_process_tasks_immediately() {
     until("it is a dead letter", || queue.ask("/dlq", None).body["total"] == 1);
     let letter = queue.ask("/dlq", None).body["tasks"][0]["id"].as_str().unwrap().to_owned();
     let delete = |id: &str| {
-        let address = format!("{}/dlq/{id}", queue.members[0]);
-        succeeds(&format!("curl -sSf -X DELETE {address}"), Path::new("."))
+        let mut client = Client::new(vec![queue.members[0].clone()]);
+        client.send(("DELETE", &format!("/dlq/{id}")), None, PATIENCE).unwrap().status < 400
     };
     assert!(!delete(&id), "it is no dead letter");
     assert!(delete(&letter));
@@ -198,33 +188,30 @@ fn bundled_workers_process_tasks_immediately() {
 
 /// A waiting worker gets the next task, no matter which member receives it.
 #[test]
+#[ignore = "needs Node.js"]
 fn node_and_python_need_only_their_standard_library() {
     let queue = Queue::start("--no-workers", &[]);
     let [first, second, third] = &queue.members[..] else { panic!("three members") };
-    if is_there("node --version") {
-        let script = format!(
-            "const post = (url, body) => fetch(url, {{ method: 'POST', body: JSON.stringify(body) \
-             }});\nconst waiting = post('{first}/dequeue', {{ workerId: 'w', waitMs: 20000 }});\n\
-             await post('{second}/task', {{ type: 'a', payload: 'ä' }});\nconst task = await \
-             (await waiting).json();\nconst done = await post(`{third}/complete/${{task.id}}`, {{ \
-             lease: task.lease, result: 7 }});\nif (task.payload !== 'ä' || done.status !== 200) \
-             throw new Error(JSON.stringify(task));"
-        );
-        fs::write(queue.shell.path("fetch.mjs"), script).unwrap();
-        assert!(succeeds("node fetch.mjs", &queue.shell.path("")));
-    }
-    if is_there("python3 --version") {
-        let script = format!(
-            "import json, urllib.request\ndef post(url, body):\n    data = \
-             json.dumps(body).encode()\n    return json.load(urllib.request.urlopen(url, \
-             data))\npost('{first}/task', dict(type='a', payload=[1]))\ntask = \
-             post('{second}/dequeue', dict(workerId='w'))\nassert task['payload'] == [1], \
-             task\nassert post('{third}/fail/' + task['id'], dict(lease=task['lease']['token'], \
-             error='no'))['retries'] == 1\n"
-        );
-        fs::write(queue.shell.path("post.py"), script).unwrap();
-        assert!(succeeds("python3 post.py", &queue.shell.path("")));
-    }
+    let script = format!(
+        "const post = (url, body) => fetch(url, {{ method: 'POST', body: JSON.stringify(body) \
+         }});\nconst waiting = post('{first}/dequeue', {{ workerId: 'w', waitMs: 20000 }});\n\
+         await post('{second}/task', {{ type: 'a', payload: 'ä' }});\nconst task = await \
+         (await waiting).json();\nconst done = await post(`{third}/complete/${{task.id}}`, {{ \
+         lease: task.lease, result: 7 }});\nif (task.payload !== 'ä' || done.status !== 200) \
+         throw new Error(JSON.stringify(task));"
+    );
+    fs::write(queue.shell.path("fetch.mjs"), script).unwrap();
+    assert!(succeeds("node fetch.mjs", &queue.shell.path("")));
+    let script = format!(
+        "import json, urllib.request\ndef post(url, body):\n    data = \
+         json.dumps(body).encode()\n    return json.load(urllib.request.urlopen(url, \
+         data))\npost('{first}/task', dict(type='a', payload=[1]))\ntask = \
+         post('{second}/dequeue', dict(workerId='w'))\nassert task['payload'] == [1], \
+         task\nassert post('{third}/fail/' + task['id'], dict(lease=task['lease']['token'], \
+         error='no'))['retries'] == 1\n"
+    );
+    fs::write(queue.shell.path("post.py"), script).unwrap();
+    assert!(succeeds("python3 post.py", &queue.shell.path("")));
 }
 
 /// Jobs from beanstalk clients have no retry backoff. One that always fails must not starve the
@@ -248,34 +235,31 @@ fn repeatedly_failing_job_does_not_starve_others() {
     assert_eq!(take()["payload"], "poison");
 }
 
-/// Uses unmodified third-party beanstalkd clients. CI installs both.
+/// Uses unmodified third-party beanstalkd clients.
 #[test]
+#[ignore = "needs greenstalk and jackd"]
 fn beanstalkd_clients_see_the_same_tasks() {
     let queue = Queue::start("--no-workers", &[]);
     let port = &queue.beanstalk[1];
     queue.ask("/task", Some(json!({ "type": "a", "payload": { "to": "you" } })));
-    if is_there("python3 -c 'import greenstalk'") {
-        let script = format!(
-            "import greenstalk\nwith greenstalk.Client(('127.0.0.1', {port})) as client:\n    \
-             job = client.reserve(timeout=20)\n    assert job.body == '{{\"to\":\"you\"}}', \
-             job.body\n    client.bury(job)\n    assert client.kick(9) == 1\n    put = \
-             client.put('later', priority=9, delay=60, ttr=60)\n    assert \
-             client.stats_job(put)['state'] == 'delayed'\n"
-        );
-        fs::write(queue.shell.path("client.py"), script).unwrap();
-        assert!(succeeds("python3 client.py", &queue.shell.path("")));
-    }
-    if is_there("node -e 'require(\"jackd\")'") {
-        let script = format!(
-            "const Jackd = require('jackd');\n(async () => {{\n  const client = new (Jackd.default \
-             ?? Jackd)();\n  await client.connect({{ host: '127.0.0.1', port: {port} }});\n  \
-             const job = await client.reserve();\n  if (String(job.payload) !== \
-             '{{\"to\":\"you\"}}') throw new Error(job.payload);\n  await \
-             client.delete(job.id);\n  await client.quit();\n}})();"
-        );
-        fs::write(queue.shell.path("client.cjs"), script).unwrap();
-        assert!(succeeds("node client.cjs", &queue.shell.path("")));
-    }
+    let script = format!(
+        "import greenstalk\nwith greenstalk.Client(('127.0.0.1', {port})) as client:\n    \
+         job = client.reserve(timeout=20)\n    assert job.body == '{{\"to\":\"you\"}}', \
+         job.body\n    client.bury(job)\n    assert client.kick(9) == 1\n    put = \
+         client.put('later', priority=9, delay=60, ttr=60)\n    assert \
+         client.stats_job(put)['state'] == 'delayed'\n"
+    );
+    fs::write(queue.shell.path("client.py"), script).unwrap();
+    assert!(succeeds("python3 client.py", &queue.shell.path("")));
+    let script = format!(
+        "const Jackd = require('jackd');\n(async () => {{\n  const client = new (Jackd.default \
+         ?? Jackd)();\n  await client.connect({{ host: '127.0.0.1', port: {port} }});\n  \
+         const job = await client.reserve();\n  if (String(job.payload) !== \
+         '{{\"to\":\"you\"}}') throw new Error(job.payload);\n  await \
+         client.delete(job.id);\n  await client.quit();\n}})();"
+    );
+    fs::write(queue.shell.path("client.cjs"), script).unwrap();
+    assert!(succeeds("node client.cjs", &queue.shell.path("")));
 }
 
 #[test]
@@ -295,10 +279,9 @@ fn invalid_requests_get_errors_and_lose_no_tasks() {
         ["\"\\ud83d\"".to_owned(), "1e999".to_owned(), "[".repeat(200) + &"]".repeat(200)]
     {
         let body = format!("{{\"type\":\"a\",\"payload\":{payload}}}");
-        fs::write(queue.shell.path("odd.json"), body).unwrap();
-        let url = format!("{}/task", queue.members[0]);
-        let command = format!("curl -s -d @odd.json {url} | grep -q 'cannot be read by workers'");
-        assert!(succeeds(&command, &queue.shell.path("")), "{payload}");
+        let address = queue.members[0].trim_start_matches("http://").parse().unwrap();
+        let (_, error) = send(address, &format!("POST /task {body}"), "").unwrap();
+        assert!(error.to_string().contains("cannot be read by workers"), "{payload}: {error}");
     }
     error("/task", Some("1".repeat(2 << 20).into()), 413, "Body too large");
     let keyed = |kind: &str| Some(json!({ "type": kind, "payload": 1, "idempotencyKey": "k" }));
@@ -350,11 +333,8 @@ struct Guarded {
 const PASSWORD: &str = "correct horse battery staple";
 
 impl Guarded {
-    /// Starts a member of `system`. Returns `None` if `openssl` is missing.
-    fn start(system: &str) -> Option<Self> {
-        if !is_there("openssl version") {
-            return None;
-        }
+    /// Starts a member of `system`.
+    fn start(system: &str) -> Self {
         let shell = Shell::new();
         let certificate = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 \
                            -nodes -days 2 -subj /CN=localhost -addext \
@@ -368,7 +348,7 @@ impl Guarded {
              --passwords passwords --tls-cert cert.pem --tls-key key.pem"
         );
         let member = Program(shell.command(&line).stderr(Stdio::null()).spawn().unwrap());
-        Some(Self { _member: member, shell, port })
+        Self { _member: member, shell, port }
     }
 
     /// Runs a shell command and returns its standard output.
@@ -380,8 +360,9 @@ impl Guarded {
 }
 
 #[test]
+#[ignore = "needs curl and openssl"]
 fn queue_rejects_requests_without_the_password() {
-    let Some(member) = Guarded::start("queue") else { return };
+    let member = Guarded::start("queue");
     let curl = |flags: &str| {
         let url = format!("https://localhost:{}/stats", member.port);
         member.says(&format!("curl -s --cacert cert.pem {flags} {url}"))
@@ -394,8 +375,9 @@ fn queue_rejects_requests_without_the_password() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn redis_clients_authenticate_over_tls() {
-    let Some(member) = Guarded::start("raft-kv") else { return };
+    let member = Guarded::start("raft-kv");
     let talk = |words: &str| {
         let port = member.port;
         let tls = format!("openssl s_client -quiet -CAfile cert.pem -connect localhost:{port}");
@@ -440,10 +422,8 @@ pub(crate) fn sign(folder: &Path) {
 }
 
 #[test]
+#[ignore = "needs curl and openssl"]
 fn members_accept_only_peers_with_a_trusted_certificate() {
-    if !is_there("openssl version") {
-        return;
-    }
     let shell = Shell::new();
     sign(&shell.path("own"));
     sign(&shell.path("foreign"));

@@ -13,7 +13,6 @@ use squall_raft_kv::client::{Answer, Client};
 
 use crate::members::{Cluster, until};
 use crate::shell::Ended;
-use crate::skip::skip;
 
 const PATIENCE: Duration = Duration::from_secs(20);
 /// A timeout that is shorter than a member's wait for a leader.
@@ -78,31 +77,20 @@ print("done")
 "#;
 
 #[test]
+#[ignore = "needs redis-py and redis-cli"]
 fn unmodified_redis_clients_work() {
     let cluster = Cluster::started(3);
     cluster.ask(0, &[b"SET", b"warm", b"up"]);
     let ports: Vec<_> = cluster.addresses().iter().map(|it| it.port().to_string()).collect();
-    if Command::new("python3")
-        .args(["-c", "import redis"])
-        .output()
-        .is_ok_and(|it| it.status.success())
-    {
-        let output = Command::new("python3").args(["-c", REDIS_PY, &ports[0], &ports[1]]).output();
-        Ended::of("redis-py", output.unwrap()).assert_code(0).assert_says("done");
-    } else {
-        skip("redis-py is not installed");
-    }
+    let output = Command::new("python3").args(["-c", REDIS_PY, &ports[0], &ports[1]]).output();
+    Ended::of("redis-py", output.unwrap()).assert_code(0).assert_says("done");
     let cli = |port: &str, line: &str| {
         Command::new("redis-cli").args(["-p", port]).args(line.split(' ')).output()
     };
-    match cli(&ports[2], "SET greeting hello") {
-        Err(_) => skip("redis-cli is not installed"),
-        Ok(output) => {
-            Ended::of("SET", output).assert_code(0).assert_says("OK");
-            let output = cli(&ports[0], "GET greeting").unwrap();
-            Ended::of("GET", output).assert_code(0).assert_says("hello");
-        }
-    }
+    let output = cli(&ports[2], "SET greeting hello").expect("redis-cli is installed");
+    Ended::of("SET", output).assert_code(0).assert_says("OK");
+    let output = cli(&ports[0], "GET greeting").unwrap();
+    Ended::of("GET", output).assert_code(0).assert_says("hello");
 }
 
 /// Sends `requests` in one write, and returns everything received until the member closes the
@@ -484,8 +472,7 @@ fn truncated_or_missing_files_are_reported() {
         cluster.ask(0, &[b"SET", b"k", &[b'0' + n; 500]]);
     }
     let mut child = cluster.members[0].child.take().unwrap();
-    let pid = child.id().to_string();
-    assert!(Command::new("kill").args(["-INT", &pid]).status().unwrap().success());
+    crate::running::signal(&child, "INT");
     assert_eq!(child.wait().unwrap().code(), Some(0));
     let before = cluster.files(0);
     let restore = |(path, bytes): &(PathBuf, Vec<u8>)| fs::write(path, bytes).unwrap();

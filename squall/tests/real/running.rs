@@ -7,10 +7,11 @@ use std::sync::{Condvar, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde_json::Value;
 
 use crate::shell::{Ended, Shell, repository};
-use crate::skip::skip;
 
 /// Maximum number of concurrent clusters. More would only compete for the CPU.
 const RUNNING_MAX: usize = 4;
@@ -123,8 +124,7 @@ impl<'a> Running<'a> {
 
     /// Sends a signal to the squall process only, not to its children.
     pub(crate) fn signal(&self, name: &str) {
-        let kill = format!("kill -{name} {}", self.child.id());
-        assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+        signal(&self.child, name);
     }
 
     fn look_at_memory(&mut self) {
@@ -145,6 +145,12 @@ impl Drop for Running<'_> {
             self.child.wait().ok();
         }
     }
+}
+
+/// Sends a signal, such as `INT`, to a child process.
+pub(crate) fn signal(child: &Child, name: &str) {
+    let signal: Signal = format!("SIG{name}").parse().unwrap();
+    kill(Pid::from_raw(child.id().cast_signed()), signal).unwrap();
 }
 
 /// Runs a command to completion.
@@ -169,14 +175,9 @@ pub(crate) fn results(shell: &Shell) -> Value {
     serde_json::from_str(&shell.read("store/latest/results.json")).unwrap()
 }
 
-/// Returns the `--bin` flag for a Python program in this repository, or `None` if `python3` is
-/// missing.
-pub(crate) fn python(program: &str) -> Option<String> {
-    if Command::new("python3").arg("--version").output().is_err() {
-        skip("python3 not found");
-        return None;
-    }
-    Some(format!("--bin {}", repository(program).canonicalize().unwrap().display()))
+/// Returns the `--bin` flag for a Python program in this repository.
+pub(crate) fn python(program: &str) -> String {
+    format!("--bin {}", repository(program).canonicalize().unwrap().display())
 }
 
 /// Returns the ids of the processes that carry `mark`. Zombies have no environment, so they are

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -44,8 +44,7 @@ impl Service {
     }
 
     pub(crate) fn terminate(&self) {
-        let kill = format!("kill {}", self.child.id());
-        assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+        crate::running::signal(&self.child, "TERM");
     }
 
     pub(crate) fn exit_code(&mut self) -> Option<i32> {

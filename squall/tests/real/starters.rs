@@ -1,4 +1,4 @@
-//! Checks that the starters from `squall new` work unmodified in every installed language, using
+//! Checks that the starters from `squall new` work unmodified in every language, using
 //! the documented commands.
 
 use std::fs;
@@ -7,9 +7,9 @@ use std::process::Command;
 
 use squall_workbench::workloads::{DESCRIPTORS, Workload};
 
+use crate::languages::{Language, test_each_language};
 use crate::running::{each, run};
 use crate::shell::{HELD, SQUALL, Shell};
-use crate::skip::skip;
 
 /// A shortened version of the load that the starters are designed for.
 const LOAD: &str = "--node-count 1 --rate 200 --time-limit 0.6 --recovery 0.1";
@@ -20,21 +20,6 @@ fn load(workload: &str) -> &'static str {
     let is_long = workload == "presence";
     if is_long { "--node-count 1 --concurrency 4 --rate 20 --time-limit 30" } else { LOAD }
 }
-
-/// A language, with a command that detects its toolchain, the build command and the resulting
-/// program.
-pub(crate) struct Language {
-    pub(crate) name: &'static str,
-    tool: &'static str,
-    pub(crate) build: &'static str,
-    pub(crate) program: &'static str,
-}
-
-const LANGUAGES: &[Language] = &[
-    Language { name: "python", tool: "python3 --version", build: "", program: "node.py" },
-    Language { name: "javascript", tool: "node --version", build: "", program: "node.js" },
-    Language { name: "go", tool: "go version", build: "go build -o node .", program: "node" },
-];
 
 /// Runs a shell command and returns whether it succeeded. Prints its output on failure.
 pub(crate) fn succeeds(command: &str, folder: &Path) -> bool {
@@ -51,29 +36,13 @@ pub(crate) fn succeeds(command: &str, folder: &Path) -> bool {
     output.status.success()
 }
 
-/// Returns the installed languages, and prints a skip notice for each of the others.
-pub(crate) fn installed() -> Vec<&'static Language> {
-    let is_there = |it: &&Language| {
-        let is_there = succeeds(it.tool, Path::new("."));
-        if !is_there {
-            skip(&format!("{} is not installed", it.name));
-        }
-        is_there
-    };
-    LANGUAGES.iter().filter(is_there).collect()
-}
-
 fn with_starters() -> Vec<&'static Workload> {
     DESCRIPTORS.iter().filter(|it| it.starter.is_some()).map(|it| it.workload).collect()
 }
 
-#[test]
-fn every_starter_passes_unmodified() {
-    let languages = installed();
-    let pairs =
-        languages.iter().flat_map(|it| with_starters().into_iter().map(move |to| (*it, to.name)));
-    each(&pairs.collect::<Vec<_>>(), |(language, workload)| {
-        let Language { name, build, program, .. } = language;
+fn every_starter_passes_unmodified(language: &Language) {
+    each(&with_starters(), |Workload { name: workload, .. }| {
+        let Language { name, build, program } = language;
         let shell = Shell::new();
         shell.run(&format!("new {name} {workload} --dir mine")).assert_code(0);
         assert!(build.is_empty() || succeeds(build, &shell.path("mine")), "{name} {workload}");
@@ -83,37 +52,32 @@ fn every_starter_passes_unmodified() {
         ended.assert_code(0).assert_closing(HELD);
     });
 }
+test_each_language!(every_starter_passes_unmodified);
 
 /// For a misspelled field in a handler, both the error response and the log give the line number.
-#[test]
-fn missing_field_is_reported_with_its_source_line() {
-    each(&installed(), |language| {
-        let Language { name, build, program, .. } = language;
-        let main = if *name == "go" { "main.go" } else { program };
-        let shell = Shell::new();
-        shell.run(&format!("new {name} broadcast --dir mine")).assert_code(0);
-        let path = format!("mine/{main}");
-        let node = shell.read(&path).replace("\"message\"", "\"mesage\"");
-        fs::write(shell.path(&path), &node).unwrap();
-        assert!(build.is_empty() || succeeds(build, &shell.path("mine")), "{name}");
-        run(&shell, &format!("test -w broadcast --bin mine/{program} {LOAD}"));
-        let line = node.lines().position(|line| line.contains("mesage")).unwrap() + 1;
-        let place = format!(" ({main}, line {line})");
-        let log = shell.read("store/latest/node-logs/n0.log");
-        assert!(log.contains(&format!("missing field \"mesage\"{place}")), "{place}: {log}");
-        let trace = shell.read("store/latest/trace.jsonl");
-        assert!(trace.contains(&format!("missing field \\\"mesage\\\"{place}")), "{place}");
-    });
+fn missing_field_is_reported_with_its_source_line(language: &Language) {
+    let Language { name, build, program } = language;
+    let main = if *name == "go" { "main.go" } else { program };
+    let shell = Shell::new();
+    shell.run(&format!("new {name} broadcast --dir mine")).assert_code(0);
+    let path = format!("mine/{main}");
+    let node = shell.read(&path).replace("\"message\"", "\"mesage\"");
+    fs::write(shell.path(&path), &node).unwrap();
+    assert!(build.is_empty() || succeeds(build, &shell.path("mine")), "{name}");
+    run(&shell, &format!("test -w broadcast --bin mine/{program} {LOAD}"));
+    let line = node.lines().position(|line| line.contains("mesage")).unwrap() + 1;
+    let place = format!(" ({main}, line {line})");
+    let log = shell.read("store/latest/node-logs/n0.log");
+    assert!(log.contains(&format!("missing field \"mesage\"{place}")), "{place}: {log}");
+    let trace = shell.read("store/latest/trace.jsonl");
+    assert!(trace.contains(&format!("missing field \\\"mesage\\\"{place}")), "{place}");
 }
+test_each_language!(missing_field_is_reported_with_its_source_line);
 
 /// As documented, the starters keep their state in memory. After a kill, `lin-kv` reports a written
 /// key as missing, and `lock` grants a lock that is already held.
 #[test]
 fn in_memory_starters_fail_under_kills() {
-    if !succeeds("python3 --version", Path::new(".")) {
-        skip("python is not installed");
-        return;
-    }
     let cases = [
         ("lin-kv", " does not exist, but the value was "),
         ("lock", " acquired the lock while client "),
@@ -136,6 +100,7 @@ fn in_memory_starters_fail_under_kills() {
 /// The TypeScript starters are the JavaScript ones with types. All of them are type-checked
 /// together, and one is built with the documented commands.
 #[test]
+#[ignore = "needs npm"]
 fn every_typescript_starter_compiles_and_runs() {
     let shell = Shell::new();
     for workload in with_starters() {
@@ -147,9 +112,7 @@ fn every_typescript_starter_compiles_and_runs() {
     let node = node.replace("import { Node }", imports) + "log(hostname());\n";
     fs::write(shell.path("kafka/node.ts"), node).unwrap();
     let install = "npm install --silent --fetch-retries=0 --fetch-timeout=10000";
-    if !succeeds(install, &shell.path("kafka")) {
-        return skip("npm cannot install the TypeScript compiler");
-    }
+    assert!(succeeds(install, &shell.path("kafka")));
     assert!(succeeds("npm run build", &shell.path("kafka")));
     let ended = run(&shell, &format!("test -w kafka --bin kafka/node.js {LOAD}"));
     ended.assert_code(0).assert_closing(HELD);
@@ -162,12 +125,9 @@ fn every_typescript_starter_compiles_and_runs() {
 /// Node 22.18 and later run TypeScript directly. For older versions, the error gives the command
 /// that compiles it.
 #[test]
+#[ignore = "needs Node.js"]
 fn typescript_runs_directly_or_suggests_compiling() {
     let shell = Shell::new();
-    if !succeeds("node --version", &shell.path("")) {
-        skip("node is not installed");
-        return;
-    }
     shell.run("new typescript echo").assert_code(0);
     for program in ["--bin echo/node.ts", "--bin node -- echo/node.ts"] {
         let (program, args) = program.split_once(" -- ").unwrap_or((program, ""));
@@ -187,9 +147,7 @@ fn typescript_runs_directly_or_suggests_compiling() {
 #[test]
 fn every_rust_starter_passes_unmodified() {
     let program = Path::new(SQUALL).with_file_name("examples/starter");
-    if !program.exists() {
-        return skip("the Rust starters are not built; cargo test --workspace builds them");
-    }
+    assert!(program.exists(), "build the starters first: cargo build --example starter");
     each(&with_starters(), |workload| {
         let (name, program) = (workload.name, program.display());
         let line = format!("test -w {name} --bin {program} {} -- {name}", load(name));

@@ -10,7 +10,6 @@ use squall_raft_kv::workload::Load;
 
 use crate::members::{Cluster, assert_held, until};
 use crate::shell::Ended;
-use crate::skip::skip;
 
 /// Timeout for a request to a member.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -134,6 +133,7 @@ fn members_join_and_leave_while_clients_write() {
 }
 
 #[test]
+#[ignore = "needs redis-py, ioredis and node-redis"]
 fn cluster_clients_find_their_keys() {
     let mut cluster = Cluster::of("store", 5);
     (0..5).for_each(|at| cluster.start(at, ""));
@@ -145,22 +145,10 @@ fn cluster_clients_find_their_keys() {
         led == [2, 2, 2, 3, 3]
     };
     until("all members lead about as many groups", || (0..5).all(is_even));
-    let knows = |program: &str, arguments: &[&str]| {
-        let output = Command::new(program).args(arguments).output();
-        output.is_ok_and(|output| output.status.success())
-    };
-    if knows("python3", &["-c", "from redis.cluster import RedisCluster"]) {
-        let output = Command::new("python3").args(["-c", REDIS_PY, &ports[0]]).output();
-        Ended::of("redis-py", output.unwrap()).assert_code(0).assert_says("done");
-    } else {
-        skip("redis-py is not installed");
-    }
-    if knows("node", &["-e", "require('ioredis'), require('redis')"]) {
-        let output = Command::new("node").args(["-e", JAVASCRIPT, &ports[0]]).output();
-        Ended::of("ioredis and node-redis", output.unwrap()).assert_code(0).assert_says("done");
-    } else {
-        skip("ioredis and node-redis are not installed");
-    }
+    let output = Command::new("python3").args(["-c", REDIS_PY, &ports[0]]).output();
+    Ended::of("redis-py", output.unwrap()).assert_code(0).assert_says("done");
+    let output = Command::new("node").args(["-e", JAVASCRIPT, &ports[0]]).output();
+    Ended::of("ioredis and node-redis", output.unwrap()).assert_code(0).assert_says("done");
     // Each key has three replicas, so losing one member loses no data.
     for key in 0..30_u8 {
         cluster.ask(usize::from(key % 5), &[b"SET", &[b'a', key], &[key]]);

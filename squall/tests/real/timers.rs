@@ -7,9 +7,9 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
+use crate::languages::{Language, test_each_language};
 use crate::running::{python, results, run};
 use crate::shell::{HELD, SQUALL, Shell, repository};
-use crate::skip::skip;
 use crate::starters::succeeds;
 
 const NODE: &str = "tests/nodes/sleeper.py";
@@ -32,7 +32,7 @@ fn ms(line: &Value) -> u64 {
 
 #[test]
 fn program_can_sleep_using_only_the_timer_service() {
-    let Some(node) = python(NODE) else { return };
+    let node = python(NODE);
     let shell = Shell::new();
     // Timer messages have no latency and are excluded from the message counts.
     let load = "-w echo --node-count 1 --rate 20 --time-limit 1 --recovery 0 --latency 300";
@@ -70,7 +70,7 @@ fn program_can_sleep_using_only_the_timer_service() {
 /// `n0` is killed and `n1` is paused while each is in a 1.5 s sleep.
 #[test]
 fn kill_cancels_timers_and_pause_delays_them() {
-    let Some(node) = python(NODE) else { return };
+    let node = python(NODE);
     let shell = Shell::new();
     run(&shell, &format!("test -w echo --node-count 2 --rate 5 --time-limit 0.1 {node}"));
     let mut plan: Value = serde_json::from_str(&shell.read("store/latest/plan.json")).unwrap();
@@ -106,7 +106,7 @@ fn kill_cancels_timers_and_pause_delays_them() {
 /// The clock of `n0` runs 50% fast.
 #[test]
 fn clock_skew_applies_to_the_timer_service() {
-    let Some(node) = python(NODE) else { return };
+    let node = python(NODE);
     let shell = Shell::new();
     run(&shell, &format!("test -w echo --node-count 2 --rate 20 --time-limit 0.1 {node}"));
     let mut plan: Value = serde_json::from_str(&shell.read("store/latest/plan.json")).unwrap();
@@ -131,62 +131,54 @@ fn clock_skew_applies_to_the_timer_service() {
     assert!(right.len() > 3 && right.iter().all(|ms| *ms == 100), "{right:?}");
 }
 
-/// Calls `test` with the `patience` program in each installed language.
-fn with_each_library(test: impl Fn(&Shell, &str)) {
+/// Returns the path of the `patience` program in a language, after building it if necessary.
+fn timer_program(shell: &Shell, language: &Language) -> String {
     let nodes = repository("tests/nodes").canonicalize().unwrap();
     let nodes = nodes.display();
-    let build = format!("cp {nodes}/patience.go main.go && go build -o node .");
-    for (tool, build, program) in [
-        ("python3 --version", "", format!("{nodes}/patience.py")),
-        ("node --version", "", format!("{nodes}/patience.js")),
-        ("go version", &*build, "go/node".to_owned()),
-    ] {
-        let shell = Shell::new();
-        if !succeeds(tool, &shell.path("")) {
-            skip(&format!("{tool} fails"));
-            continue;
-        }
-        shell.run("new go echo --dir go").assert_code(0);
-        assert!(succeeds(build, &shell.path("go")), "{build}");
-        test(&shell, &program);
+    if let Some((_, extension)) = language.program.split_once('.') {
+        return format!("{nodes}/patience.{extension}");
     }
+    shell.run("new go echo --dir go").assert_code(0);
+    let build = format!("cp {nodes}/patience.go main.go && {}", language.build);
+    assert!(succeeds(&build, &shell.path("go")), "{build}");
+    "go/node".to_owned()
 }
 
 /// The node libraries for other languages use the timer service when it is advertised.
-#[test]
-fn every_library_uses_the_timer_service() {
-    with_each_library(|shell, program| {
-        let load = "-w echo --node-count 1 --rate 20 --time-limit 1 --recovery 0";
-        run(shell, &format!("test {load} --bin {program}")).assert_code(0).assert_closing(HELD);
-        let slept = trace(shell).iter().filter(|it| it["name"] == "sleep_ok").count();
-        assert!(slept >= 10, "{program} slept {slept} times");
-    });
+fn every_library_uses_the_timer_service(language: &Language) {
+    let shell = &Shell::new();
+    let program = &timer_program(shell, language);
+    let load = "-w echo --node-count 1 --rate 20 --time-limit 1 --recovery 0";
+    run(shell, &format!("test {load} --bin {program}")).assert_code(0).assert_closing(HELD);
+    let slept = trace(shell).iter().filter(|it| it["name"] == "sleep_ok").count();
+    assert!(slept >= 10, "{program} slept {slept} times");
 }
+test_each_language!(every_library_uses_the_timer_service);
 
 /// The program ticks every 50 ms, starting at time 0, and is woken 20 ms late.
-#[test]
-fn a_late_tick_does_not_delay_the_next_one() {
-    with_each_library(|shell, program| {
-        let mut command = Command::new(shell.path(program));
-        command.env("SQUALL_TIMER", "1").stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut child = command.spawn().unwrap();
-        let mut input = child.stdin.take().unwrap();
-        let mut tell = |src: &str, now: u64, body: Value| {
-            let line = json!({ "src": src, "dest": "n1", "now": now, "body": body });
-            writeln!(input, "{line}").unwrap();
-        };
-        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let said = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
-        let mut sleeps = said.map(|it| it["body"].clone()).filter(|it| it["type"] == "sleep");
-        tell("c1", 0, json!({ "type": "init", "node_id": "n1", "node_ids": ["n1"], "msg_id": 1 }));
-        let first = sleeps.next().unwrap();
-        tell("timer", 70, json!({ "type": "sleep_ok", "in_reply_to": first["msg_id"] }));
-        let ms = sleeps.next().unwrap()["ms"].as_u64().unwrap();
-        drop(input);
-        child.wait().unwrap();
-        assert!((30..=31).contains(&ms), "{program} sleeps for {ms} ms");
-    });
+fn a_late_tick_does_not_delay_the_next_one(language: &Language) {
+    let shell = &Shell::new();
+    let program = &timer_program(shell, language);
+    let mut command = Command::new(shell.path(program));
+    command.env("SQUALL_TIMER", "1").stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    let mut input = child.stdin.take().unwrap();
+    let mut tell = |src: &str, now: u64, body: Value| {
+        let line = json!({ "src": src, "dest": "n1", "now": now, "body": body });
+        writeln!(input, "{line}").unwrap();
+    };
+    let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    let said = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
+    let mut sleeps = said.map(|it| it["body"].clone()).filter(|it| it["type"] == "sleep");
+    tell("c1", 0, json!({ "type": "init", "node_id": "n1", "node_ids": ["n1"], "msg_id": 1 }));
+    let first = sleeps.next().unwrap();
+    tell("timer", 70, json!({ "type": "sleep_ok", "in_reply_to": first["msg_id"] }));
+    let ms = sleeps.next().unwrap()["ms"].as_u64().unwrap();
+    drop(input);
+    child.wait().unwrap();
+    assert!((30..=31).contains(&ms), "{program} sleeps for {ms} ms");
 }
+test_each_language!(a_late_tick_does_not_delay_the_next_one);
 
 #[test]
 fn built_in_node_uses_the_timer_service_as_a_process() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use squall_history::trace::{Header, Kind, Line};
@@ -40,8 +40,7 @@ fn every_cause_comes_before_its_effect() {
     for _ in 0..READS {
         (0..3).for_each(|at| assert_eq!(ask(at, &[b"GET", b"key"]), value));
     }
-    let pid = child.id().to_string();
-    assert!(Command::new("kill").args(["-INT", &pid]).status().unwrap().success());
+    crate::running::signal(&child, "INT");
     let last = said.last();
     assert_eq!(child.wait().unwrap().code(), Some(0));
     assert_eq!(last.as_deref(), Some("The merged trace is in seen/trace.jsonl"));

@@ -6,9 +6,10 @@ use std::os::unix::fs::PermissionsExt;
 
 use serde_json::json;
 
+use crate::languages::{GO, JAVASCRIPT, Language, PYTHON, test_each_language};
 use crate::running::{each, python, results, run};
 use crate::shell::{Ended, HELD, Shell};
-use crate::starters::{Language, installed, succeeds};
+use crate::starters::succeeds;
 
 /// Generates and builds a starter in the given language.
 fn started(language: &Language, workload: &str) -> Shell {
@@ -19,24 +20,22 @@ fn started(language: &Language, workload: &str) -> Shell {
     shell
 }
 
-#[test]
-fn runs_are_deterministic_in_every_language() {
-    each(&installed(), |language| {
-        let shell = started(language, "broadcast");
-        let flags = "--node-count 3 --rate 20 --time-limit 20 --nemesis partition,kill,pause";
-        let line = format!("test -w broadcast --bin mine/{} {flags} --seed 5", language.program);
-        // The starter nodes never communicate, so the run fails.
-        run(&shell, &line).assert_code(1).assert_says("virtual time");
-        let ended = run(&shell, "replay latest");
-        ended.assert_code(1).assert_says("✓ identical run: hash ");
-        let ended = run(&shell, &format!("{line} --seeds 0..4 --double").replace(" --seed 5", ""));
-        ended.assert_code(0).assert_says("0 of 4 seeds differed when run twice");
-    });
+fn runs_are_deterministic_in_every_language(language: &Language) {
+    let shell = started(language, "broadcast");
+    let flags = "--node-count 3 --rate 20 --time-limit 20 --nemesis partition,kill,pause";
+    let line = format!("test -w broadcast --bin mine/{} {flags} --seed 5", language.program);
+    // The starter nodes never communicate, so the run fails.
+    run(&shell, &line).assert_code(1).assert_says("virtual time");
+    let ended = run(&shell, "replay latest");
+    ended.assert_code(1).assert_says("✓ identical run: hash ");
+    let ended = run(&shell, &format!("{line} --seeds 0..4 --double").replace(" --seed 5", ""));
+    ended.assert_code(0).assert_says("0 of 4 seeds differed when run twice");
 }
+test_each_language!(runs_are_deterministic_in_every_language);
 
 #[test]
 fn sweep_finds_a_missing_retry_and_saves_the_minimal_plan() {
-    let Some(node) = python("nodes/python/broadcast.py") else { return };
+    let node = python("nodes/python/broadcast.py");
     let shell = Shell::new();
     let load = "--node-count 3 --rate 10 --time-limit 5 --recovery 5 --nemesis partition";
     let ended = run(&shell, &format!("test -w broadcast {node} {load} --seeds 0..6"));
@@ -85,9 +84,6 @@ const OWN: &[(&str, &str)] = &[
 
 #[test]
 fn program_with_its_own_timers_falls_back_to_real_time() {
-    if python("nodes/python/echo.py").is_none() {
-        return;
-    }
     each(OWN, |(change, says)| {
         let shell = Shell::new();
         shell.run("new python echo --dir .").assert_code(0);
@@ -100,13 +96,7 @@ fn program_with_its_own_timers_falls_back_to_real_time() {
     });
 }
 
-/// Programs that build ids from their start time and a counter, as (language, file, source). The
-/// ids are unique only if each incarnation starts at a different time.
-const IDS_BY_THE_CLOCK: &[(&str, &str, &str)] = &[
-    (
-        "python",
-        "node.py",
-        r#"#!/usr/bin/env python3
+const PYTHON_IDS: &str = r#"#!/usr/bin/env python3
 from datetime import datetime
 from itertools import count
 from time import monotonic
@@ -120,12 +110,9 @@ def generate(msg):
     node.reply(msg, {"type": "generate_ok", "id": f"{node.id} {born} {next(counter)}"})
 
 node.run()
-"#,
-    ),
-    (
-        "javascript",
-        "node.js",
-        r#"#!/usr/bin/env node
+"#;
+
+const JAVASCRIPT_IDS: &str = r#"#!/usr/bin/env node
 const { Node } = require("./squall");
 const [node, born, since] = [new Node(), Date.now(), process.hrtime()];
 let count = 0;
@@ -135,50 +122,60 @@ node.on("generate", (msg) => {
   node.reply(msg, { type: "generate_ok", id: `${node.id} ${born} ${count++}` });
 });
 node.run();
-"#,
-    ),
-];
+"#;
+
+/// Runs a program that builds ids from its start time and a counter. The ids are unique only if
+/// each incarnation starts at a different time.
+fn sees_virtual_time(language: &Language, program: &str) {
+    let file = language.program;
+    let shell = started(language, "unique-ids");
+    fs::write(shell.path(&format!("mine/{file}")), program).unwrap();
+    let flags = "--node-count 2 --rate 20 --time-limit 10 --nemesis kill --seed 1";
+    let ended = run(&shell, &format!("test -w unique-ids --bin mine/{file} {flags}"));
+    ended.assert_code(0).assert_closing(HELD).assert_says("virtual time");
+    run(&shell, "replay latest").assert_code(0).assert_says("✓ identical run: hash ");
+}
 
 #[test]
-fn program_sees_virtual_time_from_its_first_line() {
-    let languages = installed();
-    each(IDS_BY_THE_CLOCK, |(name, file, program)| {
-        let Some(language) = languages.iter().find(|it| it.name == *name) else { return };
-        let shell = started(language, "unique-ids");
-        fs::write(shell.path(&format!("mine/{file}")), program).unwrap();
-        let flags = "--node-count 2 --rate 20 --time-limit 10 --nemesis kill --seed 1";
-        let ended = run(&shell, &format!("test -w unique-ids --bin mine/{file} {flags}"));
-        ended.assert_code(0).assert_closing(HELD).assert_says("virtual time");
-        run(&shell, "replay latest").assert_code(0).assert_says("✓ identical run: hash ");
-    });
+fn python_sees_virtual_time_from_its_first_line() {
+    sees_virtual_time(&PYTHON, PYTHON_IDS);
+}
+
+#[test]
+#[ignore = "needs Node.js"]
+fn javascript_sees_virtual_time_from_its_first_line() {
+    sees_virtual_time(&JAVASCRIPT, JAVASCRIPT_IDS);
 }
 
 /// Timers that are hard for a library to detect. Each case is a language, a file, a line of the
 /// echo starter, the code to insert before it and the expected notice.
-const HIDDEN: &[[&str; 5]] = &[
-    [
-        "javascript",
-        "node.js",
-        "node.run();",
-        "setInterval(() => {}, 1000).unref();\n",
-        "it has a timer of its own",
-    ],
-    [
-        "go",
-        "main.go",
-        "func main() {",
-        "import \"time\"\n// Not time.Now.\nvar _ = time.AfterFunc(time.Hour, func() {})\n",
-        "it calls time.AfterFunc (main.go, line ",
-    ],
+const HIDDEN: &[(Language, [&str; 4])] = &[
+    (
+        JAVASCRIPT,
+        [
+            "node.js",
+            "node.run();",
+            "setInterval(() => {}, 1000).unref();\n",
+            "it has a timer of its own",
+        ],
+    ),
+    (
+        GO,
+        [
+            "main.go",
+            "func main() {",
+            "import \"time\"\n// Not time.Now.\nvar _ = time.AfterFunc(time.Hour, func() {})\n",
+            "it calls time.AfterFunc (main.go, line ",
+        ],
+    ),
 ];
 
 #[test]
+#[ignore = "needs Node.js and Go"]
 fn background_timer_is_detected() {
-    let languages = installed();
-    each(HIDDEN, |[name, file, line, change, says]| {
-        let Some(language) = languages.iter().find(|it| it.name == *name) else { return };
+    each(HIDDEN, |(language, [file, line, change, says])| {
         let shell = Shell::new();
-        shell.run(&format!("new {name} echo --dir .")).assert_code(0);
+        shell.run(&format!("new {} echo --dir .", language.name)).assert_code(0);
         let node = shell.read(file).replace(line, &format!("{change}{line}"));
         fs::write(shell.path(file), node).unwrap();
         assert!(language.build.is_empty() || succeeds(language.build, &shell.path(".")));
@@ -191,9 +188,6 @@ fn background_timer_is_detected() {
 /// After a program is fixed, the suggested replay command gives a verdict on the new version.
 #[test]
 fn replay_of_a_fixed_program_is_checked_and_saved() {
-    if python("nodes/python/echo.py").is_none() {
-        return;
-    }
     let shell = Shell::new();
     run(&shell, "new python echo").assert_code(0);
     let right = shell.read("echo/node.py");
@@ -210,7 +204,7 @@ fn replay_of_a_fixed_program_is_checked_and_saved() {
 
 #[test]
 fn version_manager_shim_is_resolved_once() {
-    let Some(node) = python("nodes/python/echo.py") else { return };
+    let node = python("nodes/python/echo.py");
     let shell = Shell::new();
     let (shim, asked) = (shell.path("shims/python3"), shell.path("asked"));
     let path = std::env::var("PATH").unwrap();
@@ -236,9 +230,6 @@ fn with_late_thread(shell: &Shell) {
 
 #[test]
 fn late_thread_does_not_change_the_verdict() {
-    if python("nodes/python/echo.py").is_none() {
-        return;
-    }
     let shell = Shell::new();
     shell.run("new python echo --dir .").assert_code(0);
     let test = "test echo --bin ./node.py --node-count 1 --time-limit 1 --recovery 0";

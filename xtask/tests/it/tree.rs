@@ -131,7 +131,9 @@ fn walked(root: &Path) -> Vec<String> {
         for entry in entries.flatten() {
             let path = folder.join(entry.file_name());
             let name = entry.file_name();
-            if [".git", "target", "store", "__pycache__"].iter().any(|made| name == *made) {
+            let generated = [".git", "target", "node_modules", "__pycache__", ".ruff_cache"];
+            // Only the top-level `store` holds saved runs. The others are source directories.
+            if generated.iter().any(|it| name == *it) || path == Path::new("store") {
                 continue;
             }
             match entry.file_type() {

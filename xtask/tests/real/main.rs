@@ -1,4 +1,6 @@
-//! Tests of the measurement helpers that run real programs.
+//! Tests that run real programs: the measurement helpers, and Cargo.
+
+mod features;
 
 use std::path::Path;
 
@@ -86,12 +88,12 @@ fn results_of_the_newest_run_are_read() {
     assert_eq!(results["verdict"], "held");
 }
 
-/// If valgrind is installed, two runs of a program have the same instruction count to within 0.1%.
+/// Two runs of a program have the same instruction count to within 0.1%.
 #[test]
+#[ignore = "needs valgrind"]
 fn instructions_are_counted() {
-    let Some(first) = instructions(Path::new("/bin/true"), &[]).expect("/bin/true succeeds") else {
-        return;
-    };
+    let first = instructions(Path::new("/bin/true"), &[]).expect("/bin/true succeeds");
+    let first = first.expect("valgrind is installed");
     let again = instructions(Path::new("/bin/true"), &[]).expect("/bin/true succeeds");
     let again = again.expect("valgrind is still installed");
     assert!(first > 1_000, "{first}");

@@ -109,6 +109,7 @@ fn removing_dependent_groups_keeps_a_history_valid() {
 }
 
 #[test]
+#[ignore = "slow: rechecks every core without each of its operations"]
 fn core_is_minimal_and_shows_the_same_anomaly() {
     for (name, history_of) in cases() {
         let checker = checkers::find(name).expect(name);

@@ -194,6 +194,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow: checks 400 histories against every model"]
     fn weaker_models_allow_what_stronger_ones_allow(steps in steps(18)) {
         for family in Family::BOTH {
             for has_real_time in [true, false] {

@@ -69,7 +69,6 @@ mod placements;
 mod presences;
 mod queues;
 
-#[cfg(feature = "histories")]
 mod real_histories;
 
 mod register_mutations;

@@ -5,10 +5,8 @@ use std::path::{Path, PathBuf};
 use squall_check::{Verdict, consistency, isolation, linear};
 use squall_history::formats::{edn, etcd_log};
 
-/// Returns `$HISTORIES_DIR`, or `../shared/data/histories` relative to the workspace.
 fn histories() -> PathBuf {
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/data/histories");
-    std::env::var_os("HISTORIES_DIR").map_or(beside, PathBuf::from)
+    std::env::var_os("HISTORIES_DIR").expect("HISTORIES_DIR is set").into()
 }
 
 fn read(path: &Path) -> Vec<u8> {
@@ -16,6 +14,7 @@ fn read(path: &Path) -> Vec<u8> {
 }
 
 #[test]
+#[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn etcd_registers() {
     let folder = histories().join("etcd-register");
     let verdicts = read(&folder.join("VERDICTS.tsv"));
@@ -44,6 +43,7 @@ fn etcd_registers() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn cas_registers() {
     let folder = histories().join("cas-register");
     for (kind, expected, files_count) in [("good", Verdict::Held, 13), ("bad", Verdict::Broken, 4)]
@@ -67,6 +67,7 @@ fn cas_registers() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn kv_stores() {
     let folder = histories().join("kv");
     for (file, expected) in [
@@ -83,6 +84,7 @@ fn kv_stores() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn small_histories_report_the_expected_class() {
     let folder = histories().join("cas-register/bad");
     for (file, class) in
@@ -99,6 +101,7 @@ fn small_histories_report_the_expected_class() {
 
 /// The example from the Elle paper.
 #[test]
+#[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn elle_paper_example() {
     let folder = histories().join("elle");
     let history = edn::read(&read(&folder.join("paper-example.edn"))).expect("a history");

@@ -239,6 +239,7 @@ fn thirty_concurrent_writes_with_unknown_outcomes() {
 }
 
 #[test]
+#[ignore = "slow: 10,000 concurrent operations"]
 fn ten_thousand_concurrent_writes_to_one_key() {
     let event = |client: i64, kind, value| {
         format!("{{:process {client} :type {kind} :f :write :value {value}}}")

@@ -2,9 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 
-#[path = "../../../../tests/skip.rs"]
-mod skip;
-
 mod calls;
 mod others;
 mod sockets;

@@ -5,21 +5,16 @@ use std::process::{Command, Stdio};
 
 use squall_rpc::{Client, Context, Encoding, Error, Outcome, net};
 
-use crate::skip::skip;
 use crate::{DemoClient, serve};
 
-fn node(script: &str) -> Option<Command> {
-    let probe = Command::new("node").args(["-e", "require('jayson')"]).output();
-    if !probe.is_ok_and(|output| output.status.success()) {
-        skip("jayson is not in NODE_PATH");
-        return None;
-    }
+fn node(script: &str) -> Command {
     let mut command = Command::new("node");
     command.args(["-e", script]);
-    Some(command)
+    command
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js and jayson"]
 async fn jayson_calls_our_server() {
     let script = "
         const client = require('jayson/promise').Client.http(process.argv[1]);
@@ -32,13 +27,14 @@ async fn jayson_calls_our_server() {
           console.log((await client.request('add', [0])).error.code);
           console.log((await client.request(batch)).map((it) => it.result).join());
         })();";
-    let Some(mut command) = node(script) else { return };
+    let mut command = node(script);
     command.arg(format!("http://{}/", serve().await.0));
     let output = tokio::task::spawn_blocking(move || command.output()).await.unwrap().unwrap();
     assert_eq!(String::from_utf8_lossy(&output.stdout), "19\n7\n2,5\n", "{output:?}");
 }
 
 #[tokio::test]
+#[ignore = "needs Node.js and jayson"]
 async fn our_client_calls_jayson() {
     let script = "
         let sum = 0;
@@ -49,7 +45,7 @@ async fn our_client_calls_jayson() {
         }).http();
         server.listen(0, '127.0.0.1', () => console.log(server.address().port));
         process.stdin.on('end', process.exit).resume();";
-    let Some(mut command) = node(script) else { return };
+    let mut command = node(script);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let port = BufReader::new(child.stdout.take().unwrap()).lines().next().unwrap().unwrap();
     let transport = net::Http::new(&format!("http://127.0.0.1:{port}"), Encoding::Json).unwrap();

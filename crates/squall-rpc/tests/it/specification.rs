@@ -6,7 +6,6 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use crate::serve;
-use crate::skip::skip;
 
 fn call(method: &str, params: Value, id: Value) -> Value {
     json!({ "jsonrpc": "2.0", "method": method, "params": params, "id": id })
@@ -90,14 +89,14 @@ fn without_data(mut response: Value) -> Value {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn every_example_gets_the_specified_response() {
     let (address, _) = serve().await;
     for (request, expected) in cases() {
         let mut curl = Command::new("curl");
         curl.args(["--silent", "--fail", "--noproxy", "*", &address, "--data", &request]);
-        let Ok(output) = tokio::task::spawn_blocking(move || curl.output()).await.unwrap() else {
-            return skip("curl is not installed");
-        };
+        let output = tokio::task::spawn_blocking(move || curl.output()).await.unwrap();
+        let output = output.expect("curl is installed");
         assert!(output.status.success(), "{request}");
         let response = if output.stdout.is_empty() { b"null" } else { &output.stdout[..] };
         assert_eq!(without_data(serde_json::from_slice(response).unwrap()), expected, "{request}");

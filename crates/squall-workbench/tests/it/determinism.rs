@@ -1,6 +1,7 @@
 //! Determinism: running a plan twice, running a node in two styles, and forking a World mid-run.
 
 use std::cell::Cell;
+use std::ops::Range;
 use std::sync::Arc;
 
 use serde_json::Value;
@@ -13,17 +14,26 @@ use crate::bench::{plan_of, settings, trace, under};
 
 #[test]
 fn double_runs_do_not_differ() {
+    assert_deterministic(0..1);
+}
+
+#[test]
+#[ignore = "slow: 19 seeds for every built-in node"]
+fn double_runs_do_not_differ_with_more_seeds() {
+    assert_deterministic(1..20);
+}
+
+fn assert_deterministic(seeds: Range<u64>) {
     for node in NODES {
         let settings = under(&["partition", "kill"], settings(node.name));
         let mut divergences = 0;
-        for seed in 0..20 {
+        for seed in seeds.clone() {
             if let Err(divergence) = double_run(&plan_of(&settings, seed)).unwrap() {
                 divergences += 1;
                 println!("{} seed {seed}: {divergence}", node.name);
             }
         }
-        println!("{}: {divergences} of 20 double runs differed", node.name);
-        assert_eq!(divergences, 0);
+        assert_eq!(divergences, 0, "{}", node.name);
     }
 }
 

@@ -9,14 +9,10 @@ use squall_cluster::Client;
 use crate::members::{Cluster, until};
 use crate::service::Service;
 use crate::shell::repository;
-use crate::skip::skip;
 
 #[test]
+#[ignore = "needs Node.js and ws"]
 fn websockets_and_large_bodies_pass_between_node_clients_and_servers() {
-    let has_ws = Command::new("node").args(["-e", "require('ws')"]).output();
-    if !has_ws.is_ok_and(|output| output.status.success()) {
-        return skip("node or its package ws is not installed");
-    }
     let script = repository("tests/clients/through-balancer.js");
     let output = Command::new("node").arg(script).arg(crate::shell::SQUALL).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -35,7 +35,7 @@ fn the_queue_survives() {
         String::from_utf8(talk(beanstalk.parse().unwrap(), text.as_bytes(), true)).unwrap()
     };
     let mut draw = Extremes::new("beanstalk");
-    for (turn, command) in (0..samples(30)).flat_map(|_| COMMANDS).enumerate() {
+    for (turn, command) in (0..samples(6)).flat_map(|_| COMMANDS).enumerate() {
         let put = say(&format!("use t{turn}\r\nput 0 0 9 1\r\nx\r\n"));
         let id = put.split_once("INSERTED ").expect(&put).1.trim();
         let command = command.replace("ID", id).replace("tube t", &format!("tube t{turn}"));

@@ -52,7 +52,7 @@ fn survives(system: &'static str, templates: &[&str], probe: &str) {
     start_confined(&mut cluster, &flags);
     ready(address, probe);
     let (mut draw, mut taken) = (Extremes::new(system), Value::Null);
-    for template in (0..samples(100)).flat_map(|_| templates) {
+    for template in (0..samples(20)).flat_map(|_| templates) {
         let template = template.replace("ID", taken["id"].as_str().unwrap_or("task-1"));
         let template = template.replace("TOKEN", &taken["lease"]["token"].to_string());
         let mut parts = template.splitn(3, ' ');

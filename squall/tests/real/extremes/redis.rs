@@ -136,10 +136,10 @@ fn survives(system: &'static str, members: usize, count: u64) {
 
 #[test]
 fn raft_kv_survives() {
-    survives("raft-kv", 1, samples(100));
+    survives("raft-kv", 1, samples(20));
 }
 
 #[test]
 fn the_store_survives() {
-    survives("store", 3, samples(10));
+    survives("store", 3, samples(2));
 }

@@ -30,7 +30,7 @@ fn the_chat_survives() {
     start_confined(&mut cluster, "");
     ready(address, "/rooms");
     let mut draw = Extremes::new("websocket");
-    for _ in 0..samples(100) {
+    for _ in 0..samples(20) {
         // Skip oversized frames, which would just close the connection.
         let frames = FRAMES.iter().map(|frame| draw.fill(frame, Extremes::json));
         let frames: Vec<_> = frames.filter(|frame| frame.len() < 65_536).collect();

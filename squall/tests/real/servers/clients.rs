@@ -6,12 +6,11 @@ use std::process::Command;
 use super::{BRIEF, example, test};
 use crate::running::{each, results};
 use crate::shell::Shell;
-use crate::skip::skip;
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn own_systems_hold_under_all_faults() {
     each(&["queue", "chat", "chat-websocket", "raft-kv", "store"], |system| {
-        let Some(_) = example() else { return };
         let shell = Shell::new();
         shell.run("new cluster squall --dir .").assert_code(0);
         let file = system.trim_end_matches("-websocket");
@@ -23,6 +22,7 @@ fn own_systems_hold_under_all_faults() {
 }
 
 #[test]
+#[ignore = "needs namespaces, FUSE, Go and tsc"]
 fn the_generated_adapters_hold_and_find_stale_reads() {
     let tsc = ["tsc", "--noCheck", "--target", "es2022", "--module", "nodenext", "adapter.ts"];
     let builds: [(&str, &[&str], &str); 3] = [
@@ -31,14 +31,13 @@ fn the_generated_adapters_hold_and_find_stale_reads() {
         ("ts", &tsc, "namespaces"),
     ];
     each(&builds, |(language, build, network)| {
-        let Some(_) = example() else { return };
         let shell = Shell::new();
         shell.run(&format!("new {language} adapter --dir .")).assert_code(0);
-        let Ok(built) =
-            Command::new(build[0]).args(&build[1..]).current_dir(shell.path("")).output()
-        else {
-            return skip(&format!("{} not found", build[0]));
-        };
+        let built = Command::new(build[0])
+            .args(&build[1..])
+            .current_dir(shell.path(""))
+            .output()
+            .expect(build[0]);
         assert!(built.status.success(), "{built:?}");
         let args = format!(
             "cluster.toml --nemesis partition --time-limit 5 --recovery 1 --network {network}"
@@ -51,8 +50,8 @@ fn the_generated_adapters_hold_and_find_stale_reads() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn an_adapter_that_fails_is_reported_with_its_output() {
-    let Some(_) = example() else { return };
     let shell = Shell::new();
     shell.run("new python adapter --dir .").assert_code(0);
     let original = shell.read("cluster.toml");
@@ -72,4 +71,9 @@ fn an_adapter_that_fails_is_reported_with_its_output() {
             "{ended:?}"
         );
     }
+}
+
+#[test]
+fn an_http_service_holds_behind_proxies() {
+    test(&example(), "strong.toml --network proxies --nemesis none --time-limit 3").assert_code(0);
 }

@@ -17,8 +17,9 @@ const ALL: &str = r#"
 "#;
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn namespaces_and_proxies_inject_every_fault_and_agree_on_the_verdicts() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     schedule(&shell, ALL, &[]);
     for (network, named) in [("namespaces", "in namespaces"), ("proxies", "behind proxies")] {
         test(&shell, &format!("test.toml --time-limit 7 --network {network}"))
@@ -47,8 +48,9 @@ done"""
 [http.read]"#;
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn a_power_loss_discards_only_unsynced_writes_and_a_kill_discards_none() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     let faults = r#"{ do = "power", nodes = ["writer"], at = "2s", for = "0.1s" },
         { do = "kill", nodes = ["writer"], at = "4s", for = "0.1s" }"#;
     schedule(&shell, faults, &[("[http.read]", WRITER)]);
@@ -65,15 +67,16 @@ fn a_power_loss_discards_only_unsynced_writes_and_a_kill_discards_none() {
 
 #[test]
 fn power_is_refused_where_it_would_only_be_a_kill() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     let ended = test(&shell, "strong.toml --nemesis power --network proxies");
     assert!(ended.assert_code(69).err.contains("cannot discard unsynced writes"), "{ended:?}");
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn nothing_outlives_squall_when_it_is_killed() {
     for network in ["namespaces", "proxies"] {
-        let Some(shell) = example() else { return };
+        let shell = example();
         // One process leaves its session, and all of n1 is paused.
         let daemon = r#"run = "(setsid sleep 600 &); python3 server.py""#;
         schedule(
@@ -93,8 +96,9 @@ fn nothing_outlives_squall_when_it_is_killed() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn a_node_has_no_route_out_and_is_not_root() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     let report =
         format!("first = \"(id -u; hostname; cat /proc/net/route) > {{name}}.txt\"\n{RUN}");
     edit(&shell, &[(RUN, &report)]);
@@ -107,8 +111,9 @@ fn a_node_has_no_route_out_and_is_not_root() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn a_server_that_exits_is_a_node_error_and_its_output_stays_text() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     let once = r#"run = """
 mkdir {dir}/started && exec python3 server.py
 printf '<script>alert(1)</script>\\033[2J corrupt log\\n'; exit 3
@@ -129,8 +134,9 @@ printf '<script>alert(1)</script>\\033[2J corrupt log\\n'; exit 3
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn a_run_has_junit_and_can_be_replayed_with_a_new_configuration() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     test(&shell, "weak.toml --junit junit.xml").assert_code(1);
     assert!(shell.read("junit.xml").contains("<failure"));
     shell.run("analyze latest").assert_code(1);
@@ -140,8 +146,9 @@ fn a_run_has_junit_and_can_be_replayed_with_a_new_configuration() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn faults_can_be_typed_in_squall_play() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     let script = "write x 7 at n2\npower n1\nread x at n1\nstart n1\nwait 4s\nread x at n3\n\
                   isolate n3\nwait 1s\nread x at n3\nheal\nfinish\n";
     let line = "play --cluster strong.toml --no-page --recovery 1 --seed 1";
@@ -152,4 +159,12 @@ fn faults_can_be_typed_in_squall_play() {
         .assert_says("You were refused by n1")
         .assert_says("You read x = 7 at n3");
     assert_eq!(results(&shell)["faults"]["struck"], json!({ "partition": 1, "power": 1 }));
+}
+
+#[test]
+#[ignore = "needs namespaces and FUSE"]
+fn doctor_reports_that_power_losses_work() {
+    let found = example().run("doctor --json").json();
+    let power = found.iter().find(|it| it["name"] == "power").unwrap();
+    assert_eq!(power["state"], "ok", "{power}");
 }

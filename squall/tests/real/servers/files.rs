@@ -30,8 +30,9 @@ const MISTAKES: &[(&str, &str, i32, &str)] = &[
 ];
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn a_mistake_is_reported_with_its_line() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     let original = shell.read("strong.toml");
     for (old, new, code, message) in MISTAKES {
         edit(&shell, &[(old, new)]);
@@ -45,8 +46,9 @@ fn a_mistake_is_reported_with_its_line() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn a_port_that_never_opens_is_reported_with_the_end_of_the_log() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     edit(&shell, &[(RUN, "run = \"seq 100; echo still loading; sleep 600\"")]);
     let ended = test(&shell, "test.toml --init-timeout 3");
     let err = &ended.assert_code(69).err;
@@ -55,8 +57,9 @@ fn a_port_that_never_opens_is_reported_with_the_end_of_the_log() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn a_byte_order_mark_and_crlf_are_accepted_and_utf16_is_named() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     edit(&shell, &[(RUN, "run = '''\npython3 \\\n  server.py\n'''")]);
     let text = format!("\u{feff}{}", shell.read("test.toml").replace('\n', "\r\n"));
     fs::write(shell.path("test.toml"), &text).unwrap();
@@ -72,15 +75,16 @@ fn a_byte_order_mark_and_crlf_are_accepted_and_utf16_is_named() {
 
 #[test]
 fn proxies_refuse_a_server_with_a_fixed_port() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     edit(&shell, &[("\"{port}\"", "8000")]);
     let ended = test(&shell, "test.toml --network proxies");
     assert!(ended.assert_code(69).err.contains("test.toml:9: with proxies"), "{ended:?}");
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn every_node_needs_a_client() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     fs::write(
         shell.path("test.toml"),
         "client = 'redis'\n[nodes.n]\ncount = 3\nport = 1\nrun = 'true'",

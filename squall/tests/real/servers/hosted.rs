@@ -7,8 +7,9 @@ use crate::running::{Running, results};
 use crate::shell::Shell;
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn a_lessons_node_is_judged_on_real_sockets() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     shell.run("learn start 7 --lang python --dir lesson").assert_code(0);
     let file = r#"
         workload = "broadcast"

@@ -11,26 +11,19 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::running::{Running, python};
+use crate::running::Running;
 use crate::shell::{Ended, Shell};
-use crate::skip::skip;
 
 /// The `run` line of the `http` example.
 const RUN: &str = "run = \"python3 server.py\"";
 /// The flags for a run without faults that is as short as possible.
 const BRIEF: &str = "--nemesis none --time-limit 1 --recovery 0";
 
-/// Returns a shell in a copy of the `http` example, or `None` if this machine cannot run it.
-fn example() -> Option<Shell> {
-    python("crates/squall-learn/clusters/http/server.py")?;
+/// Returns a shell in a copy of the `http` example.
+fn example() -> Shell {
     let shell = Shell::new();
-    let found = shell.run("doctor --json").json();
-    if let Some(power) = found.iter().find(|it| it["name"] == "power" && it["state"] != "ok") {
-        skip(&format!("no namespaces or FUSE: {}", power["text"]));
-        return None;
-    }
     shell.run("new cluster http --dir .").assert_code(0);
-    Some(shell)
+    shell
 }
 
 /// Writes `test.toml`, a copy of `strong.toml` with these replacements.

@@ -38,8 +38,9 @@ body = { lease = "{token}" }
 "#;
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn only_what_the_client_passes_on_is_promised() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     fs::write(shell.path("test.toml"), PLAIN_QUEUE).unwrap();
     test(&shell, "test.toml --time-limit 4 --recovery 1 --rpc-timeout 0.5")
         .assert_code(0)
@@ -54,8 +55,9 @@ fn only_what_the_client_passes_on_is_promised() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn a_node_that_never_comes_back_is_not_held() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     let once = r#"run = "mkdir {dir}/started || exec sleep 600; python3 server.py""#;
     schedule(&shell, KILL, &[(RUN, once)]);
     test(&shell, "test.toml --time-limit 3 --recovery 0")
@@ -64,8 +66,9 @@ fn a_node_that_never_comes_back_is_not_held() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn final_requests_go_to_every_node_and_are_retried() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     let slow = r#"run = "mkdir {dir}/started || sleep 6; python3 server.py""#;
     schedule(&shell, KILL, &[(RUN, slow)]);
     test(&shell, "test.toml --time-limit 3 --recovery 0").assert_code(0);
@@ -79,8 +82,9 @@ fn final_requests_go_to_every_node_and_are_retried() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn data_that_is_lost_in_a_long_outage_is_read_back() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     // Timeouts during the pause make the clients move on to new keys.
     let faults =
         r#"{ do = "pause", at = "2s", for = "3s" }, { do = "kill", at = "5s", for = "9s" }"#;
@@ -91,8 +95,9 @@ fn data_that_is_lost_in_a_long_outage_is_read_back() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn a_store_that_answers_404_after_losing_its_data_is_broken() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     let forgetful = r#"run = "rm -f {dir}/*; python3 server.py""#;
     let changes = [(RUN, forgetful), ("count = 3", "count = 1"), ("lin-kv", "store")];
     schedule(&shell, r#"{ do = "kill", at = "1s", for = "9s" }"#, &changes);
@@ -104,8 +109,9 @@ fn a_store_that_answers_404_after_losing_its_data_is_broken() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn a_partition_that_drops_no_packet_does_not_count() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     // The backups talk only to the primary.
     let idle = r#"{ do = "partition", nodes = ["n2"], from = ["n3"], at = "0.5s", for = "1s" }"#;
     schedule(&shell, idle, &[]);
@@ -118,16 +124,18 @@ fn a_partition_that_drops_no_packet_does_not_count() {
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn short_partitions_get_a_warning_about_longer_timeouts() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     let ended = test(&shell, "strong.toml --nemesis partition --time-limit 5");
     ended.assert_code(0).assert_says("the longest partition or pause took 0.");
     assert!(!test(&shell, &format!("strong.toml {BRIEF}")).out.contains("longest"));
 }
 
 #[test]
+#[ignore = "needs namespaces and FUSE"]
 fn there_is_no_advice_about_messages_that_squall_cannot_see() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     let ended = test(&shell, "weak.toml");
     ended.assert_code(1).assert_says("not-linearizable");
     assert!(!ended.out.replace("messages.svg", "").contains("message"), "{}", ended.out);
@@ -136,7 +144,7 @@ fn there_is_no_advice_about_messages_that_squall_cannot_see() {
 
 #[test]
 fn a_connection_that_bypasses_the_proxies_makes_the_verdict_unknown() {
-    let Some(shell) = example() else { return };
+    let shell = example();
     // The backups learn the primary's real port from a file.
     let direct = r#"run = """
 echo {port} > {name}.port; until [ -s n1.port ]; do sleep 0.1; done

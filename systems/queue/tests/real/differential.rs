@@ -22,8 +22,9 @@ const CLIENTS: usize = 3;
 struct Jobs(Vec<[u64; 2]>);
 
 #[test]
+#[ignore = "needs beanstalkd"]
 fn responses_match_beanstalkd() {
-    let Some(peer) = Beanstalkd::start() else { return };
+    let peer = Beanstalkd::start();
     let member = Running::start(Limits::default());
     let count = env::var("SQUALL_SEQUENCES").ok().and_then(|it| it.parse().ok());
     for sequence in 0..count.unwrap_or(SEQUENCES) {

@@ -1,9 +1,6 @@
 //! Tests the queue with real sockets and files, and compares it with beanstalkd.
 
-#![allow(clippy::print_stdout, reason = "what is skipped is said")]
-
-#[path = "../../../../tests/skip.rs"]
-mod skip;
+#![allow(clippy::print_stdout, reason = "members log to the captured output")]
 
 mod beanstalkd;
 mod connection;

@@ -6,8 +6,9 @@ use crate::redis_server::RedisServer;
 
 /// The blocked client and the producer are connected to different members.
 #[test]
+#[ignore = "needs redis-server"]
 fn blocked_client_receives_the_pushed_element() {
-    let Some(peer) = RedisServer::start() else { return };
+    let peer = RedisServer::start();
     let mut group = Group::new("waiting", &["n1", "n2", "n3"]);
     (0..3).for_each(|at| group.go(at));
     group.ask(0, &["SET", "all", "there"]);
@@ -55,8 +56,9 @@ fn push_within_a_batch_wakes_the_blocked_client() {
 }
 
 #[test]
+#[ignore = "needs redis-server"]
 fn commands_do_not_block_on_errors_or_in_transactions() {
-    let Some(peer) = RedisServer::start() else { return };
+    let peer = RedisServer::start();
     let mut group = Group::new("not-waiting", &["n1"]);
     group.go(0);
     group.ask(0, &["SET", "all", "there"]);

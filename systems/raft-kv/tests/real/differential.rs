@@ -20,8 +20,9 @@ const SEQUENCES: u64 = 60;
 const REQUESTS: usize = 100;
 
 #[test]
+#[ignore = "needs redis-server"]
 fn responses_match_redis() {
-    let Some(peer) = RedisServer::start() else { return };
+    let peer = RedisServer::start();
     let mut group = Group::new("like-redis", &["n1", "n2", "n3"]);
     (0..3).for_each(|at| group.go(at));
     group.ask(0, &["SET", "all", "there"]);
@@ -57,8 +58,9 @@ fn responses_match_redis() {
 
 /// One client watches a key, and another may change it before the transaction runs.
 #[test]
+#[ignore = "needs redis-server"]
 fn transactions_match_redis() {
-    let Some(peer) = RedisServer::start() else { return };
+    let peer = RedisServer::start();
     let mut group = Group::new("transactions", &["n1", "n2"]);
     (0..2).for_each(|at| group.go(at));
     group.ask(0, &["SET", "all", "there"]);
@@ -92,8 +94,9 @@ fn transactions_match_redis() {
 
 /// One client sends commands while another subscribes to keyspace notifications.
 #[test]
+#[ignore = "needs redis-server"]
 fn keyspace_events_match_redis() {
-    let Some(peer) = RedisServer::start() else { return };
+    let peer = RedisServer::start();
     let mut group = Group::new("events", &["n1", "n2"]);
     (0..2).for_each(|at| group.go(at));
     group.ask(0, &["SET", "all", "there"]);
@@ -125,8 +128,9 @@ fn keyspace_events_match_redis() {
 }
 
 #[test]
+#[ignore = "needs redis-server"]
 fn connection_commands_are_queued_in_a_transaction() {
-    let Some(peer) = RedisServer::start() else { return };
+    let peer = RedisServer::start();
     let group = Group::start("queued");
     group.ask(0, &["SET", "all", "there"]);
     for script in ["PING", "PING hi,SET k 1,ECHO x,GET k,PING", "UNWATCH,SELECT 0,INCR k"] {

@@ -2,10 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 #![allow(clippy::disallowed_methods, reason = "a test waits, but not for ever")]
-#![allow(clippy::print_stdout, reason = "what is skipped is said")]
-
-#[path = "../../../../tests/skip.rs"]
-mod skip;
 
 mod collections;
 mod connection;

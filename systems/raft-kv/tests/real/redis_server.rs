@@ -1,11 +1,10 @@
-//! Runs the real Redis as a reference, if it is installed (`apt-get install redis-server`).
+//! Runs the real Redis as a reference (`apt-get install redis-server`).
 
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::thread;
 
 use crate::ports::free_address;
-use crate::skip::skip;
 
 pub(crate) struct RedisServer {
     child: Child,
@@ -13,24 +12,24 @@ pub(crate) struct RedisServer {
 }
 
 impl RedisServer {
-    /// Starts the server. Returns `None` if it is not installed.
-    pub(crate) fn start() -> Option<Self> {
+    pub(crate) fn start() -> Self {
         let address = free_address();
         let mut command = Command::new("redis-server");
         command.args(["--bind", "127.0.0.1", "--port", &address.port().to_string()]);
         // Disable persistence.
         command.args(["--save", "", "--appendonly", "no"]);
-        let Ok(child) = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn() else {
-            skip("redis-server is not installed");
-            return None;
-        };
+        let child = command
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("redis-server is installed");
         let mut peer = Self { child, address };
         while TcpStream::connect(address).is_err() {
             let ended = peer.child.try_wait().expect("its state is known");
             assert!(ended.is_none(), "redis-server has ended: {ended:?}");
             thread::yield_now();
         }
-        Some(peer)
+        peer
     }
 }
 

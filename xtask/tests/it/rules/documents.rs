@@ -75,17 +75,9 @@ pub(crate) const COMMANDS: Rule = Rule {
 fn commands(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, needed) in [
-        ("README.md", &["cargo run --release -- test -w broadcast", "cargo test --workspace"][..]),
-        (
-            ".ci/run",
-            &[
-                "set -euo pipefail",
-                "cargo fmt --all --check",
-                "cargo clippy",
-                "cargo doc",
-                "cargo test --workspace",
-            ],
-        ),
+        ("README.md", &["cargo run -- test -w broadcast", "cargo test --workspace"][..]),
+        (".ci/run", &["set -euo pipefail", "cargo test --workspace"]),
+        (".ci/style.sh", &["cargo fmt --all --check", "cargo clippy", "cargo doc"]),
     ] {
         let text = tree.text(path).unwrap_or_default();
         for words in needed.iter().filter(|words| !text.contains(**words)) {

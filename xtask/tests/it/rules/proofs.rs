@@ -67,16 +67,20 @@ fn binaries(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Tests must not be ignored, because a test that does not run proves nothing.
+/// A test may be ignored only because it needs a tool or is slow. `.ci/run --full` runs it.
 pub(crate) const IGNORE: Rule = Rule {
     name: "ignore",
     check: ignore,
     bad: &[
         &[("squall/tests/it/main.rs", "//! A\n#[test]\n#[ignore]\nfn f() {}\n")],
-        &[("squall/src/a.rs", "//! A\n#[test]\n#[ignore = \"slow\"]\nfn f() {}\n")],
+        &[("squall/src/a.rs", "//! A\n#[test]\n#[ignore = \"flaky\"]\nfn f() {}\n")],
         &[("squall/src/a.rs", "//! A\n#[test]\n#[cfg_attr(windows, ignore)]\nfn f() {}\n")],
     ],
-    good: &[&[("squall/src/a.rs", "//! A\n// #[ignore] is not used.\nfn ignore() {}\n")]],
+    good: &[
+        &[("squall/src/a.rs", "//! A\n// #[ignore] is not used.\nfn ignore() {}\n")],
+        &[("squall/src/a.rs", "//! A\n#[test]\n#[ignore = \"needs Go\"]\nfn f() {}\n")],
+        &[("squall/src/a.rs", "//! A\n#[test]\n#[ignore = \"slow: 500 seeds\"]\nfn f() {}\n")],
+    ],
 };
 
 fn ignore(tree: &Tree) -> Vec<Finding> {
@@ -85,8 +89,11 @@ fn ignore(tree: &Tree) -> Vec<Finding> {
         for place in source.places_of("ignore") {
             let line_start = source.code[..place].rfind('\n').map_or(0, |at| at + 1);
             let line = source.code[line_start..place].trim_start();
-            if line == "#[" || line.starts_with("#[cfg_attr(") {
-                let text = "assert the current behavior, marked `fixme:`, until it is fixed";
+            let reason = source.text[place..].strip_prefix("ignore = \"").unwrap_or_default();
+            let is_explained = reason.starts_with("needs ") || reason.starts_with("slow: ");
+            if (line == "#[" || line.starts_with("#[cfg_attr(")) && !is_explained {
+                let text = "give a reason that starts with `needs ` or `slow: `; for a known bug, \
+                            assert the current behavior, marked `fixme:`";
                 findings.push(Finding::at(&source.path, source.line_of(place), text));
             }
         }

@@ -56,7 +56,7 @@ disallowed-types = [
 ]
 "#;
 
-const README: &str = "# squall\n\n```\ncargo run --release -- test -w broadcast\n\
+const README: &str = "# squall\n\n```\ncargo run -- test -w broadcast\n\
                       cargo test --workspace\n```\n";
 
 const CI: &str = "#!/usr/bin/env bash\nset -euo pipefail\ncargo fmt --all --check\n\
@@ -79,6 +79,7 @@ impl Tree {
         tree.write("crates/squall-world/tests/it/main.rs", "//! Prose.\n\nmod script;\n");
         tree.write("README.md", README);
         tree.write(".ci/run", CI);
+        tree.write(".ci/style.sh", CI);
         for document in super::documents::DOCUMENTS {
             if !tree.has(document) {
                 tree.write(document, "# A title\n");

@@ -67,6 +67,7 @@ fn assert_rejected(correct: &[&str], verdict: impl Fn(&'static Embedded) -> Word
 }
 
 #[test]
+#[ignore = "slow: four runs of every built-in node"]
 fn constant_answers_are_rejected() {
     for is_last in [false, true] {
         assert_rejected(&[], |node| {

@@ -140,7 +140,7 @@ struct Tally {
     missed: Vec<String>,
 }
 
-fn tamper_with(workload: &Workload) -> Tally {
+fn tamper_with(workload: &Workload, forgeries_max: usize) -> Tally {
     let mut tally = Tally::default();
     for node in full_nodes(workload) {
         let settings = calm(node);
@@ -153,7 +153,7 @@ fn tamper_with(workload: &Workload) -> Tally {
             let value = |(position, pointer): &Place| responses[*position].pointer(pointer);
             let mut tried = 0;
             for at in [places.len() / 3, places.len() / 2] {
-                for forgery in forgeries(workload.name, &field) {
+                for forgery in forgeries(workload.name, &field).iter().take(forgeries_max - tried) {
                     let value = match forgery {
                         Foreign => value(&places[at]).map(foreign),
                         Mistyped => Some(json!(true)),
@@ -179,12 +179,23 @@ fn tamper_with(workload: &Workload) -> Tally {
 }
 
 #[test]
+fn one_forgery_of_each_field_is_caught_in_every_workload() {
+    assert_caught(1);
+}
+
+#[test]
+#[ignore = "slow: up to six runs for every field"]
 fn a_forged_field_in_one_response_is_caught_in_every_workload() {
+    assert_caught(usize::MAX);
+}
+
+/// Tries at most `forgeries_max` forgeries of each field.
+fn assert_caught(forgeries_max: usize) {
     let mut missed = Vec::new();
     let mut known = Vec::new();
     println!("| workload | fields | tampered with | forgeries | caught |\n|---|---|---|---|---|");
     for workload in WORKLOADS {
-        let tally = tamper_with(workload);
+        let tally = tamper_with(workload, forgeries_max);
         let unseen = documented(workload).into_iter().filter(|it| !tally.fields.contains_key(it));
         missed.extend(unseen.map(|field| format!("{} {field}: in no response", workload.name)));
         let tampered = tally.fields.values().filter(|tried| **tried > 0).count();

@@ -1,0 +1,131 @@
+# shellcheck shell=bash
+# The steps of the full tier. Sourced by .ci/run.
+
+# Every test that the README's command leaves out.
+step_ignored_tests() {
+  local skipped=()
+  has_namespaces || skipped+=(--skip servers::)
+  has_directory HISTORIES_DIR || skipped+=(--skip real_histories)
+  ignored_tests "${skipped[@]}"
+}
+
+# Repeats two kinds of test with more requests and kills than the README's command uses.
+step_more_rounds() {
+  ROUNDS=5 cargo test --workspace --locked --test real -- extremes:: pipelines::
+}
+
+# Repeats the first command with another directory, home, time zone and build profile.
+step_release() {
+  local build there file
+  use_release_build
+  "$squall" "${first_command[@]}" --store "$scratch/first"
+  for build in release debug; do
+    there=$scratch/$build
+    mkdir -p "$there/home"
+    (
+      cd "$there"
+      HOME=$there/home TZ=Asia/Kathmandu "$target/$build/squall" "${first_command[@]}"
+    )
+    for file in trace.jsonl history.edn; do
+      cmp "$scratch/first/latest/$file" "$there/store/latest/$file"
+    done
+    echo "$build build elsewhere: trace and history are equal, byte for byte"
+  done
+}
+
+# The dev build has all assertions enabled.
+step_sweeps() {
+  use_dev_build
+  .ci/sweeps.sh "$squall"
+}
+
+# A fixed seed keeps the inputs nearly the same. `cargo xtask fuzz 3600` searches for new ones.
+step_fuzz() {
+  use_dev_build
+  "$xtask" fuzz --runs 10000
+}
+
+# Each lesson's commands, and its Python programs at the second star.
+step_lessons() {
+  use_release_build
+  "$xtask" lessons --piece --bin "$squall"
+}
+
+# The text, a starter and a solution of each session and design problem.
+step_sessions() {
+  has_namespaces || return 0
+  use_release_build
+  local options=(--piece --only text --only starter --only solution --bin "$squall")
+  "$xtask" sessions s{1..10} "${options[@]}"
+  # Each design problem starts enough processes to keep two cores busy.
+  "$xtask" sessions 33 34 35 --jobs 1 "${options[@]}"
+}
+
+step_page() {
+  use_release_build
+  cd tests/browser
+  SQUALL_BIN=$squall npm test
+}
+
+step_containers() {
+  local missing
+  missing=$(as_root .ci/containers.sh --missing-feature)
+  [[ -z $missing ]] || excuse "the kernel lacks $missing" || return 0
+  use_release_build
+  as_root env PATH="$PATH" PYTHONPATH="$PYTHONPATH" .ci/containers.sh "$squall" "$xtask"
+}
+
+# Runs each example of `squall new cluster` once, on Debian's servers.
+step_servers() {
+  has_namespaces || return 0
+  use_release_build
+  "$xtask" servers 1 --third-party --bin "$squall"
+}
+
+# Runs unmodified Redis applications on raft-kv, each through a leader kill.
+step_applications() {
+  local requirements
+  use_release_build
+  mapfile -t requirements <tests/applications/requirements.txt
+  packages pip applications "${requirements[@]}"
+  install -D tests/applications/package.json "$scratch/applications/package.json"
+  npm install --silent --prefix "$scratch/applications"
+  PYTHONPATH=$tools/applications NODE_PATH=$scratch/applications/node_modules \
+    python3 tests/applications/run.py --bin "$squall"
+}
+
+# Runs a sweep on two Ray nodes, and kills one of them.
+step_ray() {
+  has_namespaces || return 0
+  use_release_build
+  packages pip ray 'ray==2.61.*'
+  PATH=$target/release:$PATH:$tools/ray/bin PYTHONPATH=$tools/ray deploy/sweep/test.sh
+}
+
+step_cases() {
+  has_directory CASES_DIR || return 0
+  use_release_build
+  "$xtask" cases
+}
+
+# Builds the wheel, the npm package and the archive, and completes a lesson with each.
+step_packages() {
+  use_release_build
+  packages pip maturin maturin==1.17.0
+  PATH=$PATH:$tools/maturin/bin "$xtask" dist --out "$scratch/dist"
+  .ci/packages.sh "$scratch/dist"
+}
+
+# Runs unmodified third-party nodes on shortened challenges from https://fly.io/dist-sys.
+step_third_party_nodes() {
+  use_release_build
+  .ci/foreign-node.sh "$scratch/foreign"
+  local bin=$scratch/foreign/bin store=(--store "$scratch/store" --recovery 3)
+  "$squall" test -w echo --bin "$bin/echo" --node-count 1 --time-limit 3 "${store[@]}"
+  "$squall" test -w unique-ids --bin "$bin/unique" --time-limit 5 --rate 1000 --node-count 3 \
+    --availability total --nemesis partition "${store[@]}"
+  "$squall" test -w broadcast --bin "$bin/broadcast" --node-count 5 --time-limit 5 --rate 10 \
+    "${store[@]}"
+  "$squall" test -w broadcast --bin "$bin/broadcast" --node-count 5 --time-limit 8 --rate 10 \
+    --nemesis partition --nemesis-interval 3 --store "$scratch/store" --recovery 10
+}

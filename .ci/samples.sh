@@ -1,0 +1,43 @@
+# shellcheck shell=bash
+# The first tier's samples of the full tier. Sourced by .ci/run.
+
+# Runs the named ignored tests, and fails if one of them does not exist.
+named_tests() {
+  local name
+  ignored_tests --exact "$@" | tee "$scratch/named.log" | grep -vE '^$|^running 0|ok\. 0 passed'
+  for name; do
+    grep -qF "test $name ..." "$scratch/named.log" || { echo "unknown test $name" && return 1; }
+  done
+}
+
+step_lesson_sample() {
+  local lesson
+  use_dev_build
+  for lesson in 1 6 22; do
+    "$xtask" lessons "$lesson" --piece --bin "$squall"
+  done
+}
+
+step_page_sample() {
+  use_dev_build
+  cd tests/browser
+  SQUALL_BIN=$squall npm run test:sample | tee "$scratch/page.log" | grep -v 'does not match'
+  # A pattern that matches no test would otherwise pass.
+  grep -q ' pass 5$' "$scratch/page.log"
+}
+
+step_client_sample() {
+  named_tests \
+    chat::third_party_clients_can_chat_through_any_member \
+    files::boto3_works_over_http \
+    others::jayson_calls_our_server \
+    queue::beanstalkd_clients_see_the_same_tasks \
+    queue::redis_clients_authenticate_over_tls \
+    robustness::unmodified_redis_clients_work \
+    virtual_time::runs_are_deterministic_in_every_language::{go,javascript}
+}
+
+step_cluster_sample() {
+  has_namespaces || return 0
+  named_tests servers::clients::own_systems_hold_under_all_faults
+}

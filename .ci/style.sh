@@ -1,0 +1,65 @@
+# shellcheck shell=bash
+# The steps that run formatters, linters and type checkers. Sourced by .ci/run.
+
+step_format() {
+  cargo fmt --all --check
+  rustfmt --check --edition 2024 workloads/*/starters/node.rs
+}
+
+# Clippy and rustdoc have their own build directory, so that they never hold the tests' build lock.
+step_clippy() {
+  cargo clippy --quiet --target-dir "$target/lint" --workspace --all-targets --locked -- -D warnings
+}
+
+step_rustdoc() {
+  RUSTDOCFLAGS='-D warnings' \
+    cargo doc --quiet --target-dir "$target/lint" --no-deps --workspace --locked
+}
+
+# Lints and type-checks all Python, except the files that predate these checks.
+step_python_style() {
+  local program sources=(nodes/python/{chat-client,worker}.py crates/squall-learn/clusters/*/*.py)
+  sources+=(crates/squall-clients/src/adapter/templates/adapter.py)
+  sources+=(benches/services/*.py deploy/sweep/ray_sweep.py)
+  local tests=(tests/nodes/{beginner,gossip,unanswered}.py tests/lazy)
+  tests+=(tests/clients/s3*.py deploy/sweep/test_ray_sweep.py)
+  tests+=(tests/{applications,operations})
+  local older='broadcast|echo|g-set|kafka|lin-kv|lock|pn-counter|txn-list-append|unique-ids'
+  for program in workloads/*/starters/node.py; do
+    [[ $program =~ ^workloads/($older)/ ]] || sources+=("$program")
+  done
+  "$tools/linters/bin/ruff" check lessons "${sources[@]}" "${tests[@]}"
+  "$tools/linters/bin/ruff" format --check lessons "${sources[@]}" "${tests[@]}"
+  for program in lessons/*/*/python/node.py "${sources[@]}"; do
+    MYPYPATH=nodes/python PYTHONPATH=$tools/linters python3 -m mypy --cache-dir "$scratch/mypy" \
+      --ignore-missing-imports --disallow-untyped-defs --follow-imports=silent --no-error-summary \
+      "$program"
+  done
+}
+
+# Vets each program as a separate package next to the library, as `squall new go` lays it out.
+step_go_style() {
+  use_dev_build
+  local program unformatted
+  unformatted=$(gofmt -l lessons nodes/go workloads crates)
+  [[ -z $unformatted ]] || { echo "gofmt would change: $unformatted" && return 1; }
+  "$squall" new go echo --dir "$scratch/go" >/dev/null
+  for program in lessons/*/*/go/main.go workloads/*/starters/node.go \
+    crates/squall-clients/src/*/*/main.go; do
+    install -D "$program" "$scratch/go/${program%.go}/main.go"
+  done
+  (cd "$scratch/go" && go vet ./...)
+}
+
+step_page_style() {
+  cd tests/browser
+  npm run types
+  npm run lint
+}
+
+# Type-checks the programs of the sessions and design problems, and validates their mistakes.toml.
+step_project_types() {
+  use_dev_build
+  PYTHONPATH=$tools/linters "$xtask" sessions --piece --only types --only mistake --only lazy \
+    --jobs 2 --bin "$squall"
+}

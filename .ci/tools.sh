@@ -1,0 +1,70 @@
+# shellcheck shell=bash
+# Installs the tools of each tier. Sourced by .ci/run. Python and npm packages are kept in $tools.
+
+as_root() {
+  if [[ $(id -u) -eq 0 ]]; then "$@"; else sudo "$@"; fi
+}
+
+# Each argument is a program, or a pattern for its path, and the Debian package that provides it.
+debian_packages() {
+  local entry missing=()
+  for entry; do
+    command -v "${entry%:*}" >/dev/null || compgen -G "${entry%:*}" >/dev/null ||
+      missing+=("${entry#*:}")
+  done
+  [[ ${#missing[@]} -gt 0 ]] || return 0
+  as_root apt-get update -qq
+  as_root env DEBIAN_FRONTEND=noninteractive \
+    apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+}
+
+# packages pip|npm NAME PACKAGE...: installs into $tools/NAME, unless it has just these packages.
+packages() {
+  local manager=$1 directory=$tools/$2
+  shift 2
+  [[ $(cat "$directory/installed" 2>/dev/null) != "$*" ]] || return 0
+  rm -rf "$directory"
+  case $manager in
+    pip) pip install --quiet --disable-pip-version-check --no-compile --target "$directory" "$@" ;;
+    npm) npm install --silent --prefix "$directory" "$@" ;;
+  esac
+  echo "$*" >"$directory/installed"
+}
+
+install_tools() {
+  if ! command -v cargo >/dev/null; then
+    echo 'cargo is missing: install Rust from https://rustup.rs'
+    return 1
+  fi
+  cargo fmt --version 2>/dev/null || rustup component add rustfmt
+  cargo clippy --version 2>/dev/null || rustup component add clippy
+  cargo fetch --locked --quiet
+  debian_packages python3:python3 pip:python3-pip npm:npm c++:g++ curl:curl openssl:openssl \
+    go:golang-go beanstalkd:beanstalkd redis-server:redis-server chromium:chromium ip:iproute2
+  python3 -m ensurepip --version &>/dev/null || debian_packages ensurepip:python3-venv
+  # A version manager's shim would add over 100 ms to the start of every Python node.
+  PATH=$(python3 -c 'import os, sys; print(os.path.dirname(sys.executable))'):$PATH
+  packages pip linters ruff==0.17.8 mypy==2.5.0
+  # Third-party clients, which the tests run against the systems.
+  packages pip python greenstalk websockets prometheus-client redis pyjwt
+  # Kept apart, because its urllib3 would break Debian's docker-compose.
+  packages pip boto3 boto3
+  packages npm node jackd jayson ws ioredis redis typescript@5
+  export PYTHONPATH=$tools/python NODE_PATH=$tools/node/node_modules
+  PATH=$PATH:$NODE_PATH/.bin
+  (cd tests/browser && npm ci --silent)
+  rustc --version
+  python3 --version
+}
+
+install_full_tools() {
+  debian_packages strace:strace valgrind:valgrind json_pp:perl iptables:iptables dockerd:docker.io \
+    docker-compose:docker-compose etcd:etcd-server '/usr/lib/postgresql/*/bin/initdb:postgresql'
+  # Unpack promtool instead of installing its package, which would start a server.
+  PATH=$PATH:$tools/prometheus/usr/bin
+  if ! command -v promtool >/dev/null; then
+    as_root apt-get update -qq
+    (cd "$scratch" && apt-get download -qq prometheus)
+    dpkg -x "$scratch"/prometheus_*.deb "$tools/prometheus"
+  fi
+}
