@@ -8,7 +8,8 @@ step_format() {
 
 # Clippy and rustdoc have their own build directory, so that they never hold the tests' build lock.
 step_clippy() {
-  cargo clippy --quiet --target-dir "$target/lint" --workspace --all-targets --locked -- -D warnings
+  cargo clippy --quiet --target-dir "$target/lint" --workspace --all-targets --locked --keep-going \
+    -- -D warnings
 }
 
 step_rustdoc() {

@@ -38,6 +38,7 @@ fn each_rule_prevents_an_anomaly() {
 }
 
 /// Asserts that each rule's anomaly appears without the rule, and that `seeds` hold with it.
+#[allow(clippy::print_stdout, reason = "lists the seed that exposes each rule")]
 fn assert_needed(all: &[(&str, &str, &'static Rule)], seeds: &str) {
     let passed = Mutex::new(BTreeSet::new());
     let judge = |(workload, node, rule): (&str, &str, &'static Rule)| {
