@@ -105,7 +105,8 @@ step_ray() {
 step_cases() {
   has_directory CASES_DIR || return 0
   use_release_build
-  "$xtask" cases
+  packages pip glide valkey-glide
+  PYTHONPATH=$PYTHONPATH:$tools/glide "$xtask" cases
 }
 
 # Builds the wheel, the npm package and the archive, and completes a lesson with each.

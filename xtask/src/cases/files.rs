@@ -63,13 +63,13 @@ pub(super) const CASES: &[Case] = &[
     Case {
         line: "check {}/check/jepsen-log-lines-gmt.log",
         codes: &[0, 1, 2],
-        says: &["1 operation of 1 client"],
+        says: &["1 operation from 1 client"],
         never: &["is no history", "not a history"],
     },
     Case {
         line: "check {}/check/jepsen-log-lines-jepsen.log",
         codes: &[0, 1, 2],
-        says: &["1 operation of 1 client"],
+        says: &["1 operation from 1 client"],
         never: &["is no history", "not a history"],
     },
     held("check {}/check/multi-register-with-initial-writes.edn"),
