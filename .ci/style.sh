@@ -61,6 +61,7 @@ step_page_style() {
 # Type-checks the programs of the sessions and design problems, and validates their mistakes.toml.
 step_project_types() {
   use_dev_build
-  PYTHONPATH=$tools/linters "$xtask" sessions --piece --only types --only mistake --only lazy \
-    --jobs 2 --bin "$squall"
+  # A bare "types" would also match every "typescript" check.
+  PYTHONPATH=$tools/linters "$xtask" sessions --piece --jobs 2 --bin "$squall" \
+    --only 'python types' --only 'typescript types' --only mistake --only lazy
 }
