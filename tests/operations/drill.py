@@ -10,41 +10,12 @@ import sys
 import tempfile
 import time
 import traceback
-from collections.abc import Callable
 from contextlib import contextmanager
-from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import HOST, Cluster, Failure, execute, free_port, log_tails, require
+from cluster import HOST, Cluster, Failure, execute, free_port, log_tails, program, require
+from descriptors import SYSTEMS
 from load import Load
-from protocols import ChatClient, FilesClient, QueueClient, RedisClient, restore_redundancy
-
-
-@dataclass(frozen=True)
-class System:
-    client: type
-    # Whether commit e95267b has the system.
-    is_in_old_version: bool = True
-    # The number of failures that five members tolerate.
-    tolerated_failures: int = 2
-    # The largest cluster in which every member has all the data, or `None` for any size.
-    full_copy_members_max: "int | None" = None
-    # Waits for background work that the failure tolerance depends on.
-    await_redundancy: Callable = lambda cluster: None
-
-
-SYSTEMS = {
-    "raft-kv": System(RedisClient),
-    "store": System(RedisClient, tolerated_failures=1, full_copy_members_max=3),
-    "queue": System(QueueClient),
-    "chat": System(ChatClient),
-    "files": System(
-        FilesClient,
-        is_in_old_version=False,
-        full_copy_members_max=0,
-        await_redundancy=restore_redundancy,
-    ),
-}
 
 
 class Drill:
@@ -191,9 +162,6 @@ class Drill:
 
 
 def parse_options():
-    def program(path):
-        return str(Path(shutil.which(path) or parser.error(f"cannot execute {path}")).absolute())
-
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--bin", required=True, type=program, help="the squall binary to test")
     parser.add_argument("--old", type=program, help="start with this binary, and upgrade from it")

@@ -2,22 +2,18 @@
 
 `write` returns a receipt once the write is acknowledged, and may be retried with the same key.
 `missing` takes receipts by key, and returns the keys whose writes are absent or altered. Both raise
-one of `RETRYABLE` if the member gives no definite answer.
+one of `RETRYABLE` if the member gives no definite answer. A client that `CAN_OVERWRITE` also has
+`put` and `get`, which returns `None` for an absent key.
 """
 
 import http.client
 import json
 import random
-import threading
 import uuid
 
-import boto3
-import redis
-from botocore.config import Config
-from botocore.exceptions import BotoCoreError, ClientError
+import resp
+import s3
 from cluster import HOST
-from redis.backoff import NoBackoff
-from redis.retry import Retry
 
 TIMEOUT_SECONDS = 10
 
@@ -26,33 +22,32 @@ class UnexpectedResponse(Exception):
     pass
 
 
-RETRYABLE = (
-    UnexpectedResponse,
-    OSError,
-    http.client.HTTPException,
-    redis.RedisError,
-    BotoCoreError,
-    ClientError,
-)
+RETRYABLE = (UnexpectedResponse, OSError, http.client.HTTPException, resp.ErrorReply)
+
+
+def exchange(port, method, path, body=None, headers=None):
+    """Returns the response and its body."""
+    connection = http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_SECONDS)
+    try:
+        connection.request(method, path, body, headers or {})
+        response = connection.getresponse()
+        return response, response.read()
+    finally:
+        connection.close()
 
 
 def request(port, method, path, body=None, headers=None, accept=(200, 202)):
     """Returns the JSON body of the response."""
-    connection = http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_SECONDS)
-    try:
-        connection.request(method, path, body and json.dumps(body), headers or {})
-        response = connection.getresponse()
-        text = response.read().decode()
-    finally:
-        connection.close()
+    response, text = exchange(port, method, path, body and json.dumps(body), headers)
     if response.status not in accept:
-        raise UnexpectedResponse(f"{method} {path}: {response.status} {text}")
+        raise UnexpectedResponse(f"{method} {path}: {response.status} {text.decode()}")
     return json.loads(text)
 
 
 class Client:
     # The delay between one writer's attempts, which keeps an unoptimized binary responsive.
     PACE_SECONDS = 0.15
+    CAN_OVERWRITE = False
 
     def __init__(self, port):
         self.port = port
@@ -64,32 +59,34 @@ class Client:
 class RedisClient(Client):
     """Each write also takes and releases a lock, so that every log contains scripts."""
 
+    CAN_OVERWRITE = True
     # Redlock's release script, which versions without Lua also support.
     RELEASE = (
         'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) '
         "else return 0 end"
     )
 
-    def __init__(self, port):
-        options = {"socket_timeout": TIMEOUT_SECONDS, "retry": Retry(NoBackoff(), 0)}
-        self.redis = redis.Redis(HOST, port, protocol=2, decode_responses=True, **options)
+    def pipeline(self, *commands):
+        return resp.pipeline((HOST, self.port), commands, TIMEOUT_SECONDS)
+
+    def put(self, key, text):
+        self.pipeline(("SET", key, text))
+
+    def get(self, key):
+        return self.pipeline(("GET", key))[0]
 
     def write(self, key):
         # Each attempt has its own lock, because the SET of a failed attempt may be applied late.
         lock = f"lock-{uuid.uuid4()}"
-        self.redis.set(key, f"value of {key}")
-        self.redis.set(lock, key)
-        released = [self.redis.eval(self.RELEASE, 1, name, key) for name in (key, lock)]
+        self.pipeline(("SET", key, f"value of {key}"), ("SET", lock, key))
+        released = self.pipeline(*(("EVAL", self.RELEASE, 1, name, key) for name in (key, lock)))
         # The first script has the wrong token, and must leave the key alone.
         if released != [0, 1]:
             raise AssertionError(f"the release scripts of {key} returned {released}, not [0, 1]")
         return lock
 
     def missing(self, receipts):
-        pipeline = self.redis.pipeline(transaction=False)
-        for key, lock in receipts.items():
-            pipeline.get(key).get(lock)
-        values = pipeline.execute()
+        values = self.pipeline(*(("GET", name) for pair in receipts.items() for name in pair))
         found = zip(receipts, values[::2], values[1::2])
         return [key for key, value, lock in found if (value, lock) != (f"value of {key}", None)]
 
@@ -104,7 +101,19 @@ class QueueClient(Client):
             task = request(self.port, "GET", f"/task/{receipts[key]}", accept=(200, 404))
             return (task.get("payload"), task.get("status")) == ({"key": key}, "pending")
 
-        return [key for key in receipts if not is_present(key)]
+        listed = self._listed([int(task.removeprefix("task-")) for task in receipts.values()])
+        unlisted = [key for key, task in receipts.items() if listed.get(task) != {"key": key}]
+        return [key for key in unlisted if not is_present(key)]
+
+    def _listed(self, numbers):
+        """Returns payloads by ID, in one request. It may omit any of the numbered tasks."""
+        first, count = min(numbers), max(numbers) - min(numbers) + 1
+        try:
+            page = request(self.port, "GET", f"/pending?after={first - 1}&limit={count}")
+        except UnexpectedResponse:
+            # The route is unavailable while any member runs an older version.
+            return {}
+        return {task["id"]: task["payload"] for task in page["tasks"]}
 
 
 class ChatClient(Client):
@@ -127,6 +136,7 @@ class ChatClient(Client):
 
 
 class FilesClient(Client):
+    CAN_OVERWRITE = True
     BUCKET = "drill"
     # Every membership change encodes the files again, so a faster load slows each later step.
     PACE_SECONDS = 0.75
@@ -134,36 +144,42 @@ class FilesClient(Client):
     SIZES = (1, 100, 4096, 4096, 140_000)
     # The first write is the only one with two extents, which are slow to encode.
     LARGE_KEY, LARGE_SIZE = "live-0-0", (2 << 20) + 9
-    # boto3 cannot create clients concurrently.
-    CREATION = threading.Lock()
 
-    def __init__(self, port):
-        config = Config(retries={"total_max_attempts": 1}, read_timeout=TIMEOUT_SECONDS, proxies={})
-        keys = {"aws_access_key_id": "squall", "aws_secret_access_key": "squall-secret"}
-        url = f"http://{HOST}:{port}"
-        with self.CREATION:
-            self.s3 = boto3.client("s3", "us-east-1", endpoint_url=url, config=config, **keys)
+    def call(self, method, key="", body=None, accept=(200,)):
+        """Returns the response and its body. Without a key, the request is for the bucket."""
+        path = f"/{self.BUCKET}/{key}".rstrip("/")
+        headers = s3.signed_headers(f"{HOST}:{self.port}", method, path)
+        response, content = exchange(self.port, method, path, body, headers)
+        if response.status not in accept:
+            raise UnexpectedResponse(f"{method} {path}: {response.status} {content.decode()}")
+        return response, content
+
+    def download(self, key):
+        """Returns the content and ETag, or `None` if the file is absent or has too few shards."""
+        response, content = self.call("GET", key, accept=(200, 404, 500))
+        return (content, response.headers["ETag"]) if response.status == 200 else None
+
+    def put(self, key, text):
+        self.call("PUT", key, text.encode())
+
+    def get(self, key):
+        found = self.download(key)
+        return found and found[0].decode()
 
     def content(self, key):
         draw = random.Random(key)
         return draw.randbytes(self.LARGE_SIZE if key == self.LARGE_KEY else draw.choice(self.SIZES))
 
     def prepare(self):
-        if not self.s3.list_buckets()["Buckets"]:
-            self.s3.create_bucket(Bucket=self.BUCKET)
+        self.call("PUT", accept=(200, 409))
 
     def write(self, key):
-        return self.s3.put_object(Bucket=self.BUCKET, Key=key, Body=self.content(key))["ETag"]
+        return self.call("PUT", key, self.content(key))[0].headers["ETag"]
 
     def missing(self, receipts):
-        def is_present(key):
-            try:
-                found = self.s3.get_object(Bucket=self.BUCKET, Key=key)
-            except (self.s3.exceptions.NoSuchKey, self.s3.exceptions.NoSuchBucket):
-                return False
-            return (found["Body"].read(), found["ETag"]) == (self.content(key), receipts[key])
-
-        return [key for key in receipts if not is_present(key)]
+        return [
+            key for key, it in receipts.items() if self.download(key) != (self.content(key), it)
+        ]
 
 
 def restore_redundancy(cluster):
