@@ -11,6 +11,7 @@ import contextlib
 import ctypes
 import io
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -18,7 +19,7 @@ import tarfile
 import tempfile
 import traceback
 from dataclasses import dataclass
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import NoReturn
 
 import ray
@@ -58,7 +59,7 @@ def main() -> int:
         return merge(args) if code == 0 else code
     except KeyboardInterrupt:
         return INTERRUPTED
-    except (OSError, ray.exceptions.RayError) as error:
+    except (OSError, tarfile.TarError, ray.exceptions.RayError) as error:
         print(f"error: {error}", file=sys.stderr)
     except Exception:  # noqa: BLE001 (Python would exit with 1, which is the verdict `broken`)
         traceback.print_exc()
@@ -121,9 +122,7 @@ def run_shards(args: argparse.Namespace) -> int:
                 # Disconnecting from Ray ends the other tasks.
                 print(f"{name} failed with exit code {result.code}", file=sys.stderr)
                 return result.code
-            with tarfile.open(fileobj=io.BytesIO(result.archive)) as archive:
-                # The filter rejects devices, and paths and links that leave the directory.
-                archive.extractall(args.out / "shards" / str(index), filter="data")
+            unpack(result.archive, args.out / "shards" / str(index))
             print(f"{name} finished, {len(pending)} remaining", file=sys.stderr)
     return 0
 
@@ -136,10 +135,42 @@ def run_shard(squall: str, arguments: list[str]) -> ShardResult:
             raise InterruptedError(f"squall was ended by a signal (status {ended.returncode})")
         if ended.returncode not in VERDICTS:
             return ShardResult(ended.returncode, ended.stderr)
-        buffer = io.BytesIO()
-        with tarfile.open(fileobj=buffer, mode="w:gz", compresslevel=1) as archive:
-            archive.add(store, arcname=".")
-        return ShardResult(ended.returncode, ended.stderr, buffer.getvalue())
+        return ShardResult(ended.returncode, ended.stderr, pack(Path(store)))
+
+
+def pack(store: Path) -> bytes:
+    """Archives a store without its symbolic links, such as `latest`, which merging ignores."""
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w:gz", compresslevel=1) as archive:
+        archive.add(store, arcname=".", filter=lambda entry: None if entry.issym() else entry)
+    return buffer.getvalue()
+
+
+def unpack(packed: bytes, directory: Path) -> None:
+    """Extracts an archive into a new directory, or raises `TarError` if an entry is unsafe.
+
+    `extractall` is safe only with `filter`, which Debian 12's Python 3.11.2 lacks. The directory
+    never contains a link here, so a relative path without `..` cannot leave it.
+    """
+    directory.mkdir(parents=True)
+    with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
+        for entry in archive:
+            name = PurePosixPath(entry.name)
+            if name.is_absolute() or ".." in name.parts:
+                raise tarfile.TarError(f"archive entry {entry.name!r} may leave {directory}")
+            path = directory / name
+            if entry.isdir():
+                path.mkdir(parents=True, exist_ok=True)
+            elif entry.isfile() and (content := archive.extractfile(entry)):
+                path.parent.mkdir(parents=True, exist_ok=True)
+                # Only the executable flag is preserved: not the owner or the set-user-ID bit.
+                path.touch(0o777 if entry.mode & 0o100 else 0o666, exist_ok=False)
+                with path.open("wb") as file:
+                    shutil.copyfileobj(content, file)
+                # squall orders saved runs by modification time.
+                os.utime(path, (entry.mtime, entry.mtime))
+            else:
+                raise tarfile.TarError(f"archive entry {entry.name!r} is not a file or directory")
 
 
 def run_child(command: list[str]) -> subprocess.CompletedProcess[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fcntl
+import io
 import json
 import os
 import shutil
@@ -11,6 +12,7 @@ import socket
 import struct
 import subprocess
 import sys
+import tarfile
 import tempfile
 import time
 from collections import Counter
@@ -19,6 +21,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
 from ray.cluster_utils import Cluster
+from ray_sweep import pack, unpack
 
 T = TypeVar("T")
 # The lines of `--json` output.
@@ -81,6 +84,8 @@ def main() -> None:
     started = time.monotonic()
     with tempfile.TemporaryDirectory() as scratch:
         root = Path(scratch)
+        test_store_survives_packing(root / "packed")
+        test_unsafe_archives_are_rejected(root / "unsafe")
         cluster = Cluster()
         try:
             options = {"num_cpus": 1, "object_store_memory": 10**8, "node_ip_address": "127.0.0.1"}
@@ -99,6 +104,62 @@ def main() -> None:
         assert_replays(root / "program", report)
         print("ok: the program's returned run replays")
     print(f"all tests passed in {time.monotonic() - started:.0f} s")
+
+
+def test_store_survives_packing(home: Path) -> None:
+    store, copy = home / "store", home / "shards/0"
+    (store / "echo/run/empty").mkdir(parents=True)
+    (store / "latest").symlink_to("echo/run")
+    modes = {"echo/run/plan.json": 0o644, "echo/run/node..py": 0o4755}
+    for name, mode in modes.items():
+        (store / name).write_text(name)
+        (store / name).chmod(mode)
+        os.utime(store / name, (1000, 1000))
+
+    unpack(pack(store), copy)
+    found = {str(path.relative_to(copy)) for path in copy.rglob("*")}
+    assert found == {"echo", "echo/run", "echo/run/empty", *modes}, found
+    for name, mode in modes.items():
+        status = (copy / name).stat()
+        assert (copy / name).read_text() == name
+        assert (status.st_mode & 0o7100, status.st_mtime) == (mode & 0o100, 1000), status
+    print("ok: a store survives packing, without its links and special permissions")
+
+
+def test_unsafe_archives_are_rejected(home: Path) -> None:
+    outside = home / "outside"
+    outside.mkdir(parents=True)
+    (outside / "file").write_text("intact")
+    # The name, type and link target of each entry.
+    archives = [
+        [("../outside/file", tarfile.REGTYPE, "")],
+        [("run/../../outside/new", tarfile.REGTYPE, "")],
+        [("../outside/new", tarfile.DIRTYPE, "")],
+        [(f"{outside}/new", tarfile.REGTYPE, "")],
+        [(f"/{outside}/new", tarfile.REGTYPE, "")],
+        [("link", tarfile.SYMTYPE, "../outside"), ("link/new", tarfile.REGTYPE, "")],
+        [("link", tarfile.LNKTYPE, f"{outside}/file"), ("link", tarfile.REGTYPE, "")],
+        [("link", tarfile.SYMTYPE, ".")],
+        [("device", tarfile.CHRTYPE, "")],
+        [("device", tarfile.BLKTYPE, "")],
+        [("pipe", tarfile.FIFOTYPE, "")],
+    ]
+    for index, entries in enumerate(archives):
+        buffer, directory = io.BytesIO(), home / str(index)
+        with tarfile.open(fileobj=buffer, mode="w:gz") as archive:
+            for name, kind, target in entries:
+                entry = tarfile.TarInfo(name)
+                entry.type, entry.linkname = kind, target
+                archive.addfile(entry, io.BytesIO())
+        try:
+            unpack(buffer.getvalue(), directory)
+        except tarfile.TarError as error:
+            assert repr(entries[0][0]) in str(error), error
+        else:
+            raise AssertionError(f"{entries} was accepted")
+        assert not any(directory.iterdir()), entries
+        assert [path.read_text() for path in outside.iterdir()] == ["intact"], entries
+    print("ok: escaping paths, links and devices are rejected")
 
 
 def test_lost_node(cluster: Cluster, node: Any, home: Path) -> None:
