@@ -78,21 +78,30 @@ def print_summary(results):
     print(f"The members compared state digests in {compared} sequences.")
 
 
-def exit_on_termination():
-    # Unwinding the stack kills the members.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
+def exit_on_signals():
+    """Makes an interrupt unwind the stack, which kills the members and removes their files."""
+    numbers = (signal.SIGINT, signal.SIGTERM)
+
+    def unwind(number, _):
+        # A worker also gets a signal from its pool, which must not interrupt the cleanup.
+        for it in numbers:
+            signal.signal(it, signal.SIG_IGN)
+        sys.exit(128 + number)
+
+    for number in numbers:
+        signal.signal(number, unwind)
 
 
 def main():
     options = parse_options()
     enter_namespace()
     sys.stdout.reconfigure(line_buffering=True)
-    exit_on_termination()
+    exit_on_signals()
     cases = [(system, seed) for seed in options.seeds for system in options.systems]
     run, results = partial(sequence.run, options.squall, options.steps), []
     # A process per sequence releases its reserved ports.
     context = multiprocessing.get_context("spawn")
-    with context.Pool(options.jobs, exit_on_termination, maxtasksperchild=1) as pool:
+    with context.Pool(options.jobs, exit_on_signals, maxtasksperchild=1) as pool:
         for result in pool.imap_unordered(run, cases):
             print_result(result, options.verbose)
             results.append(result)

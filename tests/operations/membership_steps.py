@@ -3,11 +3,16 @@
 Each step takes the operator and a random number generator, and begins with a healthy cluster.
 """
 
+from contextlib import suppress
+
 import signals
 from cluster import Command
+from protocols import PADDING_BYTES, RETRYABLE
 
 # Limits on the wait for `member list` to report a fault. Older versions never report these two.
-FROZEN_SECONDS, DISK_FULL_SECONDS = 10, 3
+FROZEN_SECONDS, DISK_FULL_SECONDS = 10, 2
+# A log has up to 2 MiB preallocated, so only more than that reaches the end of a full disk.
+OVERFLOW_BYTES = 5 << 19
 # A removal may wait for an impaired member. After this time, writes must succeed regardless.
 REMOVAL_SECONDS = 4
 
@@ -95,7 +100,11 @@ def fill_disk(operator, draw):
     member = operator.choose(draw)
     operator.note(f"  fill the disk of {member.name}")
     member.fill_disk()
-    _await_impairment(operator, member, draw.choice(operator.members), DISK_FULL_SECONDS)
+    at = draw.choice(operator.others(member) or [member])
+    for _ in range(OVERFLOW_BYTES // PADDING_BYTES):
+        with suppress(*RETRYABLE):
+            operator.system.client(at.client_port).pad()
+    _await_impairment(operator, member, at, DISK_FULL_SECONDS)
     if len(operator.members) >= 3:
         operator.await_writes(member)
     operator.note(f"  free the disk of {member.name}")

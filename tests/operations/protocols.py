@@ -16,6 +16,7 @@ import s3
 from cluster import HOST
 
 TIMEOUT_SECONDS = 10
+PADDING_BYTES = 256 << 10
 
 
 class UnexpectedResponse(Exception):
@@ -55,6 +56,9 @@ class Client:
     def prepare(self):
         """Makes a new cluster ready for writes."""
 
+    def pad(self):
+        """Appends about `PADDING_BYTES` to the log, if the system's values are stored there."""
+
 
 class RedisClient(Client):
     """Each write also takes and releases a lock, so that every log contains scripts."""
@@ -75,6 +79,9 @@ class RedisClient(Client):
     def get(self, key):
         return self.pipeline(("GET", key))[0]
 
+    def pad(self):
+        self.put("padding", "x" * PADDING_BYTES)
+
     def write(self, key):
         # Each attempt has its own lock, because the SET of a failed attempt may be applied late.
         lock = f"lock-{uuid.uuid4()}"
@@ -92,6 +99,10 @@ class RedisClient(Client):
 
 
 class QueueClient(Client):
+    def pad(self):
+        task = request(self.port, "POST", "/task", {"type": "pad", "payload": "x" * PADDING_BYTES})
+        exchange(self.port, "DELETE", f"/task/{task['taskId']}")
+
     def write(self, key):
         task = {"type": "drill", "payload": {"key": key}}
         return request(self.port, "POST", "/task", task, {"Idempotency-Key": key})["taskId"]
@@ -119,6 +130,13 @@ class QueueClient(Client):
 class ChatClient(Client):
     # A room retains 10,000 messages, which limits the length of a run.
     PATH = "/rooms/drill/messages"
+    # The longest message, in characters of four bytes each.
+    PADDING = "\U0001f300" * 4000
+
+    def pad(self):
+        message = {"sender": "drill", "content": self.PADDING}
+        for _ in range(PADDING_BYTES // len(self.PADDING.encode())):
+            request(self.port, "POST", "/rooms/padding/messages", message)
 
     def write(self, key):
         message = {"sender": "drill", "content": key, "clientMsgId": key}
