@@ -12,8 +12,7 @@ use axum::routing::{get, post};
 use serde_json::{Value, json};
 use squall_web::{Entry, Error, Json, Limits, Running};
 
-use crate::cache::Cache;
-use crate::pool::Backend;
+use crate::backend::{Backend, Endpoint};
 use crate::proxy::Proxy;
 
 pub(crate) const LIMITS: Limits = Limits { body_bytes: 64 << 10 };
@@ -30,15 +29,18 @@ pub(crate) fn start(listener: TcpListener, proxy: Arc<Proxy>) -> io::Result<Runn
 }
 
 fn describe(backend: &Backend) -> Value {
-    let state = match (backend.is_draining.load(Relaxed), backend.is_up.load(Relaxed)) {
+    let state = match (backend.is_draining.load(Relaxed), backend.is_healthy()) {
         (true, _) => "draining",
         (false, true) => "up",
         (false, false) => "down",
     };
+    let Endpoint { target, addresses, .. } = &backend.endpoint;
     json!({
-        "name": backend.target.name,
-        "address": backend.target.address,
+        "name": target.name,
+        "address": target.address,
+        "resolved": addresses.first(),
         "state": state,
+        "ejected": backend.is_ejected.load(Relaxed),
         "in_flight": backend.in_flight.load(Relaxed),
         "requests": backend.requests.load(Relaxed),
         "failures": backend.failures.load(Relaxed),
@@ -47,7 +49,7 @@ fn describe(backend: &Backend) -> Value {
 
 fn status(proxy: &Proxy) -> Value {
     let backends: Vec<_> = proxy.pool.backends().iter().map(|it| describe(it)).collect();
-    json!({ "backends": backends, "cache": proxy.cache.as_ref().map(Cache::status) })
+    json!({ "backends": backends, "cache": proxy.cache.as_ref().map(|cache| cache.status()) })
 }
 
 fn set_draining(
@@ -55,11 +57,12 @@ fn set_draining(
     Path(name): Path<String>,
     is_draining: bool,
 ) -> Result<Json<Value>, Error> {
-    let backends = proxy.pool.backends();
-    let backend = backends.iter().find(|it| it.target.name == name || it.target.address == name);
-    let backend = backend.ok_or_else(|| Error::new(StatusCode::NOT_FOUND, "No such back end"))?;
-    backend.is_draining.store(is_draining, Relaxed);
-    Ok(Json(describe(backend)))
+    let backends = proxy.pool.set_draining(&name, is_draining);
+    let backends = backends.ok_or_else(|| Error::new(StatusCode::NOT_FOUND, "No such back end"))?;
+    let absent = || json!({ "name": name, "state": "down" });
+    let mut reply = backends.first().map_or_else(absent, |backend| describe(backend));
+    reply["in_flight"] = backends.iter().map(|it| it.in_flight.load(Relaxed)).sum::<u64>().into();
+    Ok(Json(reply))
 }
 
 #[derive(serde::Deserialize)]

@@ -19,7 +19,7 @@ const CACHE_BYTES_MIN: u64 = 1 << 20;
 
 #[expect(missing_docs, reason = "clap would show the text in the help")]
 #[derive(Debug, clap::Args)]
-#[command(group = clap::ArgGroup::new("backends").conflicts_with_all(["page", "no_page"]))]
+#[command(group = clap::ArgGroup::new("backends").conflicts_with("page"))]
 pub struct BalancerArgs {
     /// Comma-separated back ends, each as HOST:PORT or NAME=HOST:PORT.
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = target)]
@@ -46,7 +46,7 @@ pub struct BalancerArgs {
     /// connect].
     #[arg(long, value_name = "PATH", value_parser = path, requires = "backends")]
     pub(crate) health: Option<PathAndQuery>,
-    /// How long a back end may take to respond, in seconds.
+    /// How long a back end may take to respond, or a body may stall, in seconds.
     #[arg(long, value_name = "S", default_value = "60", value_parser = seconds)]
     #[arg(requires = "backends")]
     pub(crate) timeout: Duration,

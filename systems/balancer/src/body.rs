@@ -9,11 +9,14 @@ use hyper::body::{Body as HttpBody, Bytes, Frame, SizeHint};
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::{Response, StatusCode};
 
+pub(crate) type BoxError = Box<dyn std::error::Error + Send + Sync>;
+pub(crate) type NextFrame = Option<Result<Frame<Bytes>, BoxError>>;
+
 /// The bytes that have been received, followed by those that are still to come.
 #[derive(Debug, Default)]
 pub(crate) struct Body {
     pub(crate) received: Bytes,
-    pub(crate) rest: Option<UnsyncBoxBody<Bytes, hyper::Error>>,
+    pub(crate) rest: Option<UnsyncBoxBody<Bytes, BoxError>>,
 }
 
 impl Body {
@@ -22,7 +25,7 @@ impl Body {
     }
 
     pub(crate) fn stream(
-        rest: impl HttpBody<Data = Bytes, Error = hyper::Error> + Send + 'static,
+        rest: impl HttpBody<Data = Bytes, Error = BoxError> + Send + 'static,
     ) -> Self {
         Self { received: Bytes::new(), rest: Some(rest.boxed_unsync()) }
     }
@@ -30,12 +33,9 @@ impl Body {
 
 impl HttpBody for Body {
     type Data = Bytes;
-    type Error = hyper::Error;
+    type Error = BoxError;
 
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<NextFrame> {
         if !self.received.is_empty() {
             return Poll::Ready(Some(Ok(Frame::data(std::mem::take(&mut self.received)))));
         }

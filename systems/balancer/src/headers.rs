@@ -1,13 +1,17 @@
 //! The changes that a proxy makes to a message's head (RFC 9110 §7.6).
 
+use std::time::Duration;
+
 use hyper::header::{
-    CONNECTION, CONTENT_LENGTH, EXPECT, Entry, HOST, HeaderMap, HeaderName, HeaderValue,
-    PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRANSFER_ENCODING, UPGRADE,
+    CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, EXPECT, Entry, HOST, HeaderMap, HeaderName,
+    HeaderValue, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRANSFER_ENCODING, UPGRADE,
 };
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode, Uri, Version};
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
+const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+const KEEP_ALIVE: HeaderName = HeaderName::from_static("keep-alive");
 /// Maximum length of `X-Forwarded-For`. A request in a loop of proxies soon exceeds it.
 const FORWARDED_BYTES_MAX: usize = 512;
 
@@ -24,6 +28,20 @@ pub(crate) fn elements<'h>(
 ) -> impl Iterator<Item = &'h str> + use<'h> {
     let lines = headers.get_all(name).into_iter().filter_map(|line| line.to_str().ok());
     lines.flat_map(|line| line.split(',')).map(str::trim)
+}
+
+/// Returns whether a response is a stream of server-sent events, which may be silent for long.
+pub(crate) fn is_event_stream(headers: &HeaderMap) -> bool {
+    const TYPE: &[u8] = b"text/event-stream";
+    let start = headers.get(CONTENT_TYPE).and_then(|value| value.as_bytes().get(..TYPE.len()));
+    start.is_some_and(|start| start.eq_ignore_ascii_case(TYPE))
+}
+
+/// Returns how long a back end says that it keeps an idle connection open.
+pub(crate) fn keep_alive_timeout(headers: &HeaderMap) -> Option<Duration> {
+    let mut parameters = elements(headers, &KEEP_ALIVE).filter_map(|it| it.split_once('='));
+    let (_, seconds) = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("timeout"))?;
+    seconds.trim_matches([' ', '"']).parse().ok().map(Duration::from_secs)
 }
 
 /// Removes the headers that apply only to one connection.
@@ -73,8 +91,11 @@ pub(crate) fn prepare(
     if is_websocket {
         add_upgrade(headers);
     }
-    // hyper sends the 100 itself, when the body is first read.
-    headers.remove(EXPECT);
+    if head.version != Version::HTTP_11 {
+        headers.remove(EXPECT);
+    }
+    // A proxy in front, which may have terminated TLS, knows better.
+    headers.entry(FORWARDED_PROTO).or_insert(HeaderValue::from_static("http"));
     head.version = Version::HTTP_11;
     match headers.entry(FORWARDED_FOR) {
         Entry::Vacant(entry) => drop(entry.insert(client.clone())),

@@ -5,14 +5,19 @@
 
 mod admin;
 mod args;
+mod backend;
 mod body;
 mod cache;
 mod demo;
+mod discovery;
 mod headers;
 mod health;
 mod pool;
 mod proxy;
 mod server;
+mod socket;
+mod stall;
+mod upload;
 mod upstream;
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -24,6 +29,7 @@ use squall_cluster::{Failure, address, stop};
 use tokio::runtime::Builder;
 
 pub use self::args::{BalancerArgs, EXAMPLES};
+use self::backend::ErrorLog;
 use self::cache::Cache;
 use self::pool::Pool;
 use self::proxy::Proxy;
@@ -55,10 +61,11 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
         setrlimit(Resource::RLIMIT_NOFILE, most, most).ok();
     }
     let proxy = Arc::new(Proxy {
-        pool: Pool::new(args.policy.into(), &args.to),
-        cache: args.cache.map(Cache::new),
+        pool: Pool::new(args.policy.into()),
+        cache: args.cache.map(|bytes| Arc::new(Cache::new(bytes))),
         hash_on: args.hash_on()?,
         timeout: args.timeout,
+        log: ErrorLog::default(),
     });
     let runtime = match args.threads {
         Some(1) => Builder::new_current_thread().enable_all().build()?,
@@ -68,11 +75,9 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
         None => Builder::new_multi_thread().enable_all().build()?,
     };
     stop::listen();
+    discovery::start(Arc::clone(&proxy), args);
     let _admin = admin::start(admin, Arc::clone(&proxy))?;
     runtime.spawn(health::check_forever(Arc::clone(&proxy), args.health.clone()));
-    if let Some(agent) = &args.members_from {
-        health::follow_members(Arc::clone(&proxy), &agent.address);
-    }
     args.child.attach(Box::new(demo::Child(Arc::clone(&proxy))));
     if !args.child.with_parent {
         say(&format!("Balancing http://{listen}; the status is at http://{admin_at}/status"))?;

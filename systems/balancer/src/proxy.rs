@@ -8,13 +8,12 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use http_body_util::BodyExt;
-use hyper::body::{Body as _, Incoming};
-use hyper::header::{HOST, HeaderValue, TRANSFER_ENCODING};
+use hyper::body::{Body as _, Bytes, Incoming};
+use hyper::header::{EXPECT, HOST, HeaderValue, TRANSFER_ENCODING};
 use hyper::http::request::Parts;
 use hyper::upgrade::OnUpgrade;
 use hyper::{Request, Response, StatusCode, Version};
@@ -23,43 +22,57 @@ use squall_node::hash_bytes;
 use tokio::time::timeout;
 
 use crate::args::HashKey;
-use crate::body::{Body, error};
+use crate::backend::{Backend, ErrorLog, Lease};
+use crate::body::{Body, BoxError, error};
 use crate::cache::Cache;
 use crate::headers;
-use crate::pool::{Lease, Pool};
+use crate::pool::Pool;
 use crate::server::Client;
+use crate::stall::StallTimer;
+use crate::upload::{Progress, Upload};
 use crate::upstream::{Download, Upstream};
 
 /// Bodies of a known length up to this size are buffered, so that their requests can be retried.
 const BUFFERED_BYTES_MAX: u64 = 64 << 10;
 /// Maximum number of attempts for one request. The client then gets a 502.
 const ATTEMPTS_MAX: usize = 4;
+/// Maximum number of characters of a path in the log.
+const LOGGED_PATH_CHARS_MAX: usize = 200;
 
 #[derive(Debug)]
 pub(crate) struct Proxy {
     pub(crate) pool: Pool,
-    pub(crate) cache: Option<Cache>,
+    pub(crate) cache: Option<Arc<Cache>>,
     pub(crate) hash_on: Option<HashKey>,
     pub(crate) timeout: Duration,
+    /// For errors that belong to no back end.
+    pub(crate) log: ErrorLog,
 }
 
 /// A request that is ready for a back end.
-#[derive(Debug)]
 pub(crate) struct Outbound<'c> {
     pub(crate) head: Parts,
-    pub(crate) body: Body,
+    /// The body, if it is buffered.
+    body: Bytes,
+    /// The body, if it is streamed and has not been sent yet.
+    upload: Option<Upload>,
     client: &'c Client,
     /// The client's side of a WebSocket.
     upgrade: Option<OnUpgrade>,
-    /// For a streamed body: whether a part has been sent since the flag was last cleared.
-    progress: Option<Arc<AtomicBool>>,
+    /// Present if the body is streamed.
+    progress: Option<Arc<Progress>>,
 }
 
 enum Failure {
     NotSent,
-    /// The flag is set if the connection had been idle, so the back end may just have closed it.
-    Broken(bool),
+    /// If the connection had been idle, the back end may just have closed it.
+    Broken {
+        was_idle: bool,
+        why: String,
+    },
     TimedOut,
+    /// The client stopped sending its body.
+    Client(StatusCode),
 }
 
 fn is_small(body: &Incoming) -> bool {
@@ -78,12 +91,15 @@ impl Proxy {
             Err((status, text)) => return error(status, text, false),
         };
         let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| is_websocket);
-        let mut request = Outbound { head, body: Body::default(), client, upgrade, progress: None };
-        if !is_small(&body) {
+        let mut request =
+            Outbound { head, body: Bytes::new(), upload: None, client, upgrade, progress: None };
+        if body.is_end_stream() {
+            request.head.headers.remove(EXPECT);
+        } else if !is_small(&body) || request.head.headers.contains_key(EXPECT) {
             request.stream(body);
-        } else if !body.is_end_stream() {
+        } else {
             request.body = match timeout(self.timeout, body.collect()).await {
-                Ok(Ok(body)) => Body::whole(body.to_bytes()),
+                Ok(Ok(body)) => body.to_bytes(),
                 Ok(Err(_)) => {
                     return error(StatusCode::BAD_REQUEST, "The body is incomplete", false);
                 }
@@ -104,33 +120,38 @@ impl Proxy {
         let (mut tried, mut was_sent) = (Vec::new(), false);
         for _ in 0..ATTEMPTS_MAX {
             let Some(lease) = self.pool.pick(key, &tried) else { break };
-            let backend = Arc::clone(&lease.0);
-            let failure = match self.attempt(request, lease).await {
+            let backend = Arc::clone(&lease.backend);
+            match self.attempt(request, lease).await {
                 Ok(response) => return response,
-                Err(failure) => failure,
-            };
-            backend.failures.fetch_add(1, Relaxed);
-            match failure {
-                Failure::NotSent => tried.push(backend),
-                Failure::TimedOut => {
+                Err(Failure::Client(status)) => {
+                    return error(status, "The body is incomplete", true);
+                }
+                Err(Failure::NotSent) => {
+                    backend.failures.fetch_add(1, Relaxed);
+                    tried.push(backend);
+                }
+                Err(Failure::TimedOut) => {
+                    request.blame(&backend, "no response within --timeout");
                     let text = "The back end did not respond in time";
                     return error(StatusCode::GATEWAY_TIMEOUT, text, true);
                 }
-                Failure::Broken(was_idle) => {
+                Err(Failure::Broken { was_idle, why }) => {
+                    request.blame(&backend, &why);
                     was_sent = true;
+                    // Its other idle connections are probably broken too.
+                    squall_cluster::lock(&backend.idle).clear();
                     if !request.is_repeatable() || !self.pool.may_retry() {
                         break;
                     }
-                    // Its other idle connections are probably broken too.
-                    squall_cluster::lock(&backend.idle).clear();
                     tried.extend((!was_idle).then_some(backend));
                 }
             }
         }
-        match was_sent {
-            true => error(StatusCode::BAD_GATEWAY, "The back end sent no valid response", true),
-            false => error(StatusCode::SERVICE_UNAVAILABLE, "No back end is available", false),
+        if was_sent {
+            return error(StatusCode::BAD_GATEWAY, "The back end sent no valid response", true);
         }
+        self.log.write(|| format!("{} failed: no back end is available", request.summary()));
+        error(StatusCode::SERVICE_UNAVAILABLE, "No back end is available", false)
     }
 
     async fn attempt(
@@ -138,58 +159,81 @@ impl Proxy {
         request: &mut Outbound<'_>,
         lease: Lease,
     ) -> Result<Response<Body>, Failure> {
-        let address = &lease.0.target.address;
-        let (upstream, was_idle) = match Upstream::reuse(&lease.0) {
+        let endpoint = &lease.backend.endpoint;
+        let (upstream, was_idle) = match Upstream::reuse(&lease.backend) {
             Some(upstream) => (upstream, true),
-            None => match Box::pin(Upstream::connect(address)).await {
+            None => match Box::pin(Upstream::connect(&endpoint.addresses)).await {
                 Ok(upstream) => (upstream, false),
                 Err(error) => {
-                    lease.0.mark_down(&error.to_string());
+                    lease.backend.mark_down(&error.to_string());
                     return Err(Failure::NotSent);
                 }
             },
         };
-        let (message, progress) = (request.message(address), request.progress.clone());
-        let mut exchange = pin!(exchange(request, message, (upstream, lease)));
+        let message = request.message(&endpoint.target.address);
+        let progress = request.progress.clone();
+        let mut exchange = pin!(self.exchange(request, message, (upstream, lease)));
         loop {
-            match timeout(self.timeout, &mut exchange).await {
-                Ok(response) => return response.ok_or(Failure::Broken(was_idle)),
+            return match (timeout(self.timeout, &mut exchange).await, progress.as_deref()) {
+                (Ok(Ok(response)), _) => Ok(response),
+                (Ok(Err(_)), Some(upload)) if upload.is_aborted.load(Relaxed) => {
+                    Err(Failure::Client(StatusCode::BAD_REQUEST))
+                }
+                (Ok(Err(error)), _) => Err(Failure::Broken { was_idle, why: error.to_string() }),
                 // A long upload is not a timeout.
-                Err(_) if progress.as_ref().is_some_and(|it| it.swap(false, Relaxed)) => {}
-                Err(_) => return Err(Failure::TimedOut),
-            }
+                (Err(_), Some(upload)) if upload.has_advanced.swap(false, Relaxed) => continue,
+                (Err(_), Some(upload)) if upload.is_waiting_for_client.load(Relaxed) => {
+                    Err(Failure::Client(StatusCode::REQUEST_TIMEOUT))
+                }
+                (Err(_), _) => Err(Failure::TimedOut),
+            };
         }
     }
-}
 
-/// Sends a request, and returns the response for the client unless the connection breaks.
-async fn exchange(
-    request: &mut Outbound<'_>,
-    message: Request<Body>,
-    (mut upstream, lease): (Upstream, Lease),
-) -> Option<Response<Body>> {
-    let (mut head, body) = upstream.send(message).await.ok()?.into_parts();
-    headers::remove_hop_by_hop(&mut head.headers);
-    head.version = Version::HTTP_11;
-    let body = if head.status == StatusCode::SWITCHING_PROTOCOLS {
-        let server = upstream.drive(head.extensions.remove::<OnUpgrade>()?).await.ok()?;
-        let (client, slot) = (request.upgrade.take()?, Arc::clone(&request.client.slot));
-        tokio::spawn(async move {
-            let (mut client, mut server) = (TokioIo::new(client.await.ok()?), TokioIo::new(server));
-            tokio::io::copy_bidirectional(&mut client, &mut server).await.ok();
-            drop((lease, slot));
-            Some(())
-        });
-        headers::add_upgrade(&mut head.headers);
-        Body::default()
-    } else if is_small(&body) {
-        let body = upstream.drive(body.collect()).await.ok()?.to_bytes();
-        upstream.release(&lease.0);
-        Body::whole(body)
-    } else {
-        Body::stream(Download { body, source: Some((upstream, lease)) })
-    };
-    Some(Response::from_parts(head, body))
+    /// Sends a request, and returns the response for the client unless the connection breaks.
+    async fn exchange(
+        &self,
+        request: &mut Outbound<'_>,
+        message: Request<Body>,
+        (mut upstream, mut lease): (Upstream, Lease),
+    ) -> Result<Response<Body>, BoxError> {
+        let (mut head, body) = upstream.send(message).await?.into_parts();
+        headers::remove_hop_by_hop(&mut head.headers);
+        head.version = Version::HTTP_11;
+        // 501 is about the request, and not about the back end's health.
+        let is_successful =
+            !head.status.is_server_error() || head.status == StatusCode::NOT_IMPLEMENTED;
+        if !is_successful {
+            lease.backend.record_failure(&request.summary(), &format!("status {}", head.status));
+        }
+        let body = if head.status == StatusCode::SWITCHING_PROTOCOLS {
+            let sides = head.extensions.remove::<OnUpgrade>().zip(request.upgrade.take());
+            let (server, client) = sides.ok_or("an upgrade that the client did not ask for")?;
+            let (server, slot) = (upstream.drive(server).await?, Arc::clone(&request.client.slot));
+            lease.backend.record_success();
+            tokio::spawn(async move {
+                let (mut client, mut server) =
+                    (TokioIo::new(client.await.ok()?), TokioIo::new(server));
+                tokio::io::copy_bidirectional(&mut client, &mut server).await.ok();
+                drop((lease, slot));
+                Some(())
+            });
+            headers::add_upgrade(&mut head.headers);
+            Body::default()
+        } else if is_small(&body) {
+            let body = upstream.drive(body.collect()).await?.to_bytes();
+            upstream.release(&lease.backend);
+            lease.is_successful = is_successful;
+            Body::whole(body)
+        } else {
+            lease.is_successful = is_successful;
+            let has_timeout = !headers::is_event_stream(&head.headers);
+            let stall = has_timeout.then(|| StallTimer::new(self.timeout));
+            let source = Some((upstream, lease));
+            Body::stream(Download { body, source, stall, request: request.summary() })
+        };
+        Ok(Response::from_parts(head, body))
+    }
 }
 
 impl Outbound<'_> {
@@ -198,7 +242,22 @@ impl Outbound<'_> {
             self.head.headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
         }
         let progress = Arc::clone(self.progress.insert(Arc::default()));
-        self.body = Body::stream(body.inspect_frame(move |_| progress.store(true, Relaxed)));
+        self.upload = Some(Upload::new(body, progress));
+    }
+
+    pub(crate) fn has_body(&self) -> bool {
+        !self.is_buffered() || !self.body.is_empty()
+    }
+
+    /// Returns the method and the path for the log. The query may hold secrets.
+    fn summary(&self) -> String {
+        let path = self.head.uri.path().escape_debug().take(LOGGED_PATH_CHARS_MAX);
+        format!("{} {}", self.head.method, path.collect::<String>())
+    }
+
+    fn blame(&self, backend: &Backend, why: &str) {
+        backend.failures.fetch_add(1, Relaxed);
+        backend.record_failure(&self.summary(), why);
     }
 
     const fn is_buffered(&self) -> bool {
@@ -223,8 +282,10 @@ impl Outbound<'_> {
     /// Returns the message for one attempt. A streamed body is handed over, and so cannot be
     /// resent.
     fn message(&mut self, address: &str) -> Request<Body> {
-        let body = Body { received: self.body.received.clone(), rest: self.body.rest.take() };
-        let mut message = Request::from_parts(self.head.clone(), body);
+        let mut message = Request::from_parts(self.head.clone(), Body::whole(self.body.clone()));
+        if let Some(upload) = self.upload.take() {
+            upload.attach(&mut message);
+        }
         if !self.head.headers.contains_key(HOST) {
             message.headers_mut().extend(address.parse().ok().map(|host| (HOST, host)));
         }

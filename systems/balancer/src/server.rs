@@ -3,19 +3,22 @@
 use std::convert::Infallible;
 use std::io;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use squall_cluster::stop;
+use squall_cluster::{lock, stop};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{sleep, timeout};
 
+use crate::headers::is_event_stream;
 use crate::proxy::Proxy;
+use crate::socket::{Socket, Traffic};
 
 /// Maximum size of a connection's buffer, and therefore of a head. A larger request gets a 431.
 pub(crate) const BUFFER_BYTES_MAX: usize = 128 << 10;
@@ -67,19 +70,27 @@ async fn connection(
     proxy: Arc<Proxy>,
     mut stopped: watch::Receiver<()>,
 ) {
-    stream.set_nodelay(true).ok();
-    let (proxy, client) = (&proxy, &client);
-    let service =
-        service_fn(
-            |request| async move { Ok::<_, Infallible>(proxy.handle(request, client).await) },
-        );
+    let traffic = Arc::new(Mutex::default());
+    let socket = Socket::new(stream, Arc::clone(&traffic), proxy.timeout);
+    let (proxy, client, traffic) = (&proxy, &client, &traffic);
+    let service = service_fn(|request| async move {
+        *lock(traffic) = Traffic::Response;
+        let response = proxy.handle(request, client).await;
+        if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+            *lock(traffic) = Traffic::WebSocket;
+        } else if is_event_stream(response.headers()) && response.body().rest.is_some() {
+            *lock(traffic) = Traffic::EventStream;
+        }
+        Ok::<_, Infallible>(response)
+    });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_TIMEOUT)
         .max_buf_size(BUFFER_BYTES_MAX)
-        // For small messages, copying into one buffer is cheaper than a vectored write.
-        .writev(false)
-        .serve_connection(TokioIo::new(stream), service);
+        .half_close(true)
+        // Otherwise, each connection would copy the bodies that the cache shares.
+        .writev(true)
+        .serve_connection(TokioIo::new(socket), service);
     let mut connection = pin!(connection.with_upgrades());
     tokio::select! {
         biased;

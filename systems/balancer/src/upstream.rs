@@ -2,12 +2,13 @@
 //! which saves two task switches per request.
 
 use std::future::poll_fn;
+use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fmt, io};
 
-use hyper::body::{Body as HttpBody, Bytes, Frame, Incoming, SizeHint};
+use hyper::body::{Body as HttpBody, Bytes, Incoming, SizeHint};
 use hyper::client::conn::http1::{Builder, SendRequest};
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
@@ -15,13 +16,19 @@ use squall_cluster::lock;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::body::Body;
-use crate::pool::{Backend, Lease};
+use crate::backend::{Backend, Lease};
+use crate::body::{Body, BoxError, NextFrame};
+use crate::headers::keep_alive_timeout;
 use crate::server::BUFFER_BYTES_MAX;
+use crate::stall::StallTimer;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of idle connections to one back end. Further ones are closed.
 const IDLE_MAX: usize = 512;
+/// The idle timeout assumed of a back end that announces none. It is Gunicorn's, the shortest among
+/// common servers.
+const KEEP_ALIVE_DEFAULT: Duration = Duration::from_secs(2);
+const KEEP_ALIVE_MAX: Duration = Duration::from_secs(60);
 
 type Connection = Pin<Box<dyn Future<Output = hyper::Result<()>> + Send>>;
 
@@ -29,6 +36,9 @@ pub(crate) struct Upstream {
     sender: SendRequest<Body>,
     /// `None` once the connection has ended.
     connection: Option<Connection>,
+    /// How long the back end keeps the connection open without a request.
+    keep_alive: Duration,
+    idle_since: Instant,
 }
 
 impl fmt::Debug for Upstream {
@@ -38,14 +48,18 @@ impl fmt::Debug for Upstream {
 }
 
 impl Upstream {
-    pub(crate) async fn connect(address: &str) -> io::Result<Self> {
-        let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await??;
+    pub(crate) async fn connect(addresses: &[SocketAddr]) -> io::Result<Self> {
+        if addresses.is_empty() {
+            return Err(io::Error::other("its name does not resolve"));
+        }
+        let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(addresses)).await??;
         stream.set_nodelay(true)?;
         let mut builder = Builder::new();
         builder.writev(false);
         let handshake = builder.max_buf_size(BUFFER_BYTES_MAX).handshake(TokioIo::new(stream));
         let (sender, connection) = handshake.await.map_err(io::Error::other)?;
-        Ok(Self { sender, connection: Some(Box::pin(connection.with_upgrades())) })
+        let connection: Option<Connection> = Some(Box::pin(connection.with_upgrades()));
+        Ok(Self { sender, connection, keep_alive: KEEP_ALIVE_DEFAULT, idle_since: Instant::now() })
     }
 
     /// Takes one of a back end's idle connections.
@@ -56,6 +70,7 @@ impl Upstream {
 
     /// Keeps the connection for another request, unless it has ended or is still sending.
     pub(crate) fn release(mut self, backend: &Backend) {
+        self.idle_since = Instant::now();
         if self.is_idle() {
             let mut idle = lock(&backend.idle);
             if idle.len() < IDLE_MAX {
@@ -67,7 +82,9 @@ impl Upstream {
     /// Returns whether the connection can take a request. This also notices that it was closed.
     pub(crate) fn is_idle(&mut self) -> bool {
         self.poll_connection(&mut Context::from_waker(Waker::noop()));
-        self.connection.is_some() && self.sender.is_ready()
+        // A request that crosses the back end's close would fail, so the connection retires early.
+        let is_retired = self.idle_since.elapsed() >= self.keep_alive * 3 / 4;
+        self.connection.is_some() && self.sender.is_ready() && !is_retired
     }
 
     pub(crate) async fn send(
@@ -75,7 +92,11 @@ impl Upstream {
         request: Request<Body>,
     ) -> hyper::Result<Response<Incoming>> {
         let response = self.sender.send_request(request);
-        self.drive(response).await
+        let response = self.drive(response).await?;
+        if let Some(announced) = keep_alive_timeout(response.headers()) {
+            self.keep_alive = announced.min(KEEP_ALIVE_MAX);
+        }
+        Ok(response)
     }
 
     /// Waits for a future that depends on this connection.
@@ -100,23 +121,32 @@ pub(crate) struct Download {
     pub(crate) body: Incoming,
     /// `None` once the body is complete.
     pub(crate) source: Option<(Upstream, Lease)>,
+    /// `None` for an event stream.
+    pub(crate) stall: Option<StallTimer>,
+    /// The request, as the log names it.
+    pub(crate) request: String,
 }
 
 impl HttpBody for Download {
     type Data = Bytes;
-    type Error = hyper::Error;
+    type Error = BoxError;
 
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<NextFrame> {
         if let Some((upstream, _)) = &mut self.source {
             upstream.poll_connection(cx);
         }
-        let frame = Pin::new(&mut self.body).poll_frame(cx);
-        let is_complete = matches!(frame, Poll::Ready(None)) || self.body.is_end_stream();
-        if let Some((upstream, lease)) = self.source.take_if(|_| is_complete) {
-            upstream.release(&lease.0);
+        let mut frame = Pin::new(&mut self.body).poll_frame(cx).map_err(BoxError::from);
+        if self.stall.as_mut().is_some_and(|stall| stall.has_expired(&frame, cx)) {
+            frame = Poll::Ready(Some(Err("it stalled for longer than --timeout".into())));
+        }
+        if let Poll::Ready(Some(Err(error))) = &frame {
+            if let Some((_, lease)) = self.source.take() {
+                lease.fail(&self.request, &format!("the body was cut short: {error}"));
+            }
+        } else if (matches!(frame, Poll::Ready(None)) || self.body.is_end_stream())
+            && let Some((upstream, lease)) = self.source.take()
+        {
+            upstream.release(&lease.backend);
         }
         frame
     }

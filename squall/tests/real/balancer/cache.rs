@@ -1,9 +1,12 @@
 //! `--cache`.
 
+use std::io::{BufReader, Read, Write};
+use std::sync::{Arc, Barrier};
+
 use serde_json::json;
 
 use super::blocking;
-use super::origin::{Origin, balancer, get, ok, receive, send};
+use super::origin::{Origin, balancer, get, ok, read_head, receive, send};
 use crate::members::until;
 
 const FRESH: &str = "Cache-Control: max-age=1000\r\n";
@@ -83,4 +86,78 @@ fn memory_is_bounded_and_large_bodies_pass_through() {
     }
     let bytes = balancer.ask("/status", None)["cache"]["bytes"].as_u64().unwrap();
     assert!((500_000..=1 << 20).contains(&bytes), "{bytes}");
+}
+
+/// Tries every combination of the origin's directives, the owner's credentials and a stranger's
+/// directives.
+#[test]
+fn a_stranger_gets_a_users_page_only_if_the_origin_made_it_public() {
+    const RESPONSES: [&str; 9] = [
+        "ETag: \"1\"\r\nLast-Modified: Sat, 01 Jan 2000 00:00:00 GMT",
+        "Cache-Control: no-cache\r\nETag: \"1\"",
+        "Cache-Control: max-age=1000",
+        "Cache-Control: max-age=1000, must-revalidate",
+        "Cache-Control: public, immutable",
+        "Cache-Control: public, max-age=0\r\nETag: \"1\"",
+        "Cache-Control: max-age=1000\r\nVary: Cookie",
+        "Expires: Fri, 01 Jan 2100 00:00:00 GMT",
+        "Cache-Control: public, max-age=1000",
+    ];
+    let origin = Origin::new(|head| {
+        let kind: usize = head.split('/').nth(1).unwrap().parse().unwrap();
+        match head.contains("if-none-match") {
+            true => "HTTP/1.1 304 Not Modified\r\n\r\n".to_owned(),
+            false => ok(&format!("{}\r\n", RESPONSES[kind]), &head.contains("ada").to_string()),
+        }
+    });
+    let balancer = balancer(&[&origin], "--cache");
+    for (kind, response) in RESPONSES.iter().enumerate() {
+        for credential in ["Cookie", "Authorization", "X-Api-Key", "X-Auth-Token"] {
+            for (at, directive) in
+                ["max-stale", "max-age=9999", "only-if-cached"].iter().enumerate()
+            {
+                let line = format!("GET /{kind}/{credential}/{at}");
+                receive(send(&balancer, &line, &format!("{credential}: ada\r\n")));
+                let (_, is_adas) =
+                    receive(send(&balancer, &line, &format!("Cache-Control: {directive}\r\n")));
+                let is_public = kind == RESPONSES.len() - 1;
+                assert_eq!(is_adas, is_public.to_string(), "{response}, {credential}, {directive}");
+            }
+        }
+    }
+}
+
+#[test]
+fn clients_read_one_body_while_it_arrives_even_if_it_outgrows_the_cache() {
+    for size in [10_000, 3_000_000] {
+        let barrier = Arc::new(Barrier::new(2));
+        let own = Arc::clone(&barrier);
+        let origin = Origin::raw(move |_, mut stream| {
+            write!(stream, "HTTP/1.1 200 OK\r\n{FRESH}\r\nbeginning").unwrap();
+            own.wait();
+            stream.write_all("x".repeat(size).as_bytes()).unwrap();
+        });
+        let balancer = balancer(&[&origin], "--cache 1MiB");
+        let clients = [(); 3].map(|()| {
+            let mut client = BufReader::new(send(&balancer, "GET /", ""));
+            read_head(&mut client);
+            client.read_exact(&mut [0; 12]).unwrap();
+            std::thread::spawn(move || std::io::read_to_string(client).unwrap())
+        });
+        barrier.wait();
+        assert_eq!(clients.map(|it| it.join().unwrap().matches('x').count()), [size; 3]);
+        assert_eq!(origin.heads().len(), 1);
+        let keys = || balancer.ask("/status", None)["cache"]["keys"].take();
+        until("only the small body is stored", || keys() == u8::from(size < 100_000));
+    }
+}
+
+#[test]
+fn a_truncated_body_is_not_stored() {
+    let origin = Origin::new(|_| ok(FRESH, &"x".repeat(100_000))[..90_000].to_owned());
+    let balancer = balancer(&[&origin], "--cache");
+    for requests in 1..=2 {
+        assert!(get(&balancer, "/").len() < 100_000);
+        assert_eq!(origin.heads().len(), requests);
+    }
 }

@@ -2,6 +2,7 @@
 
 mod cache;
 mod clients;
+mod failures;
 mod origin;
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
@@ -58,7 +59,7 @@ fn only_idempotent_requests_are_repeated_after_a_broken_response() {
     let (crashing, good) =
         (Origin::new(|_| ok("", "complete").replace("plete", "")), Origin::named("."));
     let balancer = balancer(&[&crashing, &good], "--policy round-robin");
-    assert_eq!(served(&balancer, |_| "/".into()), ".".repeat(12));
+    assert_eq!([(); 3].map(|()| get(&balancer, "/")), ["."; 3]);
     let posts = [(); 2].map(|()| receive(send(&balancer, "POST /", "")));
     assert!(
         posts.iter().any(|(status, body)| *status == 502 && body.contains("unknown")),
@@ -141,11 +142,11 @@ fn hop_by_hop_headers_and_contradictory_lengths_are_not_passed_on() {
     let head = origin.heads().remove(0);
     let mut lines: Vec<_> = head.trim().lines().collect();
     lines.sort_unstable();
-    let forwarded = "x-forwarded-for: a, 127.0.0.1";
     assert_eq!(
-        lines,
-        ["host: other", "post /path?query http/1.1", "transfer-encoding: chunked", forwarded]
+        lines[..3],
+        ["host: other", "post /path?query http/1.1", "transfer-encoding: chunked"]
     );
+    assert_eq!(lines[3..], ["x-forwarded-for: a, 127.0.0.1", "x-forwarded-proto: http"]);
 }
 
 #[test]

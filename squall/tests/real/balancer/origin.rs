@@ -24,6 +24,11 @@ pub(super) fn read_head(input: &mut impl BufRead) -> String {
 impl Origin {
     /// Answers each request with the result of `respond`, and then closes the connection.
     pub(super) fn new(respond: impl Fn(&str) -> String + Send + Sync + 'static) -> Self {
+        Self::raw(move |head, mut stream| drop(stream.write_all(respond(head).as_bytes())))
+    }
+
+    /// Lets `respond` write each response itself, and then closes the connection.
+    pub(super) fn raw(respond: impl Fn(&str, &TcpStream) + Send + Sync + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let origin = Self { address: listener.local_addr().unwrap(), heads: Arc::default() };
         let shared = Arc::new((respond, Arc::clone(&origin.heads)));
@@ -34,7 +39,7 @@ impl Origin {
                     let head = read_head(&mut BufReader::new(&stream));
                     if !head.is_empty() {
                         shared.1.lock().unwrap().push(head.clone());
-                        (&stream).write_all(shared.0(&head).as_bytes()).ok();
+                        shared.0(&head, &stream);
                     }
                 });
             }

@@ -1,16 +1,20 @@
 //! One stored response: its freshness, its validators, and the responses made from it.
 
-use std::time::SystemTime;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
 use http_cache_semantics::{BeforeRequest, CacheOptions, CachePolicy};
 use hyper::body::Bytes;
 use hyper::header::{
-    AGE, CACHE_CONTROL, CONTENT_LENGTH, ETAG, HeaderMap, HeaderValue, IF_MODIFIED_SINCE,
-    IF_NONE_MATCH, LAST_MODIFIED, SET_COOKIE, VARY,
+    AGE, CACHE_CONTROL, CONTENT_LENGTH, DATE, ETAG, HeaderMap, HeaderValue, IF_MODIFIED_SINCE,
+    IF_NONE_MATCH, LAST_MODIFIED, VARY,
 };
 use hyper::http::request::Parts;
 use hyper::{Request, Response, StatusCode};
 
+use super::budget::{Budget, CHUNK_OVERHEAD, Charge};
+use super::content::Content;
+use super::rules::{self, IMPLICIT_VARY, date};
 use crate::body::Body;
 use crate::headers::elements;
 
@@ -25,7 +29,30 @@ pub(super) struct Entry {
     headers: HeaderMap,
     /// The headers of the request that fetched it.
     asked: HeaderMap,
-    pub(super) body: Bytes,
+    pub(super) body: StoredBody,
+    _charge: Charge,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum StoredBody {
+    Small(Bytes),
+    Streamed(Arc<Content>),
+}
+
+/// The head of a response from the origin.
+pub(super) struct Arrival<'a> {
+    pub(super) request: &'a Parts,
+    pub(super) status: StatusCode,
+    pub(super) headers: &'a HeaderMap,
+    /// The time since the request was sent.
+    pub(super) delay: Duration,
+}
+
+/// Returns the approximate memory for an entry's headers, of which the policy has a copy.
+fn head_bytes(response: &HeaderMap, request: &HeaderMap) -> usize {
+    let headers = response.iter().chain(request);
+    let sizes = headers.map(|(name, value)| name.as_str().len() + value.len() + HEADER_OVERHEAD);
+    ENTRY_OVERHEAD + 2 * sizes.sum::<usize>()
 }
 
 /// Copies headers. The originals keep the connection's whole buffer alive.
@@ -47,48 +74,81 @@ fn normalized(headers: &HeaderMap) -> HeaderMap {
 
 impl Entry {
     /// Creates an entry with an empty body.
-    pub(super) fn new(head: &Parts, status: StatusCode, headers: HeaderMap) -> Self {
+    pub(super) fn new(arrival: &Arrival<'_>, budget: &Budget) -> Self {
+        let &Arrival { request: head, status, headers, delay } = arrival;
         let (mut request, mut response) = (Request::new(()), Response::new(()));
         *request.uri_mut() = head.uri.to_string().parse().unwrap_or_default();
         *request.headers_mut() = normalized(&head.headers);
-        (*response.status_mut(), *response.headers_mut()) = (status, normalized(&headers));
-        let options = CacheOptions { shared: true, ..CacheOptions::default() };
-        let policy = CachePolicy::new_options(&request, &response, SystemTime::now(), options);
-        let (asked, headers) = (detached(&head.headers), detached(&headers));
-        Self { policy, status, headers, asked, body: Bytes::new() }
+        (*response.status_mut(), *response.headers_mut()) = (status, normalized(headers));
+        // The policy's own age would ignore `Date` and the delay.
+        response.headers_mut().remove(AGE);
+        let created = SystemTime::now().checked_sub(rules::initial_age(headers, delay));
+        let created = created.unwrap_or(SystemTime::UNIX_EPOCH);
+        let options = CacheOptions {
+            shared: true,
+            cache_heuristic: 0.0,
+            immutable_min_time_to_live: Duration::ZERO,
+            ..CacheOptions::default()
+        };
+        Self {
+            policy: CachePolicy::new_options(&request, &response, created, options),
+            status,
+            headers: detached(headers),
+            asked: detached(&head.headers),
+            body: StoredBody::Small(Bytes::new()),
+            _charge: budget.charge(head_bytes(headers, &head.headers)),
+        }
     }
 
     /// Returns this entry with the headers of a 304 (RFC 9111 §3.2).
-    pub(super) fn refreshed(&self, request: &Parts, news: &HeaderMap) -> Self {
-        let (mut headers, mut news) = (self.headers.clone(), news.clone());
+    pub(super) fn refreshed(&self, arrival: &Arrival<'_>, budget: &Budget) -> Self {
+        let (mut headers, mut news) = (self.headers.clone(), arrival.headers.clone());
         headers.remove(AGE);
+        headers.remove(DATE);
         news.remove(CONTENT_LENGTH);
         headers.extend(news);
-        Self { body: self.body.clone(), ..Self::new(request, self.status, headers) }
+        let merged = Arrival { status: self.status, headers: &headers, ..*arrival };
+        Self { body: self.body.clone(), ..Self::new(&merged, budget) }
     }
 
-    /// Returns whether the response may be stored, and could ever be reused. A cookie is meant for
-    /// one client, whatever `Cache-Control` says.
+    /// Returns whether the response may be stored, and could ever be reused.
     pub(super) fn is_worth_storing(&self) -> bool {
-        let has = |name| self.headers.contains_key(name);
+        // Validators do not tell one user's version of a page from another's.
+        let can_be_revalidated = !rules::has_credentials(&self.asked)
+            && [ETAG, LAST_MODIFIED].iter().any(|name| self.headers.contains_key(name));
         self.policy.is_storable()
-            && !has(SET_COOKIE)
-            && elements(&self.headers, &VARY).all(|name| name != "*")
-            && (!self.policy.is_stale(SystemTime::now()) || has(ETAG) || has(LAST_MODIFIED))
+            && rules::is_shareable(&self.headers)
+            && rules::allows_credentials(&self.headers, &self.asked)
+            && (self.is_fresh() || can_be_revalidated)
     }
 
     /// Returns whether a request selects this variant.
     pub(super) fn matches(&self, request: &Parts) -> bool {
-        elements(&self.headers, &VARY)
-            .all(|it| request.headers.get_all(it) == self.asked.get_all(it))
+        let mut names = elements(&self.headers, &VARY).chain(IMPLICIT_VARY);
+        names.all(|name| request.headers.get_all(name) == self.asked.get_all(name))
+            && rules::allows_credentials(&self.headers, &request.headers)
     }
 
+    pub(super) fn is_fresh(&self) -> bool {
+        !self.policy.is_stale(SystemTime::now())
+    }
+
+    /// A request can ask for a fresher response than the origin requires, but not for a staler one.
     pub(super) fn is_fresh_for(&self, request: &Parts) -> bool {
-        matches!(self.policy.before_request(request, SystemTime::now()), BeforeRequest::Fresh(_))
+        let verdict = || self.policy.before_request(request, SystemTime::now());
+        self.is_fresh() && matches!(verdict(), BeforeRequest::Fresh(_))
     }
 
-    /// Returns the response to a request, which is a 304 if the client's copy is current.
-    pub(super) fn response(&self, request: &Parts) -> Response<Body> {
+    pub(super) fn is_complete(&self) -> bool {
+        match &self.body {
+            StoredBody::Small(_) => true,
+            StoredBody::Streamed(content) => content.is_complete(),
+        }
+    }
+
+    /// Returns the response to a request, which is a 304 if the client's copy is current. Returns
+    /// `None` if the body did not arrive whole.
+    pub(super) fn response(&self, request: &Parts) -> Option<Response<Body>> {
         let mut response = Response::new(Body::default());
         *response.headers_mut() = self.headers.clone();
         response.headers_mut().insert(AGE, self.policy.age(SystemTime::now()).as_secs().into());
@@ -97,9 +157,12 @@ impl Entry {
             response.headers_mut().remove(CONTENT_LENGTH);
         } else {
             *response.status_mut() = self.status;
-            *response.body_mut() = Body::whole(self.body.clone());
+            *response.body_mut() = match &self.body {
+                StoredBody::Small(bytes) => Body::whole(bytes.clone()),
+                StoredBody::Streamed(content) => content.open()?,
+            };
         }
-        response
+        Some(response)
     }
 
     fn is_known_to(&self, request: &HeaderMap) -> bool {
@@ -109,28 +172,31 @@ impl Entry {
             let mut tags = elements(request, &IF_NONE_MATCH);
             return tags.any(|tag| tag == "*" || Some(tag.trim_start_matches("W/")) == own);
         }
-        let date =
-            |value: Option<&HeaderValue>| httpdate::parse_http_date(value?.to_str().ok()?).ok();
         let dates = date(self.headers.get(LAST_MODIFIED)).zip(date(request.get(IF_MODIFIED_SINCE)));
         dates.is_some_and(|(modified, since)| modified <= since)
     }
 
-    /// Returns the approximate memory that the entry needs. The policy has a copy of all headers.
+    /// Returns the approximate memory that the entry needs so far.
     pub(super) fn bytes(&self) -> usize {
-        let headers = self.headers.iter().chain(&self.asked);
-        let sizes =
-            headers.map(|(name, value)| name.as_str().len() + value.len() + HEADER_OVERHEAD);
-        ENTRY_OVERHEAD + 2 * sizes.sum::<usize>() + self.body.len()
+        let body = match &self.body {
+            StoredBody::Small(bytes) => bytes.len() + CHUNK_OVERHEAD,
+            StoredBody::Streamed(content) => content.bytes(),
+        };
+        head_bytes(&self.headers, &self.asked) + body
+    }
+
+    /// Replaces a client's validators with this response's. The origin then sends either a complete
+    /// response or a 304 about this one.
+    pub(super) fn set_validators(&self, request: &mut HeaderMap) {
+        for (condition, validator) in [(IF_NONE_MATCH, ETAG), (IF_MODIFIED_SINCE, LAST_MODIFIED)] {
+            request.remove(&condition);
+            if let Some(value) = self.headers.get(validator) {
+                request.insert(condition, value.clone());
+            }
+        }
     }
 }
 
-/// Replaces a client's validators with those of the stored response, if there is one. The origin
-/// then sends either a complete response or a 304 about the stored one.
-pub(super) fn set_validators(request: &mut HeaderMap, stored: Option<&Entry>) {
-    for (condition, validator) in [(IF_NONE_MATCH, ETAG), (IF_MODIFIED_SINCE, LAST_MODIFIED)] {
-        request.remove(&condition);
-        if let Some(value) = stored.and_then(|entry| entry.headers.get(validator)) {
-            request.insert(condition, value.clone());
-        }
-    }
+pub(super) fn has_validators(request: &HeaderMap) -> bool {
+    request.contains_key(IF_NONE_MATCH) || request.contains_key(IF_MODIFIED_SINCE)
 }

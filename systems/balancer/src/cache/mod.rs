@@ -1,63 +1,63 @@
 //! A shared HTTP cache (RFC 9111) in bounded memory.
 //!
-//! - While one request fetches or revalidates a key, the others for that key wait for it.
+//! - While one request fetches or revalidates a key, the others for that key wait for the head of
+//!   its response, unless the key is known to be uncacheable.
 //! - A fetch that began before a purge is not stored, since its response may be out of date.
 
+mod budget;
+mod content;
 mod entry;
+mod rules;
+mod store;
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
-use http_body_util::BodyExt;
 use hyper::body::Body as _;
-use hyper::header::{CONTENT_LOCATION, HOST, HeaderName, HeaderValue, LOCATION, RANGE};
+use hyper::header::{
+    CONTENT_LOCATION, HOST, HeaderName, HeaderValue, IF_MATCH, IF_UNMODIFIED_SINCE, LOCATION, RANGE,
+};
 use hyper::http::request::Parts;
 use hyper::{Method, Response, StatusCode, Uri};
 use serde_json::{Value, json};
 use squall_cluster::lock;
-use tokio::sync::{Semaphore, watch};
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::watch;
+use tokio::time::timeout;
 
-use self::entry::Entry;
+use self::budget::Budget;
+use self::content::Content;
+use self::entry::{Arrival, Entry, StoredBody, has_validators};
+use self::store::{Key, Store};
 use crate::body::{Body, error};
 use crate::proxy::{Outbound, Proxy};
 
 /// Maximum size of a stored body. A larger one, or one above an eighth of the cache, is passed on.
-const BODY_BYTES_MAX: u32 = 16 << 20;
-/// Maximum number of responses for one key that differ by `Vary`. A further one replaces the
-/// oldest.
-const VARIANTS_MAX: usize = 8;
-/// The number of purge counters, among which the keys are spread.
-const STRIPES: usize = 1_024;
+const BODY_BYTES_MAX: usize = 16 << 20;
+/// How many uncacheable keys are remembered.
+const UNCACHEABLE_MAX: usize = 50_000;
+/// How long a request with credentials waits for another one, whose response is probably personal.
+const PERSONAL_WAIT_MAX: Duration = Duration::from_secs(1);
 const CACHE_STATUS: HeaderName = HeaderName::from_static("cache-status");
 
-/// The host, and the path with its query.
-type Key = (Vec<u8>, String);
-type Variants = Arc<[Arc<Entry>]>;
-
-#[derive(Clone, Debug)]
-struct BySize;
-
-impl quick_cache::Weighter<Key, Variants> for BySize {
-    fn weight(&self, (host, target): &Key, variants: &Variants) -> u64 {
-        (host.len() + target.len() + variants.iter().map(|it| it.bytes()).sum::<usize>()) as u64
-    }
-}
+/// A hash of a key and of whether the request has credentials. Only requests that agree in both
+/// wait for each other.
+type Flight = u64;
 
 #[derive(Debug)]
 pub(crate) struct Cache {
-    entries: quick_cache::sync::Cache<Key, Variants, BySize>,
-    /// The keys that are being fetched. Each channel gets a value when its fetch is complete.
-    fetches: Mutex<HashMap<Key, watch::Receiver<()>>>,
-    /// The number of purges that may have affected each stripe of the keys.
-    purges: Mutex<Vec<u64>>,
+    store: Store,
+    budget: Budget,
+    /// The fetches in progress. Each channel gets a value when the head of its response has
+    /// arrived.
+    fetches: Mutex<HashMap<Flight, watch::Receiver<()>>>,
+    /// The flights whose last response could not be reused.
+    uncacheable: quick_cache::sync::Cache<Flight, ()>,
     hasher: RandomState,
-    body_bytes_max: u32,
-    /// One permit for each byte of the responses that are being received for storage.
-    filling: Semaphore,
+    body_bytes_max: usize,
     hits: AtomicU64,
     misses: AtomicU64,
 }
@@ -65,13 +65,13 @@ pub(crate) struct Cache {
 /// The right to fetch a key. If it is dropped without a signal, a waiting request takes over.
 struct Fetch<'c> {
     cache: &'c Cache,
-    key: &'c Key,
+    flight: Flight,
     done: watch::Sender<()>,
 }
 
 impl Drop for Fetch<'_> {
     fn drop(&mut self) {
-        lock(&self.cache.fetches).remove(self.key);
+        lock(&self.cache.fetches).remove(&self.flight);
     }
 }
 
@@ -88,30 +88,30 @@ fn labeled(mut response: Response<Body>, status: &'static str) -> Response<Body>
 
 impl Cache {
     pub(crate) fn new(bytes: u64) -> Self {
-        let body_bytes_max = u32::try_from(bytes / 8).unwrap_or(u32::MAX).min(BODY_BYTES_MAX);
-        // A shard must have room for the largest body.
-        let mut options = quick_cache::OptionsBuilder::new();
-        let options = options.shards(1).estimated_items_capacity(10_000).weight_capacity(bytes);
-        let options = options.build().expect("both capacities are set");
-        let (hasher, lifecycle, fetches, hits, misses) = Default::default();
+        let body_bytes_max = usize::try_from(bytes / 8).unwrap_or(usize::MAX).min(BODY_BYTES_MAX);
+        let (fetches, hasher, hits, misses) = Default::default();
         Self {
-            entries: quick_cache::sync::Cache::with_options(options, BySize, hasher, lifecycle),
+            store: Store::new(bytes),
+            budget: Budget::new(bytes.saturating_add(8 * body_bytes_max as u64)),
             fetches,
-            purges: Mutex::new(vec![0; STRIPES]),
-            hasher: RandomState::new(),
+            uncacheable: quick_cache::sync::Cache::new(UNCACHEABLE_MAX),
+            hasher,
             body_bytes_max,
-            filling: Semaphore::new(body_bytes_max as usize * 8),
             hits,
             misses,
         }
     }
 
-    pub(crate) async fn respond(&self, proxy: &Proxy, mut request: Outbound<'_>) -> Response<Body> {
+    pub(crate) async fn respond(
+        self: &Arc<Self>,
+        proxy: &Proxy,
+        mut request: Outbound<'_>,
+    ) -> Response<Body> {
         let key = key_of(&request.head, &request.head.uri);
         let head = &request.head;
         if head.method != Method::GET
-            || head.headers.contains_key(RANGE)
-            || !request.body.is_end_stream()
+            || [RANGE, IF_MATCH, IF_UNMODIFIED_SINCE].iter().any(|it| head.headers.contains_key(it))
+            || request.has_body()
         {
             let response = proxy.forward(&mut request).await;
             self.invalidate(&request.head, key, &response);
@@ -119,104 +119,124 @@ impl Cache {
         }
         let (mut fetch, mut has_waited) = (None, false);
         let stale = loop {
-            let variants = self.entries.get(&key);
-            let entry = variants.and_then(|all| all.iter().find(|it| it.matches(head)).cloned());
-            if let Some(entry) = entry.as_ref().filter(|entry| entry.is_fresh_for(head)) {
+            let entry = self.store.find(&key, head);
+            let fresh = entry.as_ref().filter(|entry| entry.is_fresh_for(head));
+            if let Some(response) = fresh.and_then(|entry| entry.response(head)) {
                 self.hits.fetch_add(1, Relaxed);
-                return labeled(entry.response(head), "squall; hit");
-            } else if fetch.is_some() || has_waited {
-                // If the other request's response was not stored, waiting again is pointless.
+                return labeled(response, "squall; hit");
+            }
+            let flight = self.flight(&key, head);
+            // If the other request's response was not stored, waiting again is pointless.
+            if fetch.is_some() || has_waited || self.uncacheable.get(&flight).is_some() {
                 break entry;
             }
-            match self.begin_fetch(&key) {
+            let is_personal = rules::has_credentials(&head.headers);
+            let patience = if is_personal { PERSONAL_WAIT_MAX } else { proxy.timeout };
+            let may_fill = !rules::has_directive(&head.headers, &["no-store"])
+                && (entry.is_some() || !has_validators(&head.headers));
+            match self.begin_fetch(flight) {
                 // Look again, since the previous fetch may have ended in the meantime.
-                Ok(own) => fetch = Some(own),
-                Err(mut other) => has_waited = other.changed().await.is_ok(),
+                Ok(own) if may_fill => fetch = Some(own),
+                Ok(_) => break entry,
+                Err(mut other) => {
+                    has_waited = !matches!(timeout(patience, other.changed()).await, Ok(Err(_)));
+                }
             }
         };
         self.misses.fetch_add(1, Relaxed);
-        let response = self.fetch(proxy, request, &key, stale).await;
+        let response = self.fetch(proxy, request, key, stale).await;
         fetch.inspect(|fetch| fetch.done.send_replace(()));
         response
     }
 
-    fn begin_fetch<'c>(&'c self, key: &'c Key) -> Result<Fetch<'c>, watch::Receiver<()>> {
+    fn flight(&self, key: &Key, request: &Parts) -> Flight {
+        self.hasher.hash_one((key, rules::has_credentials(&request.headers)))
+    }
+
+    fn begin_fetch(&self, flight: Flight) -> Result<Fetch<'_>, watch::Receiver<()>> {
         let mut fetches = lock(&self.fetches);
-        if let Some(other) = fetches.get(key) {
+        if let Some(other) = fetches.get(&flight) {
             return Err(other.clone());
         }
         let (done, waiting) = watch::channel(());
-        fetches.insert(key.clone(), waiting);
-        Ok(Fetch { cache: self, key, done })
+        fetches.insert(flight, waiting);
+        Ok(Fetch { cache: self, flight, done })
     }
 
     async fn fetch(
-        &self,
+        self: &Arc<Self>,
         proxy: &Proxy,
         mut request: Outbound<'_>,
-        key: &Key,
+        key: Key,
         stale: Option<Arc<Entry>>,
     ) -> Response<Body> {
-        let (asked, purges) = (request.head.clone(), lock(&self.purges)[self.stripe(key)]);
-        entry::set_validators(&mut request.head.headers, stale.as_deref());
-        let (head, mut body) = proxy.forward(&mut request).await.into_parts();
-        let (entry, status) = match stale {
-            Some(stale) if head.status == StatusCode::NOT_MODIFIED => {
-                (stale.refreshed(&asked, &head.headers), "squall; fwd=stale; fwd-status=304")
-            }
-            _ => {
-                let mut entry = Entry::new(&asked, head.status, head.headers.clone());
-                if entry.is_worth_storing() && self.receive(proxy, &mut body).await.is_err() {
-                    return error(StatusCode::BAD_GATEWAY, "The response is incomplete", true);
-                } else if !entry.is_worth_storing() || !self.fits(&body) {
-                    if head.status.is_success() {
-                        self.entries.remove(key);
-                    }
-                    return labeled(Response::from_parts(head, body), "squall; fwd=miss");
-                }
-                // A copy, because the original keeps the connection's whole buffer alive.
-                entry.body = body.received.to_vec().into();
-                (entry, "squall; fwd=miss; stored")
-            }
-        };
-        let response = labeled(entry.response(&asked), status);
-        let current = lock(&self.purges);
-        if current[self.stripe(key)] == purges {
-            let old = self.entries.peek(key).unwrap_or_default();
-            let others = old.iter().filter(|other| !other.matches(&asked)).cloned();
-            let new = entry.is_worth_storing().then(|| Arc::new(entry));
-            self.entries
-                .insert(key.clone(), new.into_iter().chain(others).take(VARIANTS_MAX).collect());
+        let (asked, version, sent) =
+            (request.head.clone(), self.store.version(&key), Instant::now());
+        let keeps_validators = has_validators(&asked.headers) && rules::may_be_signed(&asked);
+        let stale = stale.filter(|entry| entry.is_complete() && !keeps_validators);
+        if let Some(stale) = &stale {
+            stale.set_validators(&mut request.head.headers);
         }
-        response
-    }
-
-    fn fits(&self, body: &Body) -> bool {
-        body.rest.is_none() && body.received.len() <= self.body_bytes_max as usize
-    }
-
-    /// Receives the rest of a body, unless it is too large or too slow to be stored.
-    async fn receive(&self, proxy: &Proxy, body: &mut Body) -> hyper::Result<()> {
-        let (limit, deadline) = (self.body_bytes_max, Instant::now() + proxy.timeout);
-        let size = body.size_hint().exact().map_or(Ok(limit), u32::try_from).ok();
-        let Some(size) = size.filter(|size| *size <= limit && body.rest.is_some()) else {
-            return Ok(());
+        let (head, body) = proxy.forward(&mut request).await.into_parts();
+        let (status, headers) = (head.status, &head.headers);
+        let arrival = Arrival { request: &asked, status, headers, delay: sent.elapsed() };
+        let refreshed = stale.filter(|_| status == StatusCode::NOT_MODIFIED);
+        let mut entry = match &refreshed {
+            Some(stale) => stale.refreshed(&arrival, &self.budget),
+            None => Entry::new(&arrival, &self.budget),
         };
-        let Ok(_room) = timeout_at(deadline, self.filling.acquire_many(size)).await else {
-            return Ok(());
-        };
-        let mut received = Vec::new();
-        while received.len() <= limit as usize
-            && let Some(rest) = &mut body.rest
-            && let Ok(frame) = timeout_at(deadline, rest.frame()).await
+        let length = body.size_hint().exact();
+        let is_storable = entry.is_worth_storing()
+            && length.is_none_or(|length| length <= self.body_bytes_max as u64);
+        let flight = self.flight(&key, &asked);
+        if is_storable && entry.is_fresh() {
+            self.uncacheable.remove(&flight);
+        } else if !status.is_server_error() && !rules::has_directive(&asked.headers, &["no-store"])
         {
-            match frame.transpose()? {
-                Some(frame) => received.extend_from_slice(&frame.into_data().unwrap_or_default()),
-                None => body.rest = None,
+            self.uncacheable.insert(flight, ());
+        }
+        let mut source = None;
+        if refreshed.is_none() {
+            if !is_storable || !self.budget.has_room() {
+                // Any complete response but an error supersedes the stored one (RFC 9111 §4.3.3).
+                if !status.is_server_error() && status != StatusCode::NOT_MODIFIED {
+                    self.store.replace(&key, version, &asked, None);
+                }
+                return labeled(Response::from_parts(head, body), "squall; fwd=miss");
+            } else if body.rest.is_none() {
+                entry.body = StoredBody::Small(self.budget.copy(&body.received));
+            } else {
+                let content = Arc::new(Content::new(length));
+                entry.body = StoredBody::Streamed(Arc::clone(&content));
+                source = Some((content, body));
             }
         }
-        body.received = received.into();
-        Ok(())
+        let (response, entry) = (entry.response(&asked), Arc::new(entry));
+        self.store.replace(&key, version, &asked, is_storable.then(|| Arc::clone(&entry)));
+        if let Some((content, body)) = source {
+            tokio::spawn(Arc::clone(self).fill((key, flight), entry, content, body));
+        }
+        match (response, refreshed) {
+            (Some(response), Some(_)) => labeled(response, "squall; fwd=stale; fwd-status=304"),
+            (Some(response), None) => labeled(response, "squall; fwd=miss; stored"),
+            (None, _) => error(StatusCode::BAD_GATEWAY, "The response is incomplete", false),
+        }
+    }
+
+    /// Receives a body in a task of its own, so that no client's pace holds back the others.
+    async fn fill(
+        self: Arc<Self>,
+        (key, flight): (Key, Flight),
+        entry: Arc<Entry>,
+        content: Arc<Content>,
+        source: Body,
+    ) {
+        let on_overflow = || {
+            self.uncacheable.insert(flight, ());
+            self.store.settle(&key, &entry, false);
+        };
+        let is_whole = content.fill(source, (&self.budget, self.body_bytes_max), on_overflow).await;
+        self.store.settle(&key, &entry, is_whole);
     }
 
     /// Removes the responses that a successful unsafe request may have changed (RFC 9111 §4.4).
@@ -227,31 +247,17 @@ impl Cache {
         let related = [LOCATION, CONTENT_LOCATION].into_iter().filter_map(|name| {
             Some(key_of(request, &response.headers().get(name)?.to_str().ok()?.parse().ok()?))
         });
-        let mut purges = lock(&self.purges);
-        for key in related.chain([key]) {
-            purges[self.stripe(&key)] += 1;
-            self.entries.remove(&key);
-        }
+        related.chain([key]).for_each(|key| self.store.remove(&key));
     }
 
     /// Removes the keys whose path and query match, on all hosts, and returns their number.
     pub(crate) fn purge(&self, matches: &dyn Fn(&str) -> bool) -> u64 {
-        let (mut purges, count) = (lock(&self.purges), AtomicU64::new(0));
-        purges.iter_mut().for_each(|stripe| *stripe += 1);
-        self.entries.retain(|(_, target), _| {
-            count.fetch_add(matches(target).into(), SeqCst);
-            !matches(target)
-        });
-        count.into_inner()
+        self.store.purge(matches)
     }
 
     pub(crate) fn status(&self) -> Value {
         let (hits, misses) = (self.hits.load(Relaxed), self.misses.load(Relaxed));
-        let (keys, bytes) = (self.entries.len(), self.entries.weight());
+        let (keys, bytes) = self.store.size();
         json!({ "hits": hits, "misses": misses, "keys": keys, "bytes": bytes })
-    }
-
-    fn stripe(&self, key: &Key) -> usize {
-        usize::try_from(self.hasher.hash_one(key) % STRIPES as u64).unwrap_or(0)
     }
 }

@@ -82,8 +82,9 @@ pub(crate) struct Child(pub(crate) Arc<Proxy>);
 impl Supervised for Child {
     fn status(&self) -> Option<String> {
         let backends = self.0.pool.backends();
-        let up = backends.iter().filter(|backend| backend.is_up.load(Relaxed)).count();
-        let sent = backends.iter().map(|it| (it.target.name.as_str(), it.requests.load(Relaxed)));
+        let up = backends.iter().filter(|backend| backend.is_healthy()).count();
+        let sent =
+            backends.iter().map(|it| (it.endpoint.label.as_str(), it.requests.load(Relaxed)));
         let node = json!({ "up": format!("{up} of {}", backends.len()) });
         Some(json!({ "node": node, "sent": sent.collect::<Value>() }).to_string())
     }

@@ -1,0 +1,67 @@
+//! Back ends and clients that half fail.
+
+use std::io::{BufReader, Read, Write};
+use std::net::Shutdown;
+
+use super::origin::{Origin, balancer, get, ok, read_head, receive, send};
+use crate::members::until;
+
+#[test]
+fn failing_back_ends_are_ejected_but_never_the_last() {
+    let failing = [(); 2].map(|()| Origin::new(|_| ok("", "!").replace("200", "500")));
+    let good = Origin::named(".");
+    let mixed = balancer(&[&failing[0], &good, &failing[1]], "--policy round-robin");
+    until("both are ejected", || (0..3).all(|_| get(&mixed, "/") == "."));
+
+    let broken = balancer(&failing.each_ref(), "--policy round-robin");
+    assert!((0..30).all(|_| get(&broken, "/") == "!"));
+    let status = broken.ask("/status", None);
+    assert!([0, 1].iter().any(|at| status["backends"][at]["state"] == "up"), "{status}");
+}
+
+#[test]
+fn a_stalled_body_times_out_but_an_event_stream_does_not() {
+    let origin = Origin::raw(|head, mut stream| {
+        let kind = if head.contains("events") { "text/event-stream" } else { "text/plain" };
+        write!(stream, "HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\n\r\nbeginning").unwrap();
+        stream.read_to_end(&mut Vec::new()).ok();
+    });
+    let balancer = balancer(&[&origin], "--timeout 2");
+    let in_flight = || balancer.ask("/status", None)["backends"][0]["in_flight"].take();
+    let mut events = BufReader::new(send(&balancer, "GET /events", ""));
+    assert!(read_head(&mut events).contains("event-stream"));
+    assert!(get(&balancer, "/file").contains("beginning"));
+    until("the download has ended", || in_flight() == 1);
+    assert_eq!(balancer.ask("/status", None)["backends"][0]["failures"], 1);
+    drop(events);
+    until("the stream ends with its client", || in_flight() == 0);
+}
+
+#[test]
+fn a_half_closed_client_gets_its_response() {
+    let (origin, barrier) = super::blocking("late");
+    let balancer = balancer(&[&origin], "");
+    let client = send(&balancer, "GET /", "");
+    client.shutdown(Shutdown::Write).unwrap();
+    barrier.wait();
+    assert_eq!(receive(client), (200, "late".into()));
+}
+
+#[test]
+fn the_back_end_decides_whether_an_upload_starts() {
+    let origin = Origin::raw(|head, mut stream| {
+        let mut body = [b'-'; 4];
+        if head.contains("welcome") {
+            stream.write_all(b"HTTP/1.1 100 Continue\r\n\r\n").unwrap();
+            stream.read_exact(&mut body).unwrap();
+        }
+        stream.write_all(ok("", str::from_utf8(&body).unwrap()).as_bytes()).unwrap();
+    });
+    let balancer = balancer(&[&origin], "");
+    let headers = "Content-Length: 4\r\nExpect: 100-continue\r\n";
+    let mut client = send(&balancer, "PUT /welcome", headers);
+    assert!(read_head(&mut BufReader::new(&client)).contains("100 continue"));
+    client.write_all(b"data").unwrap();
+    assert_eq!(receive(client), (200, "data".into()));
+    assert!(origin.heads()[0].contains("expect: 100-continue"));
+}

@@ -1,0 +1,101 @@
+//! What may be stored and shared. These rules are stricter than RFC 9111, which permits guessing a
+//! lifetime and ignoring cookies.
+
+use std::time::{Duration, SystemTime};
+
+use hyper::header::{
+    AGE, AUTHORIZATION, CACHE_CONTROL, DATE, EXPIRES, HeaderMap, HeaderName, HeaderValue,
+    SET_COOKIE, VARY,
+};
+use hyper::http::request::Parts;
+
+use crate::headers::{elements, is_event_stream};
+
+/// A request header whose name contains one of these is taken for a credential.
+const CREDENTIAL_WORDS: [&str; 9] =
+    ["auth", "cookie", "credential", "jwt", "key", "password", "secret", "session", "token"];
+
+/// Request headers that frameworks act on without listing them in `Vary`. If they did not select a
+/// variant, one client could choose what the others get.
+pub(super) const IMPLICIT_VARY: [&str; 8] = [
+    "x-forwarded-host",
+    "x-forwarded-port",
+    "x-forwarded-prefix",
+    "x-forwarded-proto",
+    "x-forwarded-scheme",
+    "x-http-method-override",
+    "x-original-url",
+    "x-rewrite-url",
+];
+
+/// Response headers with directives for a shared cache.
+const DIRECTIVES: [HeaderName; 3] = [
+    CACHE_CONTROL,
+    HeaderName::from_static("cdn-cache-control"),
+    HeaderName::from_static("surrogate-control"),
+];
+
+fn has_directive_in(headers: &HeaderMap, header: &HeaderName, names: &[&str]) -> bool {
+    let mut found = elements(headers, header).filter_map(|it| it.split(['=', ';']).next());
+    found.any(|found| names.iter().any(|name| found.trim().eq_ignore_ascii_case(name)))
+}
+
+pub(super) fn has_directive(headers: &HeaderMap, names: &[&str]) -> bool {
+    has_directive_in(headers, &CACHE_CONTROL, names)
+}
+
+fn credentials(request: &HeaderMap) -> impl Iterator<Item = &HeaderName> {
+    request.keys().filter(|name| CREDENTIAL_WORDS.iter().any(|word| name.as_str().contains(word)))
+}
+
+pub(super) fn has_credentials(request: &HeaderMap) -> bool {
+    credentials(request).next().is_some()
+}
+
+/// Returns whether a signature may cover the request's headers, so that they must not change.
+pub(super) fn may_be_signed(request: &Parts) -> bool {
+    request.headers.contains_key(AUTHORIZATION)
+        || request.headers.contains_key("signature")
+        || request.uri.query().is_some_and(|query| query.contains("Signature="))
+}
+
+/// Returns whether the origin lets the cache use a response with this request's credentials: it
+/// either declares the response public, or varies it by each of them.
+pub(super) fn allows_credentials(response: &HeaderMap, request: &HeaderMap) -> bool {
+    let varies = |name: &HeaderName| {
+        name != AUTHORIZATION
+            && elements(response, &VARY).any(|it| it.eq_ignore_ascii_case(name.as_str()))
+    };
+    credentials(request).all(varies) || has_directive(response, &["public", "s-maxage"])
+}
+
+/// Returns whether a response states its own lifetime, and nothing in it forbids sharing. A cookie
+/// is meant for one client, whatever `Cache-Control` says.
+pub(super) fn is_shareable(response: &HeaderMap) -> bool {
+    let mut lines = DIRECTIVES.into_iter().chain([VARY]).flat_map(|name| response.get_all(name));
+    (response.contains_key(EXPIRES) || has_directive(response, &["max-age", "s-maxage"]))
+        && lines.all(|line| line.to_str().is_ok())
+        && !DIRECTIVES.iter().any(|it| has_directive_in(response, it, &["private", "no-store"]))
+        && !response.contains_key(SET_COOKIE)
+        && elements(response, &VARY).all(|it| it.is_empty() || is_header_name(it))
+        && !is_event_stream(response)
+}
+
+fn is_header_name(text: &str) -> bool {
+    text != "*" && text.parse::<HeaderName>().is_ok()
+}
+
+pub(super) fn date(value: Option<&HeaderValue>) -> Option<SystemTime> {
+    httpdate::parse_http_date(value?.to_str().ok()?).ok()
+}
+
+/// Returns the age of a response that has just arrived after `delay` (RFC 9111 §4.2.3).
+pub(super) fn initial_age(response: &HeaderMap, delay: Duration) -> Duration {
+    let digits = elements(response, &AGE).next().filter(|it| !it.is_empty());
+    let digits = digits.filter(|it| it.bytes().all(|byte| byte.is_ascii_digit()));
+    let stated = digits.map_or(0, |digits| digits.parse().unwrap_or(u32::MAX));
+    // `Date` is rounded down to a second, so a fraction of one is no evidence of age.
+    let apparent = date(response.get(DATE)).and_then(|date| date.elapsed().ok());
+    let apparent = Duration::from_secs(apparent.unwrap_or_default().as_secs());
+    apparent.max(Duration::from_secs(stated.into()) + delay)
+}

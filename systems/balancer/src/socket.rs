@@ -1,0 +1,107 @@
+//! A client's socket, which gives up on a client that has stopped reading or has gone.
+
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use squall_cluster::lock;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+
+use crate::stall::StallTimer;
+
+/// The kernel reports room for more only after megabytes have been read, so even a client that
+/// reads steadily seems to stall for seconds.
+const WRITE_TIMEOUT_MIN: Duration = Duration::from_secs(10);
+/// Up to this size, copying the parts of a message is cheaper than a vectored write.
+const COPIED_BYTES_MAX: usize = 2_048;
+
+/// What a connection is carrying to its client.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Traffic {
+    #[default]
+    Response,
+    EventStream,
+    WebSocket,
+}
+
+#[derive(Debug)]
+pub(crate) struct Socket {
+    stream: TcpStream,
+    traffic: Arc<Mutex<Traffic>>,
+    stall: StallTimer,
+}
+
+impl Socket {
+    pub(crate) fn new(stream: TcpStream, traffic: Arc<Mutex<Traffic>>, timeout: Duration) -> Self {
+        stream.set_nodelay(true).ok();
+        Self { stream, traffic, stall: StallTimer::new(timeout.max(WRITE_TIMEOUT_MIN)) }
+    }
+
+    fn timed(
+        &mut self,
+        write: Poll<io::Result<usize>>,
+        cx: &mut Context<'_>,
+    ) -> Poll<io::Result<usize>> {
+        if self.stall.has_expired(&write, cx) && *lock(&self.traffic) == Traffic::Response {
+            return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+        }
+        write
+    }
+}
+
+impl AsyncRead for Socket {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(cx, buffer)
+    }
+}
+
+impl AsyncWrite for Socket {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let write = Pin::new(&mut self.stream).poll_write(cx, bytes);
+        self.timed(write, cx)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        if parts.iter().map(|part| part.len()).sum::<usize>() > COPIED_BYTES_MAX {
+            let write = Pin::new(&mut self.stream).poll_write_vectored(cx, parts);
+            return self.timed(write, cx);
+        }
+        let mut buffer = io::Cursor::new([0; COPIED_BYTES_MAX]);
+        let size = io::Write::write_vectored(&mut buffer, parts)?;
+        self.poll_write(cx, &buffer.get_ref()[..size])
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    /// A client that closes its sending side still gets its response. An event stream has neither
+    /// an end nor a timeout, so there it means that the client has gone.
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let has_gone = *lock(&self.traffic) == Traffic::EventStream
+            && matches!(
+                self.stream.poll_peek(cx, &mut ReadBuf::new(&mut [0])),
+                Poll::Ready(Ok(0) | Err(_))
+            );
+        Poll::Ready(if has_gone { Err(io::ErrorKind::ConnectionAborted.into()) } else { Ok(()) })
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}
