@@ -1,7 +1,9 @@
 //! The client's side of the protocol: deadlines, retries and tokens.
 
 use std::fmt;
+use std::future::poll_fn;
 use std::sync::{Arc, Mutex};
+use std::task::Poll;
 
 use serde_json::Value;
 
@@ -23,6 +25,14 @@ pub trait Transport: Send + Sync + 'static {
 
     /// Waits for a random time of at most `limit`.
     fn sleep_up_to(&self, limit: Duration) -> BoxFuture<'_, ()>;
+
+    /// Waits for exactly `time`. With this timer, the client keeps waiting for an attempt while it
+    /// sends the next one, so a slow handler succeeds at any time before the deadline. The default
+    /// has none, and the client then gives up each attempt before the next.
+    fn sleep(&self, time: Duration) -> Option<BoxFuture<'_, ()>> {
+        let _ = time;
+        None
+    }
 
     /// Returns whether one request may arrive twice.
     fn may_duplicate(&self) -> bool {
@@ -55,7 +65,8 @@ pub enum Semantics {
 pub struct Policy {
     /// The longest time for a call, with all its retries. Default: 10 s.
     pub timeout: Duration,
-    /// How long one attempt waits for its response. Default: 2 s.
+    /// How long to wait for a response before trying again. For an idempotent call, it doubles
+    /// whenever it runs out. Default: 2 s.
     pub attempt_timeout: Duration,
     /// The longest pause before the first retry. It doubles with each further one. Default: 20 ms.
     pub backoff: Duration,
@@ -110,6 +121,50 @@ struct Call<'a> {
     may_have_run: bool,
 }
 
+type Exchange<'a> = BoxFuture<'a, Result<Value, TransportError>>;
+
+/// The attempts of a call that are overdue, but may still get a response.
+#[derive(Default)]
+struct Overdue<'a>(Vec<Exchange<'a>>);
+
+impl Overdue<'_> {
+    /// Returns the first response to an overdue attempt, or else the output of `other`.
+    async fn race<T>(&mut self, mut other: impl Future<Output = T> + Unpin) -> Result<Value, T> {
+        poll_fn(|cx| {
+            let mut response = None;
+            self.0.retain_mut(|exchange| match exchange.as_mut().poll(cx) {
+                Poll::Ready(result) => {
+                    response = response.take().or(result.ok().filter(|it| !is_in_progress(it)));
+                    false
+                }
+                Poll::Pending => true,
+            });
+            match response {
+                Some(response) => Poll::Ready(Ok(response)),
+                None => std::pin::Pin::new(&mut other).poll(cx).map(Err),
+            }
+        })
+        .await
+    }
+
+    /// Waits until an attempt has a response, or all have failed.
+    async fn last_chance(&mut self) -> Option<Value> {
+        while let Some(newest) = self.0.pop() {
+            match self.race(newest).await {
+                Ok(response) | Err(Ok(response)) if !is_in_progress(&response) => {
+                    return Some(response);
+                }
+                _ => {}
+            }
+        }
+        None
+    }
+}
+
+fn is_in_progress(response: &Value) -> bool {
+    response["error"]["code"] == Error::IN_PROGRESS
+}
+
 impl fmt::Debug for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Client").field("policy", &self.policy).finish_non_exhaustive()
@@ -143,10 +198,7 @@ impl Client {
     ) -> Result<Value, Error> {
         let latest = self.transport.now() + self.policy.timeout;
         let deadline = context.deadline.map_or(latest, |deadline| deadline.min(latest));
-        {
-            let mut state = lock(&self.state);
-            state.spent = state.spent.saturating_sub(self.policy.retry_percent.into());
-        }
+        self.refund(self.policy.retry_percent.into());
         let mut call = Call {
             method,
             params,
@@ -212,32 +264,51 @@ impl Client {
     }
 
     async fn retry(&self, call: &mut Call<'_>) -> Result<Value, Error> {
-        let mut backoff = self.policy.backoff;
-        loop {
-            let error = match self.attempt(call).await {
-                Ok(result) => return Ok(result),
-                Err(error) => error,
-            };
-            let is_transient = matches!(error.code, Error::NO_RESPONSE | Error::IN_PROGRESS);
-            call.may_have_run |= is_transient && error.outcome == Outcome::Unknown;
-            let is_safe = call.is_repeatable || !call.may_have_run;
-            let left = call.deadline.since(self.transport.now());
-            if !(is_transient && is_safe && left.as_millis() > 0 && self.spend_retry()) {
-                // Only a token proves that a handler's error applies to all attempts.
-                let is_final = error.outcome == Outcome::Failed && call.token.is_some();
-                let is_unknown = call.may_have_run && !is_final;
-                return Err(if is_unknown {
-                    Error { outcome: Outcome::Unknown, ..error }
-                } else {
+        let (mut backoff, mut patience) = (self.policy.backoff, self.policy.attempt_timeout);
+        let (mut overdue, mut is_paid) = (Overdue::default(), false);
+        let result = loop {
+            let sent = self.transport.now();
+            let error = match self.attempt(call, patience, &mut overdue).await {
+                Err(error) if matches!(error.code, Error::NO_RESPONSE | Error::IN_PROGRESS) => {
                     error
-                });
+                }
+                result => break result,
+            };
+            call.may_have_run |= error.outcome == Outcome::Unknown;
+            let is_safe = call.is_repeatable || !call.may_have_run;
+            let now = self.transport.now();
+            let left = call.deadline.since(now);
+            // Asking a responsive server about a running call repeats no work, so it is free.
+            let is_poll = error.code == Error::IN_PROGRESS;
+            if is_poll && is_paid {
+                self.refund(100);
             }
-            self.transport.sleep_up_to(backoff.min(left)).await;
-            backoff = backoff.times(2).min(self.policy.backoff_max);
-        }
+            is_paid = !is_poll;
+            if !(is_safe && left.as_millis() > 0 && (is_poll || self.spend_retry())) {
+                break overdue.last_chance().await.map_or(Err(error), message::result);
+            } else if call.token.is_none() && now.since(sent) >= patience {
+                patience = patience.times(2);
+            }
+            match overdue.race(self.transport.sleep_up_to(backoff.min(left))).await {
+                Ok(response) => break message::result(response),
+                Err(()) => backoff = backoff.times(2).min(self.policy.backoff_max),
+            }
+        };
+        result.map_err(|error| {
+            // Only a token proves that a handler's error applies to all attempts.
+            let is_final = error.outcome == Outcome::Failed && call.token.is_some();
+            let is_unknown = call.may_have_run && !is_final;
+            if is_unknown { Error { outcome: Outcome::Unknown, ..error } } else { error }
+        })
     }
 
-    async fn attempt(&self, call: &Call<'_>) -> Result<Value, Error> {
+    /// Sends the request, and waits for `patience`.
+    async fn attempt<'a>(
+        &'a self,
+        call: &Call<'_>,
+        patience: Duration,
+        overdue: &mut Overdue<'a>,
+    ) -> Result<Value, Error> {
         let left = call.deadline.since(self.transport.now());
         if left.as_millis() == 0 {
             return Err(not_executed(Error::new(Error::NO_RESPONSE, "The deadline has passed")));
@@ -250,8 +321,20 @@ impl Client {
             token: call.token.clone(),
         };
         // A call that cannot be repeated has nothing to gain from giving up early.
-        let timeout = if call.is_repeatable { left.min(self.policy.attempt_timeout) } else { left };
-        match self.transport.exchange(request.into_json(), timeout).await {
+        let patience = if call.is_repeatable { left.min(patience) } else { left };
+        let timer = (patience < left).then(|| self.transport.sleep(patience)).flatten();
+        let timeout = if timer.is_some() { left } else { patience };
+        let mut exchange = self.transport.exchange(request.into_json(), timeout);
+        let mut timer = timer.unwrap_or_else(|| Box::pin(std::future::pending()));
+        let own = poll_fn(|cx| match exchange.as_mut().poll(cx) {
+            Poll::Ready(result) => Poll::Ready(Some(result)),
+            Poll::Pending => timer.as_mut().poll(cx).map(|()| None),
+        });
+        let Some(result) = overdue.race(own).await.map_or_else(|own| own, |it| Some(Ok(it))) else {
+            overdue.0.push(exchange);
+            return Err(Error::new(Error::NO_RESPONSE, "The server did not respond in time"));
+        };
+        match result {
             Ok(response) => message::result(response),
             Err(TransportError::NotSent(why)) => {
                 Err(not_executed(Error::new(Error::NO_RESPONSE, why)))
@@ -264,6 +347,12 @@ impl Client {
         let mut state = lock(&self.state);
         state.last_id += 1;
         state.last_id
+    }
+
+    /// Adds hundredths of a retry to the budget.
+    fn refund(&self, hundredths: u64) {
+        let mut state = lock(&self.state);
+        state.spent = state.spent.saturating_sub(hundredths);
     }
 
     /// Takes one retry from the budget. Returns false if it is used up.

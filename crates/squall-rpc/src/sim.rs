@@ -106,6 +106,15 @@ struct Link {
     shared: Arc<Mutex<Shared>>,
 }
 
+/// Forgets a request even if its future is dropped.
+struct Registration<'a>(&'a Mutex<Shared>, u64);
+
+impl Drop for Registration<'_> {
+    fn drop(&mut self) {
+        lock(self.0).responses.remove(&self.1);
+    }
+}
+
 impl Link {
     /// Waits until `until`, or until the request `id` has a response.
     async fn wait(&self, until: Instant, id: Option<u64>) {
@@ -141,6 +150,7 @@ impl Transport for Link {
                 shared.outbox.push((self.to, request));
                 (id, own)
             };
+            let _registration = Registration(&self.shared, id);
             self.wait(self.now() + timeout, Some(id)).await;
             let response = lock(&self.shared).responses.remove(&id).flatten();
             let mut response = response.ok_or_else(|| {
@@ -158,6 +168,10 @@ impl Transport for Link {
     fn sleep_up_to(&self, limit: Duration) -> BoxFuture<'_, ()> {
         let pause = Duration(lock(&self.shared).random.below(limit.0.max(1)));
         Box::pin(self.wait(self.now() + pause, None))
+    }
+
+    fn sleep(&self, time: Duration) -> Option<BoxFuture<'_, ()>> {
+        Some(Box::pin(self.wait(self.now() + time, None)))
     }
 
     fn may_duplicate(&self) -> bool {

@@ -176,4 +176,8 @@ impl Transport for Http {
     fn sleep_up_to(&self, limit: Duration) -> BoxFuture<'_, ()> {
         super::sleep_up_to(limit)
     }
+
+    fn sleep(&self, time: Duration) -> Option<BoxFuture<'_, ()>> {
+        Some(Box::pin(tokio::time::sleep(super::real(time))))
+    }
 }

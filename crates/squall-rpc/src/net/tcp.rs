@@ -105,6 +105,10 @@ pub struct Tcp {
     connection: tokio::sync::Mutex<Option<Arc<Connection>>>,
 }
 
+/// After this long without any response, the peer may be gone without a trace. New requests then
+/// use a new connection, while the old one remains open for its callers.
+const SILENCE_MAX: std::time::Duration = std::time::Duration::from_millis(1_500);
+
 /// The callers that wait for a response, by request id, or `None` once the connection has ended.
 type Waiting = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Value>>>>>;
 
@@ -112,6 +116,8 @@ type Waiting = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Value>>>>>;
 struct Connection {
     requests: mpsc::Sender<Vec<u8>>,
     waiting: Waiting,
+    /// When the first request since the last response was sent.
+    silent_since: Arc<Mutex<Option<tokio::time::Instant>>>,
     tasks: [AbortHandle; 2],
 }
 
@@ -121,10 +127,13 @@ impl Connection {
             (stream.into_split(), mpsc::channel(IN_FLIGHT_MAX));
         let waiting: Waiting = Arc::new(Mutex::new(Some(BTreeMap::new())));
         let (mut input, callers) = (BufReader::new(input), Arc::clone(&waiting));
+        let silent_since = Arc::new(Mutex::new(None));
+        let silence = Arc::clone(&silent_since);
         let reader = tokio::spawn(async move {
             while let Ok(message) = read(&mut input).await
                 && let Ok(response) = Encoding::of(&message).decode(&message)
             {
+                *lock(&silence) = None;
                 let id = response["id"].as_u64();
                 let caller = id.and_then(|id| lock(&callers).as_mut()?.remove(&id));
                 caller.map(|caller| caller.send(response));
@@ -132,11 +141,12 @@ impl Connection {
             *lock(&callers) = None;
         });
         let tasks = [reader.abort_handle(), tokio::spawn(write(output, frames)).abort_handle()];
-        Self { requests, waiting, tasks }
+        Self { requests, waiting, silent_since, tasks }
     }
 
-    fn is_open(&self) -> bool {
-        !self.requests.is_closed() && lock(&self.waiting).is_some()
+    fn is_usable(&self) -> bool {
+        let is_silent = lock(&self.silent_since).is_some_and(|at| at.elapsed() >= SILENCE_MAX);
+        !self.requests.is_closed() && lock(&self.waiting).is_some() && !is_silent
     }
 }
 
@@ -163,7 +173,7 @@ impl Tcp {
 
     async fn connection(&self) -> Result<Arc<Connection>, TransportError> {
         let mut current = self.connection.lock().await;
-        if let Some(open) = current.as_ref().filter(|connection| connection.is_open()) {
+        if let Some(open) = current.as_ref().filter(|connection| connection.is_usable()) {
             return Ok(Arc::clone(open));
         }
         let connection = Connection::new(super::connect(&self.address).await?);
@@ -182,6 +192,7 @@ impl Tcp {
             lock(&connection.waiting).as_mut().map(|waiting| waiting.insert(id, caller));
         registered.ok_or_else(|| not_sent("The server closed the connection"))?;
         let _registration = Registration(&connection.waiting, id);
+        lock(&connection.silent_since).get_or_insert_with(tokio::time::Instant::now);
         let queued = timeout_at(deadline, connection.requests.send(frame)).await;
         queued
             .map_err(not_sent_in_time)?
@@ -210,5 +221,9 @@ impl Transport for Tcp {
 
     fn sleep_up_to(&self, limit: Duration) -> BoxFuture<'_, ()> {
         super::sleep_up_to(limit)
+    }
+
+    fn sleep(&self, time: Duration) -> Option<BoxFuture<'_, ()>> {
+        Some(Box::pin(tokio::time::sleep(super::real(time))))
     }
 }

@@ -4,6 +4,7 @@
 
 mod calls;
 mod others;
+mod slow;
 mod sockets;
 mod specification;
 
