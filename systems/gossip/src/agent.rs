@@ -8,11 +8,12 @@ use std::time::{self, Duration};
 use std::{io, thread};
 
 use squall_cluster::out::remark;
-use squall_cluster::{lock, stop};
+use squall_cluster::{Failure, lock, stop};
 use squall_node::Instant;
 use squall_swim::{Claim, Config, Identity, Output, State, Swim};
 use tokio::sync::broadcast;
 
+use crate::rival::Rival;
 use crate::wire::{Endpoint, Keys, Rejection};
 
 /// Maximum size of a datagram. A longer one is cut off, and so fails authentication.
@@ -53,6 +54,7 @@ pub(crate) struct AgentState {
     /// The number of packets sent to each address. Only a local agent counts them.
     pub(crate) sent: BTreeMap<Arc<str>, u64>,
     warned: Option<time::Instant>,
+    rival: Rival,
 }
 
 impl AgentState {
@@ -68,7 +70,8 @@ impl Agent {
     pub(crate) fn new(identity: Identity, socket: UdpSocket, keys: Keys, is_local: bool) -> Self {
         let seed = RandomState::new().hash_one(identity.name());
         let swim = Swim::new(identity.clone(), Config::default(), seed, Instant(0));
-        let state = AgentState { swim, deaf_to: Vec::new(), sent: BTreeMap::new(), warned: None };
+        let (deaf_to, sent, warned, rival) = Default::default();
+        let state = AgentState { swim, deaf_to, sent, warned, rival };
         let (changes, started) = (broadcast::Sender::new(CHANGES_MAX), time::Instant::now());
         Self { identity, state: Mutex::new(state), changes, socket, keys, started, is_local }
     }
@@ -101,9 +104,17 @@ impl Agent {
         });
     }
 
-    /// Runs until a stop is requested, and then leaves the group.
-    pub(crate) fn run(&self) -> io::Result<()> {
-        self.run_until(stop::is_asked)?;
+    /// Runs until a stop is requested, and then leaves the group. Fails if another agent keeps the
+    /// name.
+    pub(crate) fn run(&self) -> Result<(), Failure> {
+        self.run_until(|| stop::is_asked() || lock(&self.state).rival.winner().is_some())?;
+        // Announcing a departure would remove the other agent too.
+        if let Some(other) = lock(&self.state).rival.winner() {
+            return Err(Failure::configuration(format!(
+                "the agent at {other} is also named {}; give this one another --me",
+                self.identity.name()
+            )));
+        }
         // A local group stops as a whole, so nobody would be left to tell.
         if !self.is_local {
             lock(&self.state).swim.leave();
@@ -175,9 +186,10 @@ impl Agent {
                 // This fails if there is no subscriber.
                 self.changes.send(claim).ok();
             }
-            Output::Refuted(Claim { member, state: State::Alive, .. })
+            Output::Refuted(Claim { member, state: State::Alive, incarnation, .. })
                 if member != self.identity =>
             {
+                state.rival.observe(&self.identity, &member, incarnation, self.started.elapsed());
                 let other = member.address().split('/').next().unwrap_or_default();
                 state
                     .warn(&format!("{me} was last seen at {other}; do two agents have this name?"));

@@ -5,6 +5,7 @@ mod agent;
 mod api;
 mod args;
 mod local;
+mod rival;
 mod wire;
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
