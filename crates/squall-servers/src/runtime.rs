@@ -14,6 +14,7 @@ use squall_clients::Abilities;
 use squall_machines::{Change, Exit, Launch, Links, Machines, Status};
 use squall_node::ActorId;
 use squall_terminal::exit::Failure;
+use squall_terminal::out::{plain, remark};
 use squall_workload::Workload;
 use squall_world::{Finding, Line, Output, Plan};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -151,7 +152,7 @@ impl Cluster {
                     if is_job_done(setting, &exit) {
                         self.finished.insert(exit.node);
                     } else if running[exit.node].take_if(|it| *it == exit.incarnation).is_some() {
-                        self.report(&exit, &mailboxes[exit.node]).await;
+                        self.report(setting, &exit, &mailboxes[exit.node]).await;
                     }
                 }
                 _ = ticks.tick() => mailboxes.iter().for_each(Mailbox::ring),
@@ -175,11 +176,18 @@ impl Cluster {
     }
 
     /// Reports that a server has exited on its own, and kills the rest of its node.
-    async fn report(&self, exit: &Exit, mailbox: &Mailbox) {
+    async fn report(&self, setting: &Setting, exit: &Exit, mailbox: &Mailbox) {
         self.machines.change(exit.node, Change::Kill { loses_power: false }).await;
         self.machines.save_log(exit.node);
         let node = &self.machines.nodes()[exit.node];
         let what = format!("the server exited unexpectedly: {}", exit.status);
+        // Such a run has no end at which to report it, and its clients see only closed connections.
+        if setting.knob.keep_ports {
+            let log = tail(&node.log);
+            let lines: Vec<_> = log.lines().map(|line| format!("\n  {}", plain(line))).collect();
+            let (name, status) = (&node.machine.name, &exit.status);
+            remark(&format!("squall: {name} has crashed ({status}):{}", lines.concat()));
+        }
         let help = "read the end of its log above; the rest is in node-logs";
         let found = finding("SQ06", node.machine.name.clone(), what, tail(&node.log), help);
         let (actor, status) = (actor(exit.node), exit.status.to_string());
