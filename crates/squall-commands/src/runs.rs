@@ -38,9 +38,10 @@ pub(crate) fn all(store: &Path) -> Vec<Run> {
     runs
 }
 
-/// Excludes symlinks, which point to runs that are already listed.
+/// Excludes symlinks and copies of them, since their runs are already listed.
 fn is_folder(entry: &fs::DirEntry) -> bool {
-    entry.file_type().is_ok_and(|kind| kind.is_dir())
+    let is_link = entry.path().file_stem().is_some_and(|it| it == "latest" || it == "current");
+    !is_link && entry.file_type().is_ok_and(|kind| kind.is_dir())
 }
 
 impl Run {

@@ -191,10 +191,23 @@ fn point(link: &Path, target: &Path) -> io::Result<()> {
     let mut fresh = link.as_os_str().to_owned();
     fresh.push(format!(".{}", std::process::id()));
     let fresh = PathBuf::from(fresh);
+    set_aside_copy(link)?;
     std::os::unix::fs::symlink(target, &fresh)?;
     fs::rename(&fresh, link).inspect_err(|_| {
         fs::remove_file(&fresh).ok();
     })
+}
+
+/// Archives and CI artifacts turn a link into a copy of its run. It is renamed rather than removed,
+/// since it may be the only copy.
+#[cfg(unix)]
+fn set_aside_copy(link: &Path) -> io::Result<()> {
+    if !link.symlink_metadata().is_ok_and(|data| data.is_dir()) {
+        return Ok(());
+    }
+    let mut names = (1..u32::MAX).map(|number| link.with_extension(format!("copy-{number}")));
+    let free = names.find(|name| name.symlink_metadata().is_err());
+    fs::rename(link, free.ok_or(io::ErrorKind::AlreadyExists)?)
 }
 
 /// On platforms without symbolic links, writes the target's path to a regular file.
