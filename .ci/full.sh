@@ -109,6 +109,26 @@ step_cases() {
   PYTHONPATH=$PYTHONPATH:$tools/glide "$xtask" cases
 }
 
+# Two sequences of a careless operator's steps for each replicated system.
+step_operations() {
+  has_namespaces || return 0
+  use_release_build
+  PYTHONPATH=$PYTHONPATH:$tools/boto3 python3 tests/operations/careless.py "$squall" --seeds 0..2 \
+    --jobs 2
+}
+
+# The complexity of each Redis command, and the memory of the balancer's cache.
+step_limits() {
+  use_release_build
+  python3 tests/limits/complexity.py "$squall"
+  python3 tests/limits/cache_memory.py "$squall"
+}
+
+step_nginx() {
+  use_release_build
+  python3 tests/proxy/nginx.py "$squall"
+}
+
 # Builds the wheel, the npm package and the archive, and completes a lesson with each.
 step_packages() {
   use_release_build

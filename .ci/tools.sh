@@ -60,11 +60,15 @@ install_tools() {
 install_full_tools() {
   debian_packages strace:strace valgrind:valgrind json_pp:perl iptables:iptables dockerd:docker.io \
     docker-compose:docker-compose etcd:etcd-server '/usr/lib/postgresql/*/bin/initdb:postgresql'
-  # Unpack promtool instead of installing its package, which would start a server.
-  PATH=$PATH:$tools/prometheus/usr/bin
-  if ! command -v promtool >/dev/null; then
-    as_root apt-get update -qq
-    (cd "$scratch" && apt-get download -qq prometheus)
-    dpkg -x "$scratch"/prometheus_*.deb "$tools/prometheus"
-  fi
+  unpacked_package prometheus usr/bin promtool
+  unpacked_package nginx usr/sbin nginx
+}
+
+# unpacked_package PACKAGE DIRECTORY PROGRAM: installing the package would start a server.
+unpacked_package() {
+  PATH=$PATH:$tools/$1/$2
+  command -v "$3" >/dev/null && return
+  as_root apt-get update -qq
+  (cd "$scratch" && apt-get download -qq "$1")
+  dpkg -x "$scratch/$1"_*.deb "$tools/$1"
 }
