@@ -44,6 +44,27 @@ groups:
         annotations:
           summary: "{{ $labels.follower }} of {{ $labels.job }} lacks {{ $value }} committed entries"
 
+      - alert: SquallReplicasDiverged
+        expr: squall_diverged == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The state of {{ $labels.instance }} differs from that of other members"
+
+      # An unknown figure is -1, so it fires too.
+      - alert: SquallFilesRedundancyLow
+        expr: min by (job) (squall_files_disks_may_fail) < 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Another failed disk in {{ $labels.job }} may lose files"
+
+      - alert: SquallFilesLost
+        expr: max by (job) (squall_files_lost_extents) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} has unreadable files; /_squall/status names them"
+
       - alert: SquallDiskFull
         expr: squall_disk_available_bytes < 0.1 * squall_disk_size_bytes
         for: 30s

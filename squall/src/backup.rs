@@ -12,7 +12,7 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::{grouped, say, shell_word};
 
 use crate::cli::{BackupArgs, RestoreArgs, StoreArgs};
-use crate::systems::SYSTEMS;
+use crate::systems::{RESCUERS, SYSTEMS};
 
 /// Writes the backup under a temporary name, and renames it once it is complete and durable.
 pub(crate) fn save(args: &BackupArgs) -> Result<u8, Failure> {
@@ -41,9 +41,11 @@ pub(crate) fn save(args: &BackupArgs) -> Result<u8, Failure> {
 fn write(args: &BackupArgs, path: &Path) -> Result<(String, &'static str), Failure> {
     let (at, StoreArgs { passwords, tls, tls_ca }) =
         (args.at.as_deref().unwrap_or_default(), &args.store);
-    let (system, bytes) = match (&args.data, args.members_tls.load()?) {
-        (Some(data), _) => operations::save_stopped(SYSTEMS, data, path)?,
-        (None, security @ Some(_)) => {
+    let (system, bytes) = match (&args.data[..], args.members_tls.load()?) {
+        (data @ [_, ..], _) => {
+            operations::save_survivors(SYSTEMS, RESCUERS, data, args.skip_lost, path)?
+        }
+        ([], security @ Some(_)) => {
             operations::save(SYSTEMS, Session::connect(at, security)?, path)?
         }
         _ if passwords.is_some() || *tls || tls_ca.is_some() => return export(args, at, path),

@@ -1,6 +1,6 @@
 //! The registry of systems.
 
-use squall_cluster::{Descriptor, Failure, RunArgs};
+use squall_cluster::{Descriptor, Failure, RescueContents, RunArgs};
 
 /// The replicated systems, which share their flags.
 pub(crate) static SYSTEMS: &[&Descriptor] = &[
@@ -11,6 +11,9 @@ pub(crate) static SYSTEMS: &[&Descriptor] = &[
     &squall_raft_kv::DESCRIPTOR,
     &squall_store::DESCRIPTOR,
 ];
+
+/// The systems that keep data outside their replicated state, and how to read it from survivors.
+pub(crate) static RESCUERS: &[(&str, RescueContents)] = &[("files", squall_files::rescue)];
 
 /// The systems without replicated state, each with its own flags.
 #[derive(Debug, clap::Subcommand)]

@@ -147,6 +147,12 @@ pub struct RunArgs {
     /// file, one per line.
     #[arg(long, value_name = "FILE", requires = "passwords", help_heading = "Single member")]
     pub(crate) jwt_secrets: Option<PathBuf>,
+    /// Require this audience (aud) in every token [default: chat, or none at all].
+    #[arg(long, value_name = "NAME", requires = "jwt_secrets", help_heading = "Single member")]
+    pub(crate) jwt_audience: Option<String>,
+    /// Require this issuer (iss) in every token [default: any].
+    #[arg(long, value_name = "NAME", requires = "jwt_secrets", help_heading = "Single member")]
+    pub(crate) jwt_issuer: Option<String>,
     /// Use TLS for client connections, with the certificate in this PEM file.
     #[arg(
         long,

@@ -17,11 +17,15 @@ pub use members::ask::{Invocation, Request, RequestOutcome, WebRequest};
 pub use members::cluster::Cluster;
 pub use members::{Launch, load, lock};
 pub use run::addresses::{address, listen};
-pub use run::entry::passwords;
+pub use run::entry::{RequiredClaims, passwords};
 pub use run::member::serve_failure;
+pub use run::monitoring::health_routes;
 pub use run::run;
 pub use run::stateless::{ChildArgs, PageArgs, Profile, Reserved, supervise};
 pub use squall_terminal::exit::Failure;
 pub use squall_terminal::{out, stop};
 pub use squall_web::client::Client;
-pub use system::{ClientProfile, Contents, Descriptor, Door, Panel, RestoreContents, Serve, Start};
+pub use system::{
+    ClientProfile, Contents, Descriptor, Door, Gauge, Panel, RescueContents, RestoreContents,
+    Serve, Start, Survivors,
+};

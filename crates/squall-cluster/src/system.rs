@@ -3,10 +3,11 @@
 use std::fmt::Debug;
 use std::io;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use serde_json::Value;
+use squall_node::Disk;
 use squall_page::words::Function;
 use squall_replica::groups::Layout;
 use squall_tcp::{Handle, Options};
@@ -92,10 +93,25 @@ pub trait Contents: Debug + Send + Sync {
     /// Fails if the cluster is unavailable.
     fn depend_on(&self, member: usize) -> io::Result<bool>;
 
+    /// Describes the work that remains before the member at this position can be removed, or
+    /// returns `None` if there is none. `name` is the member's name.
+    ///
+    /// # Errors
+    /// Fails if the cluster is unavailable.
+    fn removal_progress(&self, member: usize, name: &str) -> io::Result<Option<String>> {
+        Ok(self.depend_on(member)?.then(|| format!("moving data away from {name}")))
+    }
+
+    /// Returns further metrics. This may block for a few seconds.
+    fn gauges(&self) -> Vec<Gauge> {
+        Vec::new()
+    }
+
     /// Passes the records of a complete backup to `out`.
     ///
     /// # Errors
-    /// Fails if `out` does, or if some data cannot be read.
+    /// Fails if `out` does, or if some data cannot be read. With [`io::ErrorKind::InvalidData`],
+    /// the backup is not tried again.
     fn export(&self, out: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()>;
 }
 
@@ -106,6 +122,48 @@ pub type RestoreContents = fn(
     &Path,
     (usize, usize),
 ) -> io::Result<(Vec<u8>, u64)>;
+
+/// A Prometheus gauge.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Gauge {
+    /// The metric's full name.
+    pub name: &'static str,
+    /// Its description.
+    pub help: &'static str,
+    /// Its current value.
+    pub value: i64,
+}
+
+impl Gauge {
+    /// Creates a gauge.
+    #[must_use]
+    pub const fn new(name: &'static str, help: &'static str, value: i64) -> Self {
+        Self { name, help, value }
+    }
+}
+
+/// The stopped members from which [`Contents`] are rescued.
+#[non_exhaustive]
+pub struct Survivors<'s> {
+    /// The files of the member with the latest replicated state, and the prefix of their names.
+    pub disk: &'s mut dyn Disk,
+    /// See `disk`.
+    pub prefix: &'s str,
+    /// The directories of all of them.
+    pub directories: &'s [PathBuf],
+}
+
+impl Debug for Survivors<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Survivors").field("directories", &self.directories).finish_non_exhaustive()
+    }
+}
+
+/// Like [`Contents::export`], but reads stopped members. Returns the names of the files that it had
+/// to omit.
+pub type RescueContents =
+    fn(Survivors<'_>, &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<Vec<String>>;
 
 /// A system's own section of the page. It replaces the table of responses and the request form.
 #[derive(Clone, Copy, Debug)]

@@ -4,9 +4,13 @@ use alloc::vec::Vec;
 
 use crate::ActorId;
 
-/// The feature level of this version. Versions at level 0 cannot read the log entries of scripts,
-/// membership changes and the other features of level 1.
-pub const FEATURE_LEVEL: u32 = 1;
+/// The feature level of this version.
+///
+/// | level | adds |
+/// |---|---|
+/// | 1 | the log entries of scripts, membership changes and further Redis commands |
+/// | 2 | the log entry that follows a restore; heartbeats and state digests between members |
+pub const FEATURE_LEVEL: u32 = 2;
 
 /// The state of a cluster's member list. Members are only ever appended to the list, so an ID is
 /// never reused.

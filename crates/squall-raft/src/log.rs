@@ -39,6 +39,8 @@ pub(crate) struct Log {
     /// Whether the disk was too full for [`Log::replace`] and still holds the old entries. The
     /// in-memory log is then empty, and a restart detects that they do not match the snapshot.
     is_unreplaced: bool,
+    /// The last command that was read from disk when the log was opened.
+    pub(crate) last_loaded_command: Option<Entry>,
 }
 
 impl Log {
@@ -103,6 +105,7 @@ impl Log {
             sizes: VecDeque::new(),
             members: [(snapshot.last.index, snapshot.members.clone())].into(),
             is_unreplaced: false,
+            last_loaded_command: None,
         }
     }
 
@@ -235,6 +238,8 @@ impl Log {
             while self.recent_bytes > RECENT_BYTES_MAX && self.recent.len() > 1 {
                 self.release_oldest();
             }
+        } else if entry.kind == Kind::Command {
+            self.last_loaded_command = Some(entry);
         }
         Ok(())
     }

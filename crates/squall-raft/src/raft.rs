@@ -457,6 +457,11 @@ impl Raft {
         self.log.read(cx.disk(), from, self.log.last().index, bytes)
     }
 
+    /// Takes the last command that the log on disk held when this member was opened.
+    pub const fn take_last_loaded_command(&mut self) -> Option<Entry> {
+        self.log.last_loaded_command.take()
+    }
+
     /// Returns each follower with the number of committed entries that it is not known to have.
     /// Empty unless this member leads.
     #[must_use]

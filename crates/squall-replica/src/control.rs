@@ -8,6 +8,7 @@ pub use squall_raft::archive;
 pub use squall_raft::{EntryId, Index, Members, Term};
 
 pub use crate::record::restored_entry;
+pub use crate::replay::replay;
 
 /// The bytes that precede the state in the snapshot of a group that has had no clients.
 pub const EMPTY_SNAPSHOT_HEADER: [u8; 16] = [0; 16];
@@ -74,4 +75,33 @@ pub struct GroupStatus {
     pub members: Option<Members>,
     /// If this member leads, each follower with the number of entries that it lacks.
     pub lags: Vec<(ActorId, u64)>,
+}
+
+/// A request for the condition of a member's replicas, and the place for its response. The first
+/// one makes the member compute digests of its states, and each continues that work briefly.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Inspection {
+    /// Whether the node has responded.
+    pub is_running: bool,
+    /// Whether a replica is recovering from a lost disk, and so cannot vote.
+    pub is_recovering: bool,
+    /// The approximate memory of all states.
+    pub state_bytes: usize,
+    /// The latest digests of each replica.
+    pub digests: Vec<Digest>,
+    /// Whether a digest is incomplete, so that the next inspection should follow soon.
+    pub is_hashing: bool,
+}
+
+/// A hash of one replica's state. All replicas of a group have the same value at the same index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Digest {
+    /// The group, or 0 if there is only one.
+    pub group: u16,
+    /// The last entry that the state reflects.
+    pub index: u64,
+    /// The hash.
+    pub value: u64,
 }

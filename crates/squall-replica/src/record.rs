@@ -64,6 +64,8 @@ pub(crate) enum Event<C> {
     MemberList(u64, Vec<u8>),
     /// The earlier entries come from a backup, so their clients and members no longer exist.
     Restored,
+    /// The wall clock of a restored group's first leader, in microseconds since the Unix epoch.
+    Resumed(u64),
 }
 
 /// Clients that have disconnected from a member.
@@ -96,6 +98,7 @@ const MEMBER_LIST: u8 = 4;
 const RESTORED: u8 = 5;
 /// Precedes a complete record that members at feature level 0 must not apply.
 const GUARDED: u8 = 6;
+const RESUMED: u8 = 7;
 
 /// A client request that a member forwards to the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -210,6 +213,11 @@ impl<C: Wire> Record<C> {
                 put_bytes(&mut out, list);
             }
             Event::Restored => return restored_entry(),
+            Event::Resumed(unix_us) => {
+                out.push(RESUMED);
+                put_u64(&mut out, self.time_ms);
+                put_u64(&mut out, *unix_us);
+            }
         }
         out
     }
@@ -238,6 +246,7 @@ impl<C: Wire> Record<C> {
             DEPARTURE => Event::Departure(Departure::decode(&mut from)?),
             MEMBER_LIST => Event::MemberList(from.u64()?, from.bytes()?.to_vec()),
             RESTORED => Event::Restored,
+            RESUMED => Event::Resumed(from.u64()?),
             _ => {
                 return Err(WireError::Malformed(
                     "the entry was written by a newer version".into(),

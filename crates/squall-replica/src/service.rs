@@ -45,9 +45,9 @@ pub trait Service {
         None
     }
 
-    /// Called for each request while some member is below the current
-    /// [feature level](squall_node::FEATURE_LEVEL). May replace the request with an equivalent one
-    /// that those members support.
+    /// Called for each request while some member is below
+    /// [feature level](squall_node::FEATURE_LEVEL) 1. May replace the request with an equivalent
+    /// one that those members support.
     ///
     /// # Errors
     /// Returns a refusal for the client if there is no such request.

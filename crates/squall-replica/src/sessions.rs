@@ -193,6 +193,7 @@ impl<S: State> Sessions<S> {
                 (self.clients, self.waits) = (Recent::new(), Recent::new());
                 self.member_list = (0, Vec::new());
             }
+            Event::Resumed(unix_us) => self.state.resume(at, *unix_us),
         }
         Outcome::Old
     }

@@ -1,5 +1,6 @@
 //! The interface of a replicated state machine.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -36,6 +37,25 @@ pub struct Evaluation {
     pub may_free_space: bool,
 }
 
+/// The result of [`State::begin_evaluation`] for a command of type `C`.
+#[non_exhaustive]
+pub enum Progress<C> {
+    /// The evaluation is complete, and has replaced the command.
+    Done(Evaluation),
+    /// The evaluation continues in the background. The function returns the new command once it is
+    /// complete, and never blocks.
+    Running(Box<dyn FnMut() -> Option<(C, Evaluation)> + Send + Sync>),
+}
+
+impl<C> core::fmt::Debug for Progress<C> {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        match self {
+            Self::Done(evaluation) => evaluation.fmt(f),
+            Self::Running(_) => f.write_str("Running"),
+        }
+    }
+}
+
 /// Returns the error for a command or query that had no effect and should be retried once the state
 /// changes. The client also receives it if the request times out.
 #[must_use]
@@ -69,6 +89,9 @@ pub trait State: Sized {
     /// Whether a read must reflect every deadline that passed before it began. If so, it waits for
     /// any pending [`State::tick`].
     const READS_ON_TIME: bool = false;
+
+    /// Whether members compare the output of [`State::canonical_from`] to detect divergence.
+    const IS_COMPARABLE: bool = false;
 
     /// Applies a command.
     ///
@@ -122,6 +145,16 @@ pub trait State: Sized {
         Evaluation::default()
     }
 
+    /// Like [`State::evaluate`], but may continue in the background so that the leader stays
+    /// responsive. Other commands wait until it is complete.
+    fn begin_evaluation(
+        &self,
+        at: Applied,
+        command: &mut Self::Command,
+    ) -> Progress<Self::Command> {
+        Progress::Done(self.evaluate(at, command))
+    }
+
     /// Returns a cheap copy of the state, to which the leader applies uncommitted entries.
     fn fork(&self) -> Option<Self> {
         None
@@ -147,6 +180,11 @@ pub trait State: Sized {
 
     /// Handles an expired deadline, and advances or clears it.
     fn tick(&mut self, _at: Applied) {}
+
+    /// Called at least once after a restore from a backup, before any command or query, with the
+    /// leader's wall clock in microseconds since the Unix epoch. The group clock has stood still
+    /// since the backup, and the original group may have used any later log index.
+    fn resume(&mut self, _at: Applied, _unix_us: u64) {}
 
     /// Called when a client that sent commands has disconnected, or its member has been silent for
     /// too long. It may be called twice for one client, and not at all for single-request clients
@@ -206,6 +244,17 @@ pub trait State: Sized {
         debug_assert!(cursor == 0, "the default implementation writes the snapshot in one call");
         Self::snapshot(view, sink);
         None
+    }
+
+    /// Like [`State::snapshot_from`], but for a state that [is comparable](State::IS_COMPARABLE).
+    /// Members that have applied the same entries must write the same pieces, whichever version
+    /// applied them and whichever snapshot they started from.
+    fn canonical_from(
+        view: &mut Self::View,
+        cursor: u64,
+        sink: &mut dyn FnMut(&[u8]),
+    ) -> Option<u64> {
+        Self::snapshot_from(view, cursor, sink)
     }
 
     /// Reads the next part of a snapshot into `state`, which is the initial state if `cursor` is 0.

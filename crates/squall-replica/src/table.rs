@@ -1,9 +1,15 @@
 //! An ordered copy-on-write map.
 
+mod span;
+mod spine;
+
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::cmp::Ordering;
+
+pub use self::span::Span;
+use self::spine::Spine;
 
 /// Maximum number of entries in a leaf, which is the unit of copying.
 const LEAF_MAX: usize = 128;
@@ -17,7 +23,7 @@ const LEAF_MAX: usize = 128;
 /// - Each leaf's first key is stored next to it, so a search visits only one leaf.
 #[derive(Debug)]
 pub struct Table<K, V> {
-    leaves: Arc<Vec<(K, Leaf<K, V>)>>,
+    leaves: Spine<(K, Leaf<K, V>)>,
     len: usize,
 }
 
@@ -47,7 +53,7 @@ impl<K, V> Table<K, V> {
 
     /// Iterates over the entries in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = &(K, V)> {
-        self.leaves.iter().flat_map(|(_, leaf)| leaf.iter())
+        self.leaves.iter_from(0).flat_map(|(_, leaf)| leaf.iter())
     }
 
     /// Returns the entry at `cursor` and the cursor of the next one. The first cursor is 0. A
@@ -75,10 +81,8 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     /// it still needs. Afterwards, only [`Table::at`] may be used on this table.
     pub fn release(&mut self, cursor: u64) {
         let (next, place) = places(cursor);
-        if let Some(done) = next.checked_sub(1).filter(|_| place == 0)
-            && let Some((_, leaf)) = Arc::make_mut(&mut self.leaves).get_mut(done)
-        {
-            *leaf = Arc::default();
+        if place == 0 && (1..=self.leaves.len()).contains(&next) {
+            self.leaves[next - 1].1 = Arc::default();
         }
     }
 
@@ -98,7 +102,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     {
         let at = self.leaf_of(key)?;
         let place = search(&self.leaves[at].1, key).ok()?;
-        Some(&mut Arc::make_mut(&mut Arc::make_mut(&mut self.leaves)[at].1)[place].1)
+        Some(&mut Arc::make_mut(&mut self.leaves[at].1)[place].1)
     }
 
     /// Iterates over the entries in ascending order, starting at `key`.
@@ -114,7 +118,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
             let (Ok(place) | Err(place)) = search(leaf, key);
             place
         });
-        self.leaves[first..].iter().flat_map(|(_, leaf)| leaf.iter()).skip(before)
+        self.leaves.iter_from(first).flat_map(|(_, leaf)| leaf.iter()).skip(before)
     }
 
     /// Inserts an entry, and returns the entry that it replaces, if any.
@@ -125,12 +129,13 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     }
 
     fn put(&mut self, (at, found): Spot, key: K, value: V) -> Option<(K, V)> {
-        let leaves = Arc::make_mut(&mut self.leaves);
-        let Some((first, leaf)) = leaves.get_mut(at) else {
-            leaves.push((key.clone(), Arc::new([(key, value)].into())));
+        let leaves = &mut self.leaves;
+        if self.len == 0 {
+            leaves.insert(0, (key.clone(), Arc::new([(key, value)].into())));
             self.len = 1;
             return None;
-        };
+        }
+        let (first, leaf) = &mut leaves[at];
         let (Ok(place) | Err(place)) = found;
         if place == 0 {
             *first = key.clone();
@@ -164,7 +169,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     {
         let at = self.leaf_of(key)?;
         let place = search(&self.leaves[at].1, key).ok()?;
-        let leaves = Arc::make_mut(&mut self.leaves);
+        let leaves = &mut self.leaves;
         let (first, leaf) = &mut leaves[at];
         let leaf = Arc::make_mut(leaf);
         let entry = leaf.remove(place);
@@ -212,11 +217,12 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
     fn spot(&self, number: u64, order: impl Fn(&K) -> Ordering) -> Spot {
         let order = |key: &K| key.number().cmp(&number).then_with(|| order(key));
         let guess = share(number, u64::MAX, self.leaves.len());
-        let at = gallop(&self.leaves, guess, |(first, _)| order(first).is_le()).saturating_sub(1);
+        let is_before = |at| self.leaves.get(at).is_some_and(|(first, _)| order(first).is_le());
+        let at = gallop(guess, is_before).saturating_sub(1);
         let Some((first, leaf)) = self.leaves.get(at) else { return (0, Err(0)) };
         let end = self.leaves.get(at + 1).map_or(u64::MAX, |(next, _)| next.number());
         let guess = share(number.saturating_sub(first.number()), end - first.number(), leaf.len());
-        let place = gallop(leaf, guess, |(key, _)| order(key).is_lt());
+        let place = gallop(guess, |at| leaf.get(at).is_some_and(|(key, _)| order(key).is_lt()));
         let is_there = leaf.get(place).is_some_and(|(key, _)| order(key).is_eq());
         (at, if is_there { Ok(place) } else { Err(place) })
     }
@@ -228,18 +234,23 @@ fn share(part: u64, whole: u64, count: usize) -> usize {
     usize::try_from(part / step.max(1)).unwrap_or(count).min(count)
 }
 
-/// Returns the partition point, in time logarithmic in its distance from `guess`.
-fn gallop<T>(items: &[T], guess: usize, is_before: impl Fn(&T) -> bool) -> usize {
+/// Returns the first position that is not `is_before`, in time logarithmic in its distance from
+/// `guess`.
+fn gallop(guess: usize, is_before: impl Fn(usize) -> bool) -> usize {
     let (mut low, mut high, mut step) = (guess, guess, 1);
-    while items.get(high).is_some_and(&is_before) {
-        (low, high, step) = (high + 1, (high + step).min(items.len()), 2 * step);
+    while is_before(high) {
+        (low, high, step) = (high + 1, high + step, 2 * step);
     }
     if high == guess {
-        while low > 0 && !is_before(&items[low - 1]) {
+        while low > 0 && !is_before(low - 1) {
             (high, low, step) = (low - 1, low.saturating_sub(step), 2 * step);
         }
     }
-    low + items[low..high].partition_point(is_before)
+    while low < high {
+        let middle = low.midpoint(high);
+        (low, high) = if is_before(middle) { (middle + 1, high) } else { (low, middle) };
+    }
+    low
 }
 
 fn search<K: Borrow<Q>, V, Q: Ord + ?Sized>(leaf: &[(K, V)], key: &Q) -> Result<usize, usize> {
@@ -248,13 +259,13 @@ fn search<K: Borrow<Q>, V, Q: Ord + ?Sized>(leaf: &[(K, V)], key: &Q) -> Result<
 
 impl<K, V> Clone for Table<K, V> {
     fn clone(&self) -> Self {
-        Self { leaves: Arc::clone(&self.leaves), len: self.len }
+        Self { leaves: self.leaves.clone(), len: self.len }
     }
 }
 
 impl<K, V> Default for Table<K, V> {
     fn default() -> Self {
-        Self { leaves: Arc::default(), len: 0 }
+        Self { leaves: Spine::default(), len: 0 }
     }
 }
 

@@ -44,9 +44,25 @@ pub fn serve_web<N: Node, D: Door<Message = N::Message>>(
     stop: &AtomicBool,
     ready: impl FnOnce(Handle),
 ) -> Result<(), ServeError> {
+    serve_web_with_public(member, address, (routes, Router::new()), entry, stop, ready)
+}
+
+/// Like [`serve_web`], with a second router that needs no password, such as
+/// [`health_routes`](squall_cluster::health_routes).
+///
+/// # Errors
+/// See [`serve`].
+pub fn serve_web_with_public<N: Node, D: Door<Message = N::Message>>(
+    member: Member<N, D>,
+    address: SocketAddr,
+    routers: (Router, Router),
+    entry: Entry,
+    stop: &AtomicBool,
+    ready: impl FnOnce(Handle),
+) -> Result<(), ServeError> {
     let refused = |error: io::Error| ServeError::Address(address.to_string(), error);
     let listener = TcpListener::bind(address).map_err(refused)?;
-    let web = squall_web::start_api(listener, routes, Limits::default(), entry)?;
+    let web = squall_web::start_api_with_public(listener, routers, Limits::default(), entry)?;
     ready(member.handle());
     let ended = member.run(stop);
     // Any pending requests have already failed, because the member has stopped.

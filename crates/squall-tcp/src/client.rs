@@ -32,6 +32,8 @@ pub(crate) struct Client {
     pub(crate) ends: bool,
     /// Whether the node has been notified that the client will send no more requests.
     pub(crate) is_gone: bool,
+    /// Whether the client has been sent an announcement.
+    pub(crate) is_subscriber: bool,
     /// The last request for which the node was instructed not to block.
     pub(crate) last_nonblocking: u64,
     /// The ID of the latest request.
@@ -75,6 +77,7 @@ impl Client {
             is_late: false,
             ends: false,
             is_gone: false,
+            is_subscriber: false,
             last_nonblocking: asked,
             asked,
             open: VecDeque::new(),

@@ -9,6 +9,8 @@ use rustls::Connection as Tls;
 const ENCRYPTED_BYTES: usize = 64 << 10;
 /// Maximum number of bytes read from one connection before the others get their turn.
 const TURN_BYTES_MAX: usize = 128 << 10;
+/// The capacity above which [`Connection::compact`] shrinks the output buffer.
+const IDLE_OUTPUT_BYTES_MAX: usize = 256 << 10;
 /// Maximum number of bytes per read call.
 pub(crate) const READ_BYTES: usize = 64 << 10;
 
@@ -123,6 +125,13 @@ impl Connection {
     pub(crate) fn waiting(&self) -> usize {
         let encrypted = self.tls.as_ref().is_some_and(|tls| tls.wants_write());
         self.output.len() - self.written + usize::from(encrypted)
+    }
+
+    /// Frees the part of a large output buffer that has been sent.
+    pub(crate) fn compact(&mut self) {
+        if self.output.capacity() > IDLE_OUTPUT_BYTES_MAX && 2 * self.written >= self.output.len() {
+            self.output = self.output[std::mem::take(&mut self.written)..].to_vec();
+        }
     }
 
     /// Writes as much output as possible without blocking.

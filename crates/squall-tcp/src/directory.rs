@@ -12,21 +12,31 @@
 //! - The directory of a member that joins later is recorded in the member list, one per name.
 //!   Without a list, the first member admits it. The others accept it if it knows the group ID.
 //! - If no member has a group, there is nothing to recover, and an attempt to recover fails.
-//! - Members of different groups reject each other, and neither group is affected.
+//! - Members of different groups reject each other, and neither group is affected. The exception
+//!   is a founder that lost its disk and founded a second group: it stops when a member that was
+//!   added to the first one reaches it. To make that happen before it serves, a sole founder waits
+//!   briefly before it founds a group.
+//! - A restored directory only ever founds a new group.
 //!
 //! A stale copy of a member's data is as dangerous as no data. So each incarnation also gets a
 //! random ID, and every member records the latest one that it has seen from each peer. A member
-//! that does not recognize one of its own incarnation IDs has a stale copy. This goes undetected if
-//! all members that saw the later incarnations are down, or if the copy was made during the latest
-//! incarnation.
+//! that does not recognize one of its own incarnation IDs has a stale copy. A copy of a running
+//! member has the right ID, but an old *checkpoint number*, which grows about twice a second while
+//! the member writes. Detection needs a peer that saw the later incarnation or, without restarting
+//! since, the later checkpoint.
 
-use std::collections::BTreeSet;
+mod admission;
+mod fence;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use squall_disk::{DirectoryLock, FileDevice, LockError, Store};
 use squall_node::binary::put_u64;
 use squall_node::{Disk, DiskError, draw_key};
 
+pub(crate) use self::admission::Admission;
+pub(crate) use self::fence::{check_fence, fence};
 use crate::frame::{Hello, Notice};
 use crate::list::{MemberList, Stored};
 use crate::options::{Options, ServeError};
@@ -42,7 +52,7 @@ pub(crate) const FIRST_SYSTEM: &str = "raft-kv";
 /// The cell with the directory ID, and whether the directory replaces a lost one.
 const DISK: &str = "disk";
 /// The cell with the group ID, the members' directory IDs and the IDs of replaced directories.
-const GROUP: &str = "group";
+pub(crate) const GROUP: &str = "group";
 /// The cell with this directory's recent incarnation IDs and the latest one seen from each member.
 const LIVES: &str = "lives";
 /// The cell that extends `group` and `lives` to the members that `member` does not name. Each has
@@ -50,6 +60,8 @@ const LIVES: &str = "lives";
 const JOINED: &str = "joined";
 /// The cell with the ID of the backup that the directory was restored from.
 pub(crate) const ORIGIN: &str = "origin";
+/// The cell with the checkpoint number.
+pub(crate) const CHECKPOINT: &str = "checkpoint";
 /// Maximum number of incarnation IDs stored; the oldest are dropped.
 const LIVES_MAX: usize = 32;
 /// Maximum number of replaced directory IDs stored; the oldest are dropped.
@@ -73,19 +85,6 @@ pub(crate) fn take(data: &Path) -> Result<DirectoryLock, ServeError> {
     })
 }
 
-/// The decision on a peer that has sent a hello.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Admission {
-    /// The peer is accepted.
-    Heard,
-    /// The decision is deferred, because one side does not belong to a group yet.
-    Waits,
-    /// This member has the wrong data and must stop. The text explains how to fix it.
-    Mistaken(String),
-    /// The peer is rejected for the given reason.
-    Refused(String),
-}
-
 /// The identity of a member's data directory, and its records of the other members' directories.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Directory {
@@ -97,7 +96,16 @@ pub(crate) struct Directory {
     named: usize,
     /// Whether a member list decides which directories may join.
     has_list: bool,
+    /// The ID of the backup that the cluster was restored from, or 0.
     pub(crate) origin: u64,
+    /// The only group that this directory may join, or 0 if `--join` has not named one.
+    pub(crate) invited_by: u64,
+    /// Whether founding a group is postponed, so that former peers can object.
+    pub(crate) is_on_probation: bool,
+    /// The latest durable checkpoint number.
+    pub(crate) checkpoint: u64,
+    /// The highest checkpoint number that each peer's directory has reported, by directory ID.
+    checkpoints: BTreeMap<u64, u64>,
     pub(crate) number: u64,
     /// Whether this directory replaces a lost one.
     pub(crate) recovers: bool,
@@ -128,6 +136,7 @@ impl Directory {
     ) -> Result<(Store<FileDevice>, Self), ServeError> {
         let names: Vec<String> = options.members.iter().map(|peer| peer.name.clone()).collect();
         let me = options.me;
+        check_fence(&options.data)?;
         let mut store = Store::new(FileDevice::open(&options.data)?);
         let owner = store.get(IDENTITY)?;
         if let Some(system) = system {
@@ -167,17 +176,21 @@ impl Directory {
             me,
             named,
             has_list,
-            origin: numbers(store.get(ORIGIN)?).first().copied().unwrap_or(0),
+            origin: first_number(&mut store, ORIGIN)?,
+            invited_by: stored.cluster,
+            is_on_probation: false,
+            checkpoint: first_number(&mut store, CHECKPOINT)?,
+            checkpoints: BTreeMap::new(),
             lives: lives.to_vec(),
             heard,
             incarnation: 0,
         };
         directory.begin_life(&mut store)?;
-        if known < named {
-            directory.keep(&mut store)?;
-        }
-        if directory.group == 0 {
+        let is_ungrouped = directory.group == 0;
+        if is_ungrouped {
             directory.await_group(stored.disk, options.recovers)?;
+        }
+        if is_ungrouped || known < named {
             directory.keep(&mut store)?;
         }
         stored.list.iter().for_each(|list| directory.follow(list));
@@ -204,12 +217,37 @@ impl Directory {
             self.number = if chosen == 0 { new_disk_id() } else { chosen };
         }
         self.recovers |= recovers;
+        if self.recovers && self.origin != 0 {
+            return Err(ServeError::Foreign(format!(
+                "{} holds a restored backup, which can only start a new cluster. To replace a \
+                 lost disk, use --recover with an empty directory",
+                self.names[self.me]
+            )));
+        }
         if let Some(why) = self.has_nothing_to_recover() {
             return Err(ServeError::Foreign(why));
         }
         self.disks[self.me] = self.number;
+        self.is_on_probation = !self.has_list && (self.founders == 1 || self.origin != 0);
         self.maybe_found();
         Ok(())
+    }
+
+    /// Founds the group if it was only waiting for objections.
+    pub(crate) fn end_probation(&mut self) {
+        self.is_on_probation = false;
+        if self.group == 0 {
+            self.maybe_found();
+        }
+    }
+
+    /// Records the checkpoint number in a member's heartbeat.
+    pub(crate) fn record_checkpoint(&mut self, member: usize, checkpoint: u64) {
+        self.checkpoints.insert(self.disks[member], checkpoint);
+    }
+
+    fn checkpoint_of(&self, member: usize) -> u64 {
+        self.disks.get(member).and_then(|disk| self.checkpoints.get(disk)).map_or(0, |it| *it)
     }
 
     /// Adds the new members of a list, and the directories with which they joined.
@@ -241,6 +279,9 @@ impl Directory {
         store.put(DISK, &disk)?;
         if self.group == 0 {
             return Ok(());
+        }
+        if self.origin != 0 {
+            store.put(ORIGIN, &self.origin.to_le_bytes())?;
         }
         let mut group = Vec::new();
         let numbers = [&[self.group][..], &self.disks[..self.named], &self.replaced];
@@ -274,9 +315,9 @@ impl Directory {
             (0..self.founders).all(|at| at == self.me || self.ungrouped_members.contains(&at));
         (self.recovers && is_alone && !self.has_list).then(|| {
             format!(
-                "{} has nothing to recover, because no member belongs to a group yet; start it \
-                 without --recover. (If every member has lost its files, the data cannot be \
-                 recovered.)",
+                "{} has nothing to recover, because no member in --members belongs to a group. If \
+                 members were added later, replace --members with --join and the address of one \
+                 of them. For a new cluster, start it without --recover",
                 self.names[self.me]
             )
         })
@@ -285,7 +326,7 @@ impl Directory {
     /// Founds the group if this is the first member and all founders have connected.
     fn maybe_found(&mut self) {
         let is_founder = self.me == 0 && !self.recovers && !self.has_list;
-        if is_founder && !self.disks[..self.founders].contains(&0) {
+        if is_founder && !self.is_on_probation && !self.disks[..self.founders].contains(&0) {
             self.group = draw(DOMAIN_GROUP);
         }
     }
@@ -321,110 +362,13 @@ impl Directory {
             replaced: self.replaced.clone(),
             lives: self.lives.clone(),
             heard: self.heard.clone(),
-            notice: Notice { origin: self.origin, ..Notice::default() },
-        }
-    }
-
-    /// Decides whether to accept a peer, and updates the records from its hello. Changes must be
-    /// persisted before they are relied on.
-    pub(crate) fn greet(&mut self, hello: &Hello) -> Admission {
-        let (from, me) = (hello.from as usize, self.me);
-        let (their_name, our_name) = (&self.names[from], &self.names[me]);
-        let is_known = hello.disk == self.disks[from];
-        // 0 means that the peer has no directory on record for this member.
-        let their_disk_of_us = hello.disks.get(me).copied().unwrap_or(0);
-        if hello.to as usize != me {
-            return Admission::Refused(format!(
-                "{their_name} expected a different member at this address; check the addresses in \
-                 its --members"
-            ));
-        }
-        if self.group == 0 || hello.group == 0 {
-            return self.admit_ungrouped(hello, their_disk_of_us);
-        }
-        match (self.group, hello.group) {
-            (ours, theirs) if theirs != ours => Admission::Refused(format!(
-                "{their_name} and {our_name} have data from different groups; check their --data"
-            )),
-            _ if hello.replaced.contains(&self.number) => Admission::Mistaken(format!(
-                "{our_name} has outdated data: it has since recovered into another directory. \
-                 Start it with that directory, or with an empty one and --recover {our_name}"
-            )),
-            _ if their_disk_of_us == self.number
-                && is_forgotten(hello.heard.get(me), &self.lives, self.incarnation) =>
-            {
-                Admission::Mistaken(format!(
-                    "{our_name} has an old copy of its data: {their_name} has seen a newer \
-                     version, so acknowledged writes could be lost. Start it with its latest \
-                     data, or with an empty directory and --recover {our_name}"
-                ))
-            }
-            _ if is_known
-                && is_forgotten(self.heard.get(from), &hello.lives, hello.incarnation) =>
-            {
-                Admission::Refused(format!("{their_name} has an old copy of its data"))
-            }
-            _ if is_known => Admission::Heard,
-            // The peer knows the group ID, so another member has already admitted it.
-            _ if self.disks[from] == 0 => {
-                self.disks[from] = hello.disk;
-                Admission::Heard
-            }
-            _ if hello.recovers && !self.replaced.contains(&hello.disk) => {
-                self.replace(from, hello.disk);
-                Admission::Heard
-            }
-            _ => Admission::Refused(format!(
-                "{their_name} has outdated data: it has since recovered into another directory"
-            )),
-        }
-    }
-
-    /// Handles a hello when at least one side does not belong to a group yet.
-    fn admit_ungrouped(&mut self, hello: &Hello, their_disk_of_us: u64) -> Admission {
-        let (from, me) = (hello.from as usize, self.me);
-        let (their_name, our_name) = (&self.names[from], &self.names[me]);
-        let is_known = hello.disk == self.disks[from];
-        match (self.group, hello.group) {
-            (0, 0) if hello.notice.origin != self.origin => Admission::Refused(format!(
-                "{their_name} and {our_name} were not restored from the same backup"
-            )),
-            (0, 0) => {
-                self.ungrouped_members.insert(from);
-                // A peer that tries to recover in a new group will stop and restart, so do not
-                // record its directory.
-                self.disks[from] = if hello.recovers { 0 } else { hello.disk };
-                self.maybe_found();
-                let why = self.has_nothing_to_recover();
-                // Clear the flag, so that the next start does not try to recover again.
-                self.recovers &= why.is_none();
-                why.map_or(Admission::Waits, Admission::Mistaken)
-            }
-            (0, theirs) if their_disk_of_us == self.number || self.recovers => {
-                (self.group, self.disks) = (theirs, hello.disks.clone());
-                self.disks.resize(self.names.len(), 0);
-                self.replaced.clone_from(&hello.replaced);
-                self.replace(me, self.number);
-                Admission::Heard
-            }
-            // Wait for the first member to admit this one.
-            (0, _) if their_disk_of_us == 0 => Admission::Waits,
-            (0, _) => Admission::Mistaken(format!(
-                "{our_name} has lost its data: {their_name} has a different directory on record \
-                 for it. Check --data first. If the data is gone, start it with --recover \
-                 {our_name}, which restores its data from the other members. (If this is meant \
-                 to be a new group, {their_name} still has data from an old one.)"
-            )),
-            (_, 0) if is_known || hello.recovers => Admission::Waits,
-            (_, 0) if self.disks[from] == 0 => {
-                if me == 0 && !self.has_list {
-                    self.disks[from] = hello.disk;
-                }
-                Admission::Waits
-            }
-            _ => Admission::Refused(format!(
-                "{their_name} has lost its data, but was started without --recover"
-            )),
+            notice: Notice {
+                origin: self.origin,
+                recipient: self.names.get(to).cloned(),
+                checkpoint: Some(self.checkpoint),
+                recipient_checkpoint: Some(self.checkpoint_of(to)),
+                ..Notice::default()
+            },
         }
     }
 
@@ -484,17 +428,13 @@ fn numbers(cell: Option<Vec<u8>>) -> Vec<u64> {
     cell.as_chunks().0.iter().map(|number| u64::from_le_bytes(*number)).collect()
 }
 
-pub(crate) fn new_disk_id() -> u64 {
-    draw(DOMAIN_DISK)
+/// Returns the number at the start of a cell, or 0 if there is none.
+pub(crate) fn first_number(store: &mut Store<FileDevice>, cell: &str) -> Result<u64, DiskError> {
+    Ok(numbers(store.get(cell)?).first().copied().unwrap_or(0))
 }
 
-/// Returns whether the incarnation `heard` is missing from a directory's recent `lives`, which
-/// reveals a stale copy. Incarnations long before the current `incarnation` cannot be checked.
-fn is_forgotten(heard: Option<&(u64, u32)>, lives: &[u64], incarnation: u32) -> bool {
-    let Some(&(life, then)) = heard.filter(|(life, _)| *life != 0) else { return false };
-    // Leave a margin: an incarnation that crashed before it was counted still occupies a slot.
-    let is_recent = (incarnation.saturating_sub(then) as usize) < LIVES_MAX / 2;
-    !lives.is_empty() && is_recent && !lives.contains(&life)
+pub(crate) fn new_disk_id() -> u64 {
+    draw(DOMAIN_DISK)
 }
 
 /// Checks that the directory belongs to this system, or claims it if it is new.

@@ -13,6 +13,7 @@ use squall_node::{Form, Outgoing, WireError};
 use squall_wire::{FRAME_BYTES_MAX, read_frame};
 
 use crate::list::MemberList;
+use crate::roll_call::DiskCondition;
 
 const MAGIC: u64 = u64::from_le_bytes(*b"squalltc");
 /// The prefix of a frame that rejects a hello.
@@ -61,6 +62,16 @@ pub(crate) struct Hello {
 pub(crate) const NOTICE: &str = "squall-notice";
 /// The name of a message with a door's [shared data](crate::Door::share).
 pub(crate) const SHARED: &str = "squall-shared";
+/// The name of the message that carries a [`Heartbeat`].
+pub(crate) const HEARTBEAT: &str = "squall-heartbeat";
+
+/// The sender's condition, as JSON. It is sent only to members at feature level 2 or above.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Heartbeat {
+    pub(crate) checkpoint: u64,
+    pub(crate) disk: DiskCondition,
+    pub(crate) published: serde_json::Value,
+}
 
 /// The sender's knowledge of its cluster, as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +83,13 @@ pub(crate) struct Notice {
     pub(crate) origin: u64,
     /// The member list, if it has ever changed.
     pub(crate) list: Option<MemberList>,
+    /// The name of the intended recipient. This and the following fields need feature level 2.
+    pub(crate) recipient: Option<String>,
+    /// Whether the sender has recently heard from a majority of its cluster.
+    pub(crate) has_majority: Option<bool>,
+    /// The sender's durable checkpoint number, and the highest that the recipient has reported.
+    pub(crate) checkpoint: Option<u64>,
+    pub(crate) recipient_checkpoint: Option<u64>,
 }
 
 impl Notice {

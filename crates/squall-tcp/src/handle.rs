@@ -12,6 +12,7 @@ use crate::MemberHandle;
 use crate::channel::Channel;
 use crate::list::MemberList;
 use crate::requests::Mailbox;
+use crate::roll_call::RollCall;
 use crate::secure::Security;
 
 /// Maximum number of queued control requests; at the limit, callers block.
@@ -41,7 +42,7 @@ pub struct Overview {
     pub list: MemberList,
     /// This member's position in the list.
     pub me: usize,
-    /// Whether this member is connected to each of them.
+    /// Whether this member is connected to each of them, and has recently heard from it.
     pub is_connected: Vec<bool>,
     /// The [feature level](squall_node::FEATURE_LEVEL) of each.
     pub levels: Vec<u32>,
@@ -56,6 +57,9 @@ pub(crate) enum Request {
     LimitMemory(usize),
     Operators(SyncSender<Channel>),
     Overview(Sender<Overview>),
+    RollCall(Sender<RollCall>),
+    Publish(serde_json::Value),
+    LimitBacklog(usize),
     Adopt(MemberList, Sender<()>),
     Control(Box<dyn Any + Send>, Sender<Box<dyn Any + Send>>),
 }
@@ -127,6 +131,27 @@ impl Handle {
     pub fn limit_memory(&self, bytes: usize) {
         // Ignore failure: a stopped member accepts no writes.
         self.ask(Request::LimitMemory(bytes));
+    }
+
+    /// Limits the total size of the announcements that subscribers have not read yet. Above it,
+    /// those with the largest backlog are disconnected.
+    pub fn limit_backlog(&self, bytes: usize) {
+        // Ignore failure: a stopped member has no subscribers.
+        self.ask(Request::LimitBacklog(bytes));
+    }
+
+    /// Sets a small value that the member's heartbeats carry to the others.
+    pub fn publish(&self, value: serde_json::Value) {
+        // Ignore failure: a stopped member sends no heartbeats.
+        self.ask(Request::Publish(value));
+    }
+
+    /// Returns the condition of all members, or `None` if this one has stopped.
+    #[must_use]
+    pub fn roll_call(&self) -> Option<RollCall> {
+        let (answer, roll_call) = mpsc::channel();
+        self.ask(Request::RollCall(answer))?;
+        roll_call.recv().ok()
     }
 
     /// Accepts operators' connections, and returns the queue in which they arrive. A connection is

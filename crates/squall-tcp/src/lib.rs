@@ -18,7 +18,7 @@
 //! sends a hello that identifies its group, name, data directory and incarnation. Broken
 //! connections are reopened, and messages in flight are lost, as protocols expect of a network. See
 //! `docs/formats.md` for the frames. One-way messages take priority; requests and responses keep
-//! their order.
+//! their order. Heartbeats tell each member which others are responsive; see [`RollCall`].
 //!
 //! # Clients
 //!
@@ -66,6 +66,7 @@ mod requests;
 mod secure;
 
 mod member;
+mod roll_call;
 
 pub use channel::Channel;
 pub use door::{Closed, Door, Step, Takes};
@@ -75,5 +76,6 @@ pub use member::Member;
 pub use memory::available_memory;
 pub use options::{Options, Peer, ServeError};
 pub use requests::MemberHandle;
+pub use roll_call::{DiskCondition, PeerReport, RollCall};
 pub use secure::Security;
 pub use stopped::Stopped;

@@ -26,6 +26,9 @@ const SHORT_BYTES: usize = 1 << 10;
 const PORTION_BYTES: usize = 256 << 10;
 const RETRY_MIN: Duration = Duration::from_millis(10);
 const RETRY_MAX: Duration = Duration::from_secs(1);
+/// Maximum delay after a failure to connect. A member that starts with the wrong directory must be
+/// reached before it founds a cluster of its own.
+pub(crate) const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(200);
 /// Connect timeout, after which a new attempt starts.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// TCP user timeout: a connection is closed if sent data goes unacknowledged for this long.
@@ -235,7 +238,10 @@ impl Link {
         if matches!(self.state, State::Up(_)) && now.since(self.up_since) > RETRY_MAX {
             self.patience = RETRY_MIN;
         }
-        self.state = State::Down(now + self.patience);
+        let was_attempt = matches!(self.state, State::Trying(..));
+        let delay =
+            if was_attempt { self.patience.min(RECONNECT_DELAY_MAX) } else { self.patience };
+        self.state = State::Down(now + delay);
         (self.calls, self.called) = (Vec::new(), 0);
         self.patience = self.patience.times(2).min(RETRY_MAX);
     }

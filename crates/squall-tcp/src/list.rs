@@ -55,6 +55,9 @@ pub enum Standing {
 pub(crate) struct Stored {
     /// The ID that a joining member has chosen for its directory, or 0.
     pub(crate) disk: u64,
+    /// The ID of the cluster that it joins, or 0 if that is unknown.
+    #[serde(default)]
+    pub(crate) cluster: u64,
     pub(crate) list: Option<MemberList>,
 }
 
@@ -113,19 +116,35 @@ impl MemberList {
         data: &Path,
         fetch: &mut dyn FnMut(u64) -> Result<Self, ServeError>,
     ) -> Result<Self, ServeError> {
+        Self::join_cluster(data, 0, fetch)
+    }
+
+    /// Like [`MemberList::join`], but the member then accepts only the cluster with this
+    /// [ID](crate::RollCall::cluster), unless it is 0.
+    ///
+    /// # Errors
+    /// See [`MemberList::join`].
+    pub fn join_cluster(
+        data: &Path,
+        cluster: u64,
+        fetch: &mut dyn FnMut(u64) -> Result<Self, ServeError>,
+    ) -> Result<Self, ServeError> {
         let _lock = take(data)?;
         let mut stored = Stored::read(data)?;
         if stored.disk == 0 {
             let mut names = fs::read_dir(data)?.flatten().map(|entry| entry.file_name());
             if names.any(|name| name.to_string_lossy().ends_with(".cell")) {
-                let text = format!("{}: --join requires an empty directory", data.display());
+                let text = format!(
+                    "{}: --join requires an empty directory; move this one aside",
+                    data.display()
+                );
                 return Err(ServeError::Foreign(text));
             }
             stored.disk = new_disk_id();
             stored.write(data)?;
         }
         let list = fetch(stored.disk)?;
-        stored.list = Some(list.clone());
+        (stored.cluster, stored.list) = (cluster, Some(list.clone()));
         stored.write(data)?;
         Ok(list)
     }

@@ -5,7 +5,9 @@ use std::path::Path;
 use squall_disk::{DirectoryLock, FileDevice, Store};
 use squall_node::{Disk, DiskError};
 
-use crate::directory::{FIRST_SYSTEM, IDENTITY, ORIGIN, SYSTEM, identity, take};
+use crate::directory::{
+    FIRST_SYSTEM, GROUP, IDENTITY, ORIGIN, SYSTEM, check_fence, first_number, identity, take,
+};
 use crate::list::{MemberList, Standing};
 use crate::options::ServeError;
 
@@ -38,6 +40,7 @@ impl Stopped {
         if !data.join("LOCK").is_file() {
             return Err(foreign());
         }
+        check_fence(data)?;
         let (_lock, mut store) = (take(data)?, Store::new(FileDevice::open(data)?));
         let mut text = |cell| -> Result<_, DiskError> {
             Ok(store.get(cell)?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
@@ -71,6 +74,14 @@ impl Stopped {
         store.put(IDENTITY, identity(&names[me], names, names.len()).as_bytes())?;
         store.put(ORIGIN, &origin.to_le_bytes())?;
         Ok(Self { store, _lock, system: system.to_owned(), me, has_left: false })
+    }
+
+    /// Returns the ID of the member's cluster, or 0 if it has never belonged to one.
+    ///
+    /// # Errors
+    /// Fails if the disk does.
+    pub fn cluster(&mut self) -> Result<u64, DiskError> {
+        first_number(&mut self.store, GROUP)
     }
 
     /// Returns the member's files.

@@ -23,10 +23,13 @@ pub(crate) struct BackupArgs {
     /// keys are exported as Redis commands.
     #[arg(long, value_name = "ADDR", required_unless_present = "data")]
     pub(crate) at: Option<String>,
-    /// Read the directory of one stopped member, such as queue/n1. This needs no majority, but
-    /// misses the writes that the member did not receive.
+    /// Read the directory of a stopped member, such as queue/n1; repeat it for each survivor. This
+    /// needs no majority, but misses the writes that they did not receive.
     #[arg(long, value_name = "DIR", conflicts_with = "at")]
-    pub(crate) data: Option<PathBuf>,
+    pub(crate) data: Vec<PathBuf>,
+    /// With --data, omit the stored files of which the survivors have too few shards.
+    #[arg(long, requires = "data", conflicts_with = "at")]
+    pub(crate) skip_lost: bool,
     #[command(flatten)]
     pub(crate) members_tls: TlsArgs,
     #[command(flatten)]

@@ -317,6 +317,7 @@ impl State for Chat {
     type View = Self;
 
     const HAS_DEADLINES: bool = true;
+    const IS_COMPARABLE: bool = true;
 
     fn apply(&mut self, at: Applied, command: &Command) -> Result<Answer, Refusal> {
         match command {

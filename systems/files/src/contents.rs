@@ -1,22 +1,17 @@
 //! The files as the operator's commands see them: backups, restores and the removal of a member.
 
-use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread;
-use std::time::Duration;
+use std::sync::Arc;
+use std::{fs, io};
 
-use squall_cluster::Contents;
-use squall_shards::archive::Restore;
-use squall_shards::{Config, Membership, ShardRequest, Store};
-use squall_tcp::{Handle, Listed, MemberList, Standing};
+use squall_cluster::{Contents, Gauge, Survivors};
+use squall_replica::control::replay;
+use squall_shards::archive::{self, Restore};
+use squall_shards::{Config, ShardRequest, Store, index, unseal};
 use tokio::runtime;
 
 use crate::CONFIG;
-use crate::disk::Disk;
-
-/// How often the member list is checked for changes.
-const FOLLOW_INTERVAL: Duration = Duration::from_millis(250);
+use crate::disk::{self, Disk};
 
 #[derive(Debug)]
 pub(crate) struct Files(pub(crate) Arc<Store>, pub(crate) runtime::Handle);
@@ -26,6 +21,34 @@ impl Contents for Files {
         let found =
             self.1.block_on(self.0.depends_on(member.try_into().map_err(io::Error::other)?));
         found.map_err(|_| io::Error::other("the index is unavailable"))
+    }
+
+    fn removal_progress(&self, member: usize, name: &str) -> io::Result<Option<String>> {
+        let member = member.try_into().map_err(io::Error::other)?;
+        let progress = self.1.block_on(self.0.removal_progress(member, name));
+        progress.map_err(|_| io::Error::other("the index is unavailable"))
+    }
+
+    fn gauges(&self) -> Vec<Gauge> {
+        let state = self.1.block_on(self.0.redundancy());
+        let number = |count: u64| i64::try_from(count).unwrap_or(i64::MAX);
+        vec![
+            Gauge::new(
+                "squall_files_disks_may_fail",
+                "How many more disks of the cluster may fail without data loss, or -1 if unknown.",
+                state.disks_may_fail.map_or(-1, |count| number(count as u64)),
+            ),
+            Gauge::new(
+                "squall_files_degraded_extents",
+                "Extents of the cluster that are not known to have their full redundancy.",
+                number(state.degraded),
+            ),
+            Gauge::new(
+                "squall_files_lost_extents",
+                "Extents of the cluster that have too few intact shards to be read.",
+                number(state.lost),
+            ),
+        ]
     }
 
     fn export(&self, out: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
@@ -40,7 +63,7 @@ pub(crate) fn restore(
 ) -> io::Result<(Vec<u8>, u64)> {
     let small = |number| u8::try_from(number).map_err(io::Error::other);
     let mut restore = Restore::new(Config { me: small(me)?, members: small(members)?, ..CONFIG });
-    let disk = Disk::open(data.join("shards"), squall_cluster::out::remark)?;
+    let disk = Disk::open(data, false, squall_cluster::out::remark)?;
     let mut put = |name, bytes: &[u8]| {
         let stored = disk.serve(ShardRequest::Put(name), bytes);
         stored.map(drop).map_err(|why| io::Error::other(format!("cannot store a shard: {why:?}")))
@@ -51,27 +74,22 @@ pub(crate) fn restore(
     Ok(restore.finish())
 }
 
-/// Returns the members that store shards. A new member counts once it has joined.
-pub(crate) fn membership(list: &MemberList) -> Membership {
-    let positions = |is_meant: fn(&Listed) -> bool| {
-        let members = (0..=u8::MAX).zip(&list.members);
-        members.filter(|(_, member)| is_meant(member)).map(|(at, _)| at).collect()
+/// Backs up the files from the directories of stopped members; see
+/// [`RescueContents`](squall_cluster::RescueContents).
+///
+/// # Errors
+/// Fails if `out` does, or if the index is unreadable.
+pub fn rescue(
+    survivors: Survivors<'_>,
+    out: &mut dyn FnMut(&[u8]) -> io::Result<()>,
+) -> io::Result<Vec<String>> {
+    let index = replay::<index::Files>(survivors.disk, survivors.prefix);
+    let index = index.map_err(|error| io::Error::other(format!("the index: {error}")))?;
+    let read = |name| {
+        survivors.directories.iter().find_map(|directory| {
+            let path = directory.join(disk::DIRECTORY).join(disk::relative_path(name));
+            unseal(name, &fs::read(path).ok()?.into())
+        })
     };
-    Membership {
-        active: positions(|member| member.standing == Standing::Active && member.disk != 0),
-        retired: positions(|member| member.standing != Standing::Active),
-    }
-}
-
-/// Keeps `current` up to date until the member stops.
-pub(crate) fn follow(handle: Handle, current: Arc<Mutex<Membership>>) {
-    thread::spawn(move || {
-        while let Some(overview) = handle.overview() {
-            if overview.list.version > 0 {
-                *current.lock().unwrap_or_else(PoisonError::into_inner) =
-                    membership(&overview.list);
-            }
-            thread::sleep(FOLLOW_INTERVAL);
-        }
-    });
+    archive::rescue(&index, &read, out)
 }

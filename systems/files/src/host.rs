@@ -1,20 +1,23 @@
 //! A store's surroundings on a real member: its node, its disk and Tokio's clock.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use squall_cluster::lock;
 use squall_node::{Duration, Instant, Refusal, code};
-use squall_shards::index::{Exchange, Request, Response};
+use squall_shards::index::{Exchange, Index, Request, Response};
 use squall_shards::member::Message;
-use squall_shards::{Bytes, Host, Membership, ShardError, ShardName, ShardRequest};
-use squall_tcp::MemberHandle;
+use squall_shards::{Bytes, Host, Membership, ShardError, ShardName, ShardRequest, Store};
+use squall_tcp::{Handle, MemberHandle};
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::task::spawn_blocking;
 
 use crate::disk::Disk;
-use crate::node::Incoming;
+use crate::node::{Incoming, snapshot};
+use crate::supervisor::Facts;
 
 /// Maximum size of the shards on their way to one member, or to the node as responses. Further ones
 /// wait, which keeps the connections free for Raft's heartbeats.
@@ -27,7 +30,8 @@ pub(crate) struct RealHost(Arc<Shared>);
 
 struct Shared {
     me: u8,
-    membership: Arc<Mutex<Membership>>,
+    facts: Arc<Facts>,
+    handle: Handle,
     node: MemberHandle<Message>,
     disk: Arc<Disk>,
     /// One permit for each byte that may be sent to each member. This member's own is for
@@ -40,21 +44,27 @@ struct Shared {
 
 impl RealHost {
     pub(crate) fn new(
-        (me, membership): (u8, Arc<Mutex<Membership>>),
-        node: MemberHandle<Message>,
+        me: u8,
+        facts: Arc<Facts>,
+        handle: Handle,
         disk: Arc<Disk>,
         log: fn(&str),
     ) -> Self {
         let room = (0..=u8::MAX).map(|_| Semaphore::new(IN_FLIGHT_BYTES_MAX)).collect();
         let (operations, started) = (Semaphore::new(OPERATIONS_MAX), time::Instant::now());
-        Self(Arc::new(Shared { me, membership, node, disk, room, operations, started, log }))
+        let node = handle.requests();
+        Self(Arc::new(Shared { me, facts, handle, node, disk, room, operations, started, log }))
     }
 
     /// Serves the other members' requests until the node stops.
-    pub(crate) async fn serve(self, mut incoming: mpsc::Receiver<Incoming>) {
+    pub(crate) async fn serve(self, mut incoming: mpsc::Receiver<Incoming>, store: Arc<Store>) {
         while let Some((address, request, bytes)) = incoming.recv().await {
-            let host = self.clone();
+            let (host, store) = (self.clone(), Arc::clone(&store));
             tokio::spawn(async move {
+                if let Some(result) = host.without_disk(request) {
+                    let response = Message::Stored(address, result.map(|()| store.report()));
+                    return drop(host.0.node.request(response).await);
+                }
                 // Responses wait for room before they are read, so that few are in memory.
                 let _turn = host.0.operations.acquire().await;
                 let result = host.on_disk(request, bytes).await;
@@ -64,7 +74,19 @@ impl RealHost {
         }
     }
 
+    /// Returns the result of a request that must not wait for the disk. A member whose disk has
+    /// failed appears to be down, so that the others avoid it.
+    fn without_disk(&self, request: ShardRequest) -> Option<Result<(), ShardError>> {
+        if self.0.disk.has_failed() || self.0.facts.may_be_foreign.load(Relaxed) {
+            return Some(Err(ShardError::Unreachable));
+        }
+        (request == ShardRequest::Ping).then_some(Ok(()))
+    }
+
     async fn on_disk(&self, request: ShardRequest, bytes: Bytes) -> Result<Bytes, ShardError> {
+        if let Some(result) = self.without_disk(request) {
+            return result.map(|()| Bytes::new());
+        }
         let disk = Arc::clone(&self.0.disk);
         spawn_blocking(move || disk.serve(request, &bytes)).await.unwrap_or(Err(ShardError::Failed))
     }
@@ -109,7 +131,9 @@ impl Host for RealHost {
 
     fn list(&self, group: u32) -> BoxFuture<'_, Option<Vec<ShardName>>> {
         let disk = Arc::clone(&self.0.disk);
-        Box::pin(async move { spawn_blocking(move || disk.list(group)).await.ok().flatten() })
+        let may_collect = self.0.facts.may_collect.load(Relaxed) && !disk.has_failed();
+        let list = move || disk.list(group).filter(|_| may_collect);
+        Box::pin(async move { spawn_blocking(list).await.ok().flatten() })
     }
 
     fn is_nearly_full(&self) -> bool {
@@ -117,7 +141,29 @@ impl Host for RealHost {
     }
 
     fn membership(&self) -> Option<Membership> {
-        Some(self.0.membership.lock().unwrap_or_else(PoisonError::into_inner).clone())
+        Some(lock(&self.0.facts.membership).clone())
+    }
+
+    fn accepts_shards(&self) -> bool {
+        self.0.disk.accepts_shards()
+    }
+
+    fn rebuild(&self) -> Option<u64> {
+        self.0.disk.rebuild()
+    }
+
+    fn end_rebuild(&self, rebuild: u64) {
+        let disk = Arc::clone(&self.0.disk);
+        spawn_blocking(move || disk.end_rebuild(rebuild));
+    }
+
+    fn snapshot(&self) -> BoxFuture<'_, Option<Index>> {
+        let handle = self.0.handle.clone();
+        Box::pin(async { spawn_blocking(move || snapshot(&handle)).await.ok()?? })
+    }
+
+    fn is_removal_pending(&self) -> bool {
+        self.0.facts.is_removal_pending.load(Relaxed)
     }
 
     fn sleep(&self, time: Duration) -> BoxFuture<'_, ()> {

@@ -12,21 +12,26 @@ mod host;
 mod node;
 mod page;
 mod s3;
+mod supervisor;
 
-use std::sync::{Arc, Mutex};
-use std::thread;
+use std::sync::{Arc, OnceLock};
+use std::{io, thread};
 
-use squall_cluster::{Descriptor, Door, Failure, Start, listen, serve_failure, stop};
+use squall_cluster::{
+    Descriptor, Door, Failure, Start, health_routes, listen, serve_failure, stop,
+};
 use squall_node::Duration;
 use squall_shards::{Config, Membership, Store};
 use squall_tcp::{Closed, Handle, Member, MemberList};
-use tokio::runtime::Builder;
+use tokio::runtime;
 use tokio::sync::mpsc;
 
+pub use self::contents::rescue;
 use self::disk::Disk;
 use self::host::RealHost;
-use self::node::FilesNode;
+use self::node::{FilesNode, Incoming};
 use self::s3::{Credentials, Server};
+use self::supervisor::{Facts, Supervisor};
 
 /// The system's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
@@ -71,32 +76,51 @@ fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let config = Config { me: u8::try_from(options.me).map_err(too_many)?, members, ..CONFIG };
     let names = options.members.iter().map(|member| member.name.clone()).collect();
     let (address, data, log) = (options.clients, options.data.clone(), options.remark);
-    let (requests, incoming) = mpsc::channel(REQUESTS_MAX);
-    let node = |recovers| FilesNode::new(recovers, requests.clone());
+    let had_index = disk::has_index(&data);
+    if !options.recovers {
+        disk::check_index(&data)?;
+    }
+    let expects_shards = had_index || options.recovers;
+    let ((requests, incoming), shards) = (mpsc::channel(REQUESTS_MAX), Arc::new(OnceLock::new()));
+    let node = |recovers| FilesNode::new(recovers, requests.clone(), Arc::clone(&shards));
     let member = Member::open_as(DESCRIPTOR.name, options, node, Closed::default());
     let member = member.map_err(serve_failure)?;
 
-    let disk = Arc::new(Disk::open(data.join("shards"), log)?);
+    let disk = Arc::new(Disk::open(&data, expects_shards, log)?);
+    if expects_shards && !had_index {
+        disk.begin_rebuild()?;
+    }
+    shards.get_or_init(|| Arc::clone(&disk));
     let founders = || Membership { active: (0..members).collect(), retired: Vec::new() };
     let list = MemberList::load(&data).map_err(serve_failure)?;
-    let membership =
-        Arc::new(Mutex::new(list.as_ref().map_or_else(founders, contents::membership)));
-    let place = (config.me, Arc::clone(&membership));
-    let host = RealHost::new(place, member.requests(), Arc::clone(&disk), log);
+    let membership = list.as_ref().map_or_else(founders, supervisor::membership);
+    let (facts, handle) = (Arc::new(Facts::new(membership, &disk)), member.handle());
+    let host = RealHost::new(config.me, Arc::clone(&facts), handle.clone(), Arc::clone(&disk), log);
     let store = Store::new(host.clone(), config);
-    let runtime = Builder::new_current_thread().enable_time().build()?;
-    runtime.spawn(Arc::clone(&store).keep_up());
-    contents
-        .get_or_init(|| Box::new(contents::Files(Arc::clone(&store), runtime.handle().clone())));
-    thread::Builder::new()
-        .name("shards".into())
-        .spawn(move || runtime.block_on(host.serve(incoming)))?;
+    let runtime = start_store(Arc::clone(&store), host, incoming)?;
+    contents.get_or_init(|| Box::new(contents::Files(Arc::clone(&store), runtime.clone())));
 
-    let router = s3::router(Server::new(store, disk, credentials, names));
+    let server =
+        Server::new(Arc::clone(&store), Arc::clone(&disk), Arc::clone(&facts), credentials, names);
+    let router = s3::router(server, health_routes(handle.clone()));
     let web = squall_web::start_raw(listen(address).map_err(serve_failure)?, router, entry.tls)?;
     ready(member.handle());
-    contents::follow(member.handle(), membership);
+    Supervisor { handle, facts: Arc::clone(&facts), disk, store, runtime, data }.start();
     let ended = member.run(stop::flag());
     drop(web);
-    ended.map_err(serve_failure)
+    ended.map_err(serve_failure)?;
+    facts.failure.get().map_or(Ok(()), |why| Err(Failure::configuration(why.clone())))
+}
+
+/// Runs the store's background work, and the other members' requests, on a thread of their own.
+fn start_store(
+    store: Arc<Store>,
+    host: RealHost,
+    incoming: mpsc::Receiver<Incoming>,
+) -> io::Result<runtime::Handle> {
+    let runtime = runtime::Builder::new_current_thread().enable_time().build()?;
+    runtime.spawn(Arc::clone(&store).keep_up());
+    let handle = runtime.handle().clone();
+    let serve = move || runtime.block_on(host.serve(incoming, store));
+    thread::Builder::new().name("shards".into()).spawn(serve).map(|_| handle)
 }

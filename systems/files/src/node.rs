@@ -3,15 +3,20 @@
 
 use std::any::Any;
 use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
 use squall_node::{
     ActorId, Ctx, Input, Nests, Never, Node, Outgoing, Position, Sender, Token, View,
 };
+use squall_replica::control::Inspection;
 use squall_replica::{Message as Replica, Options, Replicated};
-use squall_shards::index::Files;
+use squall_shards::index::{Files, Index};
 use squall_shards::member::{Address, Carried, IndexNode, Message, start_index};
 use squall_shards::{Bytes, ShardError, ShardRequest};
+use squall_tcp::Handle;
 use tokio::sync::mpsc;
+
+use crate::disk::Disk;
 
 /// Another member's request to this member's disk.
 pub(crate) type Incoming = (Address, ShardRequest, Bytes);
@@ -21,6 +26,8 @@ pub(crate) struct FilesNode {
     unstarted: Option<Replicated<Files>>,
     index: Option<IndexNode>,
     disk: mpsc::Sender<Incoming>,
+    /// The shards, whose condition is part of the node's status.
+    shards: Arc<OnceLock<Arc<Disk>>>,
     /// The local requests that other members have yet to answer, with those members.
     waiting: BTreeMap<u64, (Sender, ActorId)>,
     last_number: u64,
@@ -28,14 +35,30 @@ pub(crate) struct FilesNode {
 
 type Cx<'a> = Ctx<'a, FilesNode>;
 
+/// A control request for a copy of the index, and the place for it.
+struct Snapshot(Option<Index>);
+
+/// Returns a copy of a member's replica of the index if it has one, or `None` if it has stopped.
+pub(crate) fn snapshot(handle: &Handle) -> Option<Option<Index>> {
+    handle.control(Snapshot(None)).map(|snapshot| snapshot.0)
+}
+
 fn answer(ctx: &mut Cx<'_>, to: Sender, result: Result<Bytes, ShardError>) {
     ctx.reply_after(Position(0), to, &Message::Stored((0, 0), result));
 }
 
 impl FilesNode {
-    pub(crate) fn new(recovers: bool, disk: mpsc::Sender<Incoming>) -> Self {
+    pub(crate) fn new(
+        recovers: bool,
+        disk: mpsc::Sender<Incoming>,
+        shards: Arc<OnceLock<Arc<Disk>>>,
+    ) -> Self {
         let unstarted = Some(Replicated::new(Options::local(recovers)));
-        Self { unstarted, index: None, disk, waiting: BTreeMap::new(), last_number: 0 }
+        Self { unstarted, index: None, disk, shards, waiting: BTreeMap::new(), last_number: 0 }
+    }
+
+    fn is_rebuilding(&self) -> bool {
+        self.shards.get().is_some_and(|disk| disk.rebuild().is_some())
     }
 
     /// Handles a message from this member's own store or disk.
@@ -78,12 +101,10 @@ impl FilesNode {
                     .for_each(|index| ctx.hear_inner(index, carried.arrival(from)));
             }
             Message::Shard((_, number), request, bytes) => {
-                let result = match request {
-                    ShardRequest::Ping => Ok(Bytes::new()),
-                    _ if self.disk.try_send(((member, number), request, bytes)).is_ok() => return,
-                    _ => Err(ShardError::Failed),
-                };
-                ctx.send_after(Position(0), from, &Message::Stored((member, number), result));
+                if self.disk.try_send(((member, number), request, bytes)).is_err() {
+                    let response = Message::Stored((member, number), Err(ShardError::Failed));
+                    ctx.send_after(Position(0), from, &response);
+                }
             }
             Message::Stored((_, number), result) => {
                 self.waiting
@@ -133,7 +154,17 @@ impl Node for FilesNode {
     }
 
     fn control(&mut self, ctx: &mut Cx<'_>, request: &mut dyn Any) {
-        self.index.iter_mut().for_each(|index| ctx.control_inner(index, request));
+        let Some(index) = &mut self.index else { return };
+        match request.downcast_mut() {
+            Some(Snapshot(copy)) => *copy = index.node().state().cloned(),
+            None => {
+                ctx.control_inner(index, request);
+                // Until its shards are back, the member cannot take another one's place.
+                if let Some(inspection) = request.downcast_mut::<Inspection>() {
+                    inspection.is_recovering |= self.is_rebuilding();
+                }
+            }
+        }
     }
 
     fn limit_memory(&mut self, bytes: usize) {
@@ -145,6 +176,12 @@ impl Node for FilesNode {
     fn view(&self, out: &mut View) {
         if let Some(index) = &self.index {
             *out = index.view();
+        }
+        if self.is_rebuilding() {
+            out.set("recovering", 1_u64);
+        }
+        if self.shards.get().is_some_and(|disk| disk.has_failed()) {
+            out.set("disk_failed", true);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use squall_node::Node;
 use squall_replica::Replicated;
-use squall_system::serve_web;
+use squall_system::serve_web_with_public;
 use squall_tcp::{Closed, Door, Handle, Member, Options, ServeError};
 use squall_web::Entry;
 
@@ -75,5 +75,6 @@ fn run<D: Door<Message = <Replicated<Doors> as Node>::Message>>(
     ready: &mut dyn FnMut(Handle),
 ) -> Result<(), ServeError> {
     let routes = routes(member.requests(), http.settings);
-    serve_web(member, http.address, routes, http.entry, stop, ready)
+    let routers = (routes, squall_cluster::health_routes(member.handle()));
+    serve_web_with_public(member, http.address, routers, http.entry, stop, ready)
 }

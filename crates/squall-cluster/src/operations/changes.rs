@@ -2,10 +2,9 @@
 
 use std::net::SocketAddr;
 
-use squall_node::FEATURE_LEVEL;
 use squall_tcp::{Listed, MEMBERS_MAX, MemberList, Standing};
 
-use super::protocol::{Change, Error, Report};
+use super::protocol::{Change, Error, Problem, Report};
 
 fn refuse<T>(text: String) -> Result<T, Error> {
     Err(Error::Refused(text))
@@ -80,7 +79,7 @@ impl Report {
     /// Checks that the present members allow any change.
     fn check_members(&self) -> Result<(), Error> {
         for (at, Listed { name, address, disk, .. }) in self.current() {
-            if *disk != 0 && self.levels[at] < FEATURE_LEVEL {
+            if *disk != 0 && self.levels[at] == 0 {
                 return refuse(format!("{name} runs an older version; upgrade it first"));
             }
             if !is_routable(address) {
@@ -121,23 +120,43 @@ impl Report {
             *at != leaving && it.standing == Standing::Active && it.disk != 0
         };
         let rest: Vec<_> = self.current().filter(stays).collect();
-        let down = rest.iter().filter(|(at, _)| !self.is_connected[*at]);
-        let down: Vec<_> = down.map(|(_, member)| member.name.as_str()).collect();
+        let absent = rest.iter().filter_map(|(at, member)| {
+            Some(format!("{} is {}", member.name, self.reason_not_to_vote(*at)?))
+        });
+        let absent: Vec<_> = absent.collect();
+        let is_settling = self.groups.iter().all(|group| group.members.is_none())
+            || rest.iter().any(|(at, _)| self.problem(*at) == Some(Problem::Starting));
         if *disk == 0 {
             Ok(())
         } else if rest.len() < members_min {
             refuse(format!("{} needs {members_min} or more members; add one first", self.system))
-        } else if 2 * down.len() >= rest.len() {
-            let down = down.join(", ");
-            refuse(format!("without {name} there would be no majority; unreachable: {down}"))
-        } else {
+        } else if 2 * absent.len() < rest.len() {
             Ok(())
+        } else {
+            let text = format!("without {name} there would be no majority: {}", absent.join(", "));
+            Err(if is_settling { Error::Unavailable(text) } else { Error::Refused(text) })
+        }
+    }
+
+    /// Returns the reason why a member cannot vote now, if there is one.
+    fn reason_not_to_vote(&self, at: usize) -> Option<&'static str> {
+        let mut memberships = self.groups.iter().filter_map(|group| group.members.as_ref());
+        match self.problem(at) {
+            _ if !self.is_connected[at] => Some("unreachable"),
+            Some(Problem::DiskFull) => Some("out of disk space"),
+            Some(Problem::DiskStalled) => Some("waiting for its disk"),
+            Some(problem) => Some(problem.name()),
+            None if !memberships.any(|(voters, _)| voters.contains(&at)) => Some("not a voter yet"),
+            None => None,
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use squall_node::FEATURE_LEVEL;
+
+    use super::super::protocol::Group;
     use super::*;
 
     fn report(is_connected: [bool; 3]) -> Report {
@@ -149,7 +168,9 @@ mod tests {
         };
         let list = MemberList { version: 0, founders: 3, members: (1..=3).map(member).collect() };
         let (is_connected, levels) = (is_connected.to_vec(), vec![FEATURE_LEVEL; 3]);
-        Report { system: "store".into(), list, me: 0, is_connected, levels, groups: Vec::new() }
+        let groups = vec![Group { leader: Some(0), members: Some((vec![0, 1, 2], Vec::new())) }];
+        let (system, problems) = ("store".into(), vec![None; 3]);
+        Report { system, list, me: 0, is_connected, levels, groups, cluster: 1, problems }
     }
 
     fn refusal(report: &Report, change: &Change, members_min: usize) -> String {
@@ -160,10 +181,23 @@ mod tests {
     fn a_removal_must_leave_a_majority() {
         let (report, leave) =
             (report([true, true, false]), |name: &str| Change::Leave { name: name.into() });
-        assert!(refusal(&report, &leave("n2"), 1).ends_with("unreachable: n3"));
+        assert!(refusal(&report, &leave("n2"), 1).ends_with("n3 is unreachable"));
         assert!(report.changed(&leave("n3"), 1).unwrap().is_some());
         assert!(refusal(&report, &leave("n3"), 3).contains("add one first"));
         assert!(refusal(&report, &leave("n7"), 1).ends_with("n1, n2, n3"));
+    }
+
+    #[test]
+    fn a_removal_counts_only_members_that_can_vote_now() {
+        let leave = Change::Leave { name: "n2".into() };
+        for problem in [Problem::Recovering, Problem::DiskFull, Problem::DiskStalled] {
+            let report = Report { problems: vec![None, None, Some(problem)], ..report([true; 3]) };
+            assert!(refusal(&report, &leave, 1).contains("no majority: n3 is "));
+        }
+        let mut report = report([true; 3]);
+        assert!(report.changed(&leave, 1).is_ok());
+        report.groups[0].members = Some((vec![0, 1], vec![2]));
+        assert!(refusal(&report, &leave, 1).ends_with("n3 is not a voter yet"));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use squall_tcp::{Listed, MemberList, Peer, Security, ServeError, Standing};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::say;
 
-use super::protocol::{Change, Report, Request, call};
+use super::protocol::{Change, Problem, Report, Request, call};
 use super::session::{Session, TlsArgs};
 use crate::run::addresses::peer;
 use crate::run::member::serve_failure;
@@ -112,7 +112,7 @@ fn describe(report: &Report, (at, member): (usize, &Listed)) -> [String; 2] {
         Listed { disk: 0, .. } if !report.is_connected[at] => "not started",
         _ if !report.is_connected[at] => "unreachable",
         _ if report.levels[at] < FEATURE_LEVEL => "older version",
-        _ => "up",
+        _ => report.problem(at).map_or("up", Problem::name),
     };
     [state.to_owned(), role]
 }
@@ -151,7 +151,7 @@ pub(crate) fn join(
         return Err(Failure::configuration(format!("--join {address} runs {theirs}, not {ours}")));
     }
     session.leader(0).ok();
-    let list = session.report.list.clone();
+    let (list, cluster) = (session.report.list.clone(), session.report.cluster);
     if list.position(name).is_none() {
         return Err(Failure::configuration(format!(
             "{name} is not a member yet: squall member add {name}=HOST:PORT --at {address}"
@@ -163,5 +163,5 @@ pub(crate) fn join(
             .change(Change::Join { name: name.to_owned(), disk })
             .map_err(|failure| ServeError::Foreign(failure.into_text())),
     };
-    MemberList::join(data, &mut fetch).map_err(serve_failure)
+    MemberList::join_cluster(data, cluster, &mut fetch).map_err(serve_failure)
 }

@@ -12,7 +12,7 @@ mod backup;
 mod membership;
 mod session;
 
-pub use self::backup::{is_snapshot, restore, save, save_stopped};
+pub use self::backup::{is_snapshot, restore, save, save_stopped, save_survivors};
 pub(crate) use self::membership::join;
 pub use self::membership::{MEMBER_EXAMPLES, MemberArgs, member};
 pub(crate) use self::server::{serve, status};

@@ -56,6 +56,43 @@ pub(super) struct Report {
     pub(super) is_connected: Vec<bool>,
     pub(super) levels: Vec<u32>,
     pub(super) groups: Vec<Group>,
+    /// The cluster's ID, and each member's problem. Members below feature level 2 omit both.
+    #[serde(default)]
+    pub(super) cluster: u64,
+    #[serde(default)]
+    pub(super) problems: Vec<Option<Problem>>,
+}
+
+/// The reason why a reachable member is not fully in service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Problem {
+    Starting,
+    Recovering,
+    DiskFull,
+    DiskStalled,
+    Diverged,
+    /// A problem that a later version reports.
+    #[serde(other)]
+    Unhealthy,
+}
+
+impl Problem {
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Starting => "starting",
+            Self::Recovering => "recovering",
+            Self::DiskFull => "disk full",
+            Self::DiskStalled => "disk stalled",
+            Self::Diverged => "diverged",
+            Self::Unhealthy => "unhealthy",
+        }
+    }
+}
+
+impl Report {
+    pub(super) fn problem(&self, member: usize) -> Option<Problem> {
+        self.problems.get(member).copied().flatten()
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

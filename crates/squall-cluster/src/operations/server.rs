@@ -1,15 +1,17 @@
 //! Serves operators' commands inside a member's process.
 
+use std::io::ErrorKind;
 use std::sync::{Arc, OnceLock};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use squall_node::ActorId;
 use squall_replica::control::{self, Control, GroupStatus, Response, Status};
-use squall_tcp::{Channel, Handle, MemberList, Overview};
+use squall_tcp::{Channel, DiskCondition, Handle, MemberList, Overview, PeerReport};
 
-use super::protocol::{Change, Error, Group, Report, Request, send_data, send_result};
+use super::protocol::{Change, Error, Group, Problem, Report, Request, send_data, send_result};
+use crate::run::monitoring::inspector::Published;
 use crate::system::{Contents, Descriptor};
 
 /// Maximum number of connections that are served at once. Further ones are closed.
@@ -17,6 +19,8 @@ const CONNECTIONS_MAX: usize = 16;
 /// The interval and the maximum number of checks while a majority has yet to respond.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const POLLS_MAX: usize = 1_000;
+/// Before a removal, each member has this long to show that it is still running.
+const ROLL_CALL_TIME_MAX: Duration = Duration::from_secs(3);
 /// Maximum size of a data frame. A larger piece is split.
 const FRAME_BYTES: usize = 4 << 20;
 
@@ -63,6 +67,17 @@ pub(crate) fn status(handle: &Handle) -> Option<Status> {
     }
 }
 
+/// Returns the problem in a member's heartbeats. One below feature level 2 sends none.
+fn problem(member: &PeerReport, level: u32) -> Option<Problem> {
+    match (member.disk, Published::of(member)) {
+        (DiskCondition::Stalled, _) => Some(Problem::DiskStalled),
+        (_, None) => (level >= 2 && member.silence.is_some()).then_some(Problem::Starting),
+        (_, Some(replicas)) if replicas.is_recovering => Some(Problem::Recovering),
+        (_, Some(replicas)) if replicas.is_outvoted => Some(Problem::Diverged),
+        (disk, _) => (disk == DiskCondition::Full).then_some(Problem::DiskFull),
+    }
+}
+
 impl Server {
     fn serve(&self, mut channel: Channel) {
         while let Ok(request) = channel.receive() {
@@ -91,9 +106,12 @@ impl Server {
             }
             Request::ExportContents => {
                 let contents = self.contents.get().ok_or_else(not_running)?;
-                Ok(contents
-                    .export(&mut |record| send_data(channel, record))
-                    .map(|()| Value::Null)?)
+                match contents.export(&mut |record| send_data(channel, record)) {
+                    Err(error) if error.kind() == ErrorKind::InvalidData => {
+                        Err(Error::Refused(error.to_string()))
+                    }
+                    result => Ok(result.map(|()| Value::Null)?),
+                }
             }
         }
     }
@@ -107,11 +125,31 @@ impl Server {
             members: group.members.map(|it| (positions(&it.voters), positions(&it.learners))),
         };
         let (system, groups) = (self.system.name.to_owned(), status.groups.into_iter().map(group));
-        Ok(Report { system, list, me, is_connected, levels, groups: groups.collect() })
+        let roll_call = self.handle.roll_call().ok_or_else(not_running)?;
+        let problems = roll_call.members.iter().zip(&levels).map(|(it, level)| problem(it, *level));
+        let (groups, problems, cluster) = (groups.collect(), problems.collect(), roll_call.cluster);
+        Ok(Report { system, list, me, is_connected, levels, groups, cluster, problems })
+    }
+
+    /// Returns the members that do not send anything from now on, although they are connected.
+    fn silent_members(&self) -> Result<Vec<usize>, Error> {
+        let begun = Instant::now();
+        loop {
+            let elapsed = begun.elapsed();
+            let members = self.handle.roll_call().ok_or_else(not_running)?.members;
+            let is_silent = |at: &usize| members[*at].silence.is_some_and(|it| it > elapsed);
+            let silent: Vec<_> = (0..members.len()).filter(is_silent).collect();
+            if silent.is_empty() || elapsed >= ROLL_CALL_TIME_MAX {
+                return Ok(silent);
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
     }
 
     /// Proposes the changed list until a list with that change is committed, and spreads it.
     fn change(&self, change: &Change) -> Result<MemberList, Error> {
+        let is_departure = matches!(change, Change::Leave { .. });
+        let silent = if is_departure { self.silent_members()? } else { Vec::new() };
         let mut proposed = 0;
         for _ in 0..POLLS_MAX {
             let status = status(&self.handle).ok_or_else(not_running)?;
@@ -124,7 +162,8 @@ impl Server {
                 let stored = self.handle.adopt(serde_json::from_slice(&list)?);
                 stored.ok_or_else(|| Error::Unavailable("cannot store the member list".into()))?;
             }
-            let report = self.report(status)?;
+            let mut report = self.report(status)?;
+            silent.iter().for_each(|at| report.is_connected[*at] = false);
             let is_leader = report.groups.first().is_some_and(|it| it.leader == Some(report.me));
             if report.list.version > committed || proposed == 0 && !is_leader {
                 return Err(Error::Unavailable("the leader has changed".to_owned()));
@@ -148,10 +187,10 @@ impl Server {
             members.is_none_or(|(voters, learners)| voters.contains(&at) || learners.contains(&at))
         };
         let text = match report.groups.iter().filter(has_it).count() {
-            0 if self.contents.get().map_or(Ok(false), |it| it.depend_on(at))? => {
-                format!("moving data away from {name}")
-            }
-            0 => return Ok(()),
+            0 => match self.contents.get().map_or(Ok(None), |it| it.removal_progress(at, name))? {
+                Some(progress) => progress,
+                None => return Ok(()),
+            },
             _ if report.groups.len() == 1 => format!("removing the vote of {name}"),
             count => format!("moving groups away from {name}: {count} left"),
         };

@@ -6,10 +6,9 @@ use std::thread;
 use std::time::Duration;
 
 use clap::Args;
-use squall_node::FEATURE_LEVEL;
 use squall_tcp::{Channel, Security};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::Status;
+use squall_terminal::out::{Status, is_interactive, remark};
 
 use super::protocol::{Error, Report, Request, call};
 
@@ -19,6 +18,8 @@ pub const ADDRESS_HINT: &str = "--at takes a member's address from --members. By
 /// The interval between attempts, and their number while the cluster is unavailable.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 const ATTEMPTS_MAX: usize = 100;
+/// Without a terminal, progress is printed after this many attempts, if it has changed.
+const ATTEMPTS_PER_LINE: usize = 10;
 
 /// The credentials for members that use TLS with each other.
 #[derive(Debug, Args)]
@@ -107,7 +108,7 @@ impl Session {
         if leader == Some(*me) {
             return Ok(channel);
         }
-        let is_old = |at| is_connected.get(at) == Some(&true) && levels[at] < FEATURE_LEVEL;
+        let is_old = |at| is_connected.get(at) == Some(&true) && levels[at] == 0;
         if let Some(at) = leader.filter(|at| is_old(*at)) {
             let name = &list.members[at].name;
             return Err(Error::Refused(format!("{name} runs an older version; upgrade it first")));
@@ -128,7 +129,7 @@ impl Session {
             names if names.is_empty() => names,
             names => format!(
                 "\nStart the unreachable members: {names}. If their disks are lost, see \"Recover \
-                 from a single surviving member\" in docs/operations.md."
+                 from surviving members\" in docs/operations.md."
             ),
         };
         Failure::input_output(format!("the cluster is unavailable: {why}{advice}"))
@@ -141,6 +142,7 @@ impl Session {
         act: &mut dyn FnMut(&mut Channel) -> Result<T, Error>,
     ) -> Result<T, Failure> {
         let (mut attempts, mut status) = (0, Status::new());
+        let (mut polls, mut printed) = (0, String::new());
         let result = loop {
             match self.leader(group).and_then(|mut channel| act(&mut channel)) {
                 Ok(done) => break Ok(done),
@@ -154,8 +156,16 @@ impl Session {
                     self.addresses.rotate_left(1);
                 }
                 Err(Error::InProgress(what)) => {
-                    attempts = 0;
-                    status.set(&what);
+                    (attempts, polls) = (0, polls + 1);
+                    // The status line is cut at the terminal's width, so advice gets its own lines.
+                    let (progress, advice) = what.split_once('\n').unwrap_or((&what, ""));
+                    let line = if is_interactive(&io::stderr()) { advice } else { &what };
+                    if polls % ATTEMPTS_PER_LINE == 0 && !line.is_empty() && line != printed {
+                        status.clear();
+                        remark(line);
+                        line.clone_into(&mut printed);
+                    }
+                    status.set(progress);
                 }
             }
             thread::sleep(RETRY_DELAY);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use sha2::{Digest, Sha256};
 use squall_tcp::Security;
@@ -87,6 +87,31 @@ pub(super) fn jwt_secrets(args: &RunArgs) -> Result<Vec<String>, Failure> {
     Ok(secrets)
 }
 
+/// The claims that the flags require of every JSON Web Token.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct RequiredClaims {
+    /// The value of `--jwt-audience`.
+    pub audience: Option<String>,
+    /// The value of `--jwt-issuer`.
+    pub issuer: Option<String>,
+}
+
+static REQUIRED_CLAIMS: OnceLock<RequiredClaims> = OnceLock::new();
+
+impl RequiredClaims {
+    /// Returns the claims for the member that runs in this process.
+    #[must_use]
+    pub fn get() -> Self {
+        REQUIRED_CLAIMS.get().cloned().unwrap_or_default()
+    }
+
+    pub(super) fn set(args: &RunArgs) {
+        let (audience, issuer) = (args.jwt_audience.clone(), args.jwt_issuer.clone());
+        REQUIRED_CLAIMS.get_or_init(|| Self { audience, issuer });
+    }
+}
+
 /// Loads the certificates with which members authenticate each other, if configured.
 pub(super) fn security(args: &RunArgs) -> Result<Option<Security>, Failure> {
     let Some(authorities) = &args.members_ca else { return Ok(None) };
@@ -113,6 +138,12 @@ pub(super) fn check(
             "{address} would be open to anyone, because {protocol} does not support passwords. \
              Remove this address from --listen, or use a loopback address"
         )));
+    }
+    if entry.knows.is_some() && args.members_ca.is_none() {
+        remark(&format!(
+            "squall: warning: --passwords does not protect the member port {own}, where anyone can \
+             take a backup or add a member; pass --members-ca"
+        ));
     }
     if args.insecure {
         return Ok(());

@@ -8,8 +8,8 @@ use squall_node::DiskError;
 use squall_tcp::{Handle, MemberList, Options, Peer, Security, ServeError};
 
 use super::addresses::{address, check_name, listen, peers};
-use super::entry::{check, entry, jwt_secrets, passwords, security};
-use super::monitoring::{Monitor, Subject};
+use super::entry::{RequiredClaims, check, entry, jwt_secrets, passwords, security};
+use super::monitoring::{Monitor, Subject, inspector};
 use super::{Door, Start, System, channel, is_among};
 use crate::args::RunArgs;
 use crate::operations;
@@ -38,30 +38,28 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     let open = system.doors.iter().zip(doors.iter().copied());
     let open: Vec<_> = open.chain(metrics.map(|address| (&METRICS, address))).collect();
     check(args, &entry, &open, own)?;
+    RequiredClaims::set(args);
     let memory_limit = memory_limit(args, 1).filter(|bytes| *bytes > 0);
     let subject = Subject { data: data.clone(), memory_limit };
     let listener = metrics.map(listen).transpose().map_err(serve_failure)?;
-    let mut monitor = listener.map(|listener| Monitor { listener, entry: entry.clone(), subject });
+    let contents = Arc::new(OnceLock::new());
+    let mut monitor = listener.map(|listener| Monitor {
+        listener,
+        entry: entry.clone(),
+        subject,
+        contents: Arc::clone(&contents),
+    });
     let mut watched = None;
     let options = options(args, (members, place), doors[0], data);
-    let contents = Arc::new(OnceLock::new());
     let mut ready = |handle: Handle| {
-        memory_limit
-            .iter()
-            .for_each(|&it| handle.limit_memory(it.try_into().unwrap_or(usize::MAX)));
         security.iter().for_each(|security| handle.secure(security.clone()));
+        supervise(&handle, args, memory_limit);
         operations::serve(system, handle.clone(), Arc::clone(&contents));
         if let Some(monitor) = monitor.take() {
             match monitor.serve(handle.clone()) {
                 Ok(running) => watched = Some(running),
                 Err(error) => remark(&format!("squall: cannot serve metrics: {error}")),
             }
-        }
-        if !args.deaf_to.is_empty() {
-            handle.deafen(args.deaf_to.clone());
-        }
-        if args.followed {
-            handle.follow();
         }
         if args.with_parent {
             channel::serve_parent(Box::new(channel::Replica(handle, names.clone())));
@@ -83,6 +81,19 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     let ended = (system.serve)(start, &mut ready);
     drop(watched);
     ended.map(|()| 0)
+}
+
+/// Applies the flags that act on a running member, and starts inspecting it.
+fn supervise(handle: &Handle, args: &RunArgs, memory_limit: Option<u64>) {
+    let memory_limit = memory_limit.map(|bytes| bytes.try_into().unwrap_or(usize::MAX));
+    memory_limit.iter().for_each(|bytes| handle.limit_memory(*bytes));
+    inspector::start(handle.clone(), memory_limit, log);
+    if !args.deaf_to.is_empty() {
+        handle.deafen(args.deaf_to.clone());
+    }
+    if args.followed {
+        handle.follow();
+    }
 }
 
 fn options(

@@ -5,7 +5,7 @@ mod all;
 mod compose;
 pub(crate) mod entry;
 pub(crate) mod member;
-mod monitoring;
+pub(crate) mod monitoring;
 pub(crate) mod stateless;
 mod workers;
 

@@ -29,8 +29,8 @@ use core::any::Any;
 use core::fmt;
 
 use squall_node::{
-    ActorId, Arrival, Ctx, Duration, FEATURE_LEVEL, Form, Input, Instant, Nested, Nests, Never,
-    Node, Outgoing, Refusal, Sender, Token, View, Wire, code, scan_error,
+    ActorId, Arrival, Ctx, Duration, Form, Input, Instant, Nested, Nests, Never, Node, Outgoing,
+    Refusal, Sender, Token, View, Wire, code, scan_error,
 };
 use squall_raft::Term;
 
@@ -286,7 +286,7 @@ impl<S: Spread> Groups<S> {
         mut request: S::Message,
         level: Level,
     ) {
-        if ctx.cluster().level < FEATURE_LEVEL
+        if ctx.cluster().level == 0
             && let Err(refusal) = S::adapt_to_older_members(&mut request)
         {
             return ctx.refuse(from, refusal.code, refusal.text);
@@ -570,6 +570,8 @@ impl<S: Spread> Node for Groups<S> {
     fn control(&mut self, ctx: &mut Ctx<'_, Self>, request: &mut dyn Any) {
         if let Some(control) = request.downcast_mut() {
             self.operate(ctx, control);
+        } else if let Some(inspection) = request.downcast_mut() {
+            self.inspect(ctx, inspection);
         }
     }
 

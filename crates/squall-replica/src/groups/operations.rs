@@ -8,7 +8,7 @@ use squall_node::{ActorId, Ctx, Disk, DiskError, Refusal, code};
 
 use super::moves::CELL;
 use super::{Groups, Places, Spread};
-use crate::control::{Control, GroupStatus, Request, Response, Status};
+use crate::control::{Control, GroupStatus, Inspection, Request, Response, Status};
 
 /// Returns the groups in which the stopped member that owns `disk` is a voter. The files of its
 /// other groups are missing or outdated.
@@ -33,6 +33,16 @@ impl<S: Spread> Groups<S> {
         } else {
             let text = "this member does not host the group".to_owned();
             control.response = Some(Err(Refusal { code: code::TEMPORARILY_UNAVAILABLE, text }));
+        }
+    }
+
+    pub(super) fn inspect(&mut self, ctx: &mut Ctx<'_, Self>, inspection: &mut Inspection) {
+        inspection.is_running = true;
+        inspection.is_recovering |= self.options.recovers && self.kept.is_empty();
+        for (&group, kept) in &mut self.kept {
+            let known = inspection.digests.len();
+            ctx.control_inner(kept, inspection);
+            inspection.digests[known..].iter_mut().for_each(|digest| digest.group = group);
         }
     }
 

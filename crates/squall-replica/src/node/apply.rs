@@ -53,7 +53,10 @@ impl<S: Service> Group<S> {
                 } else if let Event::Departure(Departure::Client { owner, .. }) = &record.event {
                     self.has_left(owner);
                 }
+                let before_ms = self.state.time_ms;
                 let outcome = self.state.apply(entry.id.index, &record);
+                self.maybe_digest(entry.id.index, before_ms);
+                self.restored.take_if(|restore| restore.end < entry.id.index);
                 self.set_clock(ctx.now());
                 outcome
             }

@@ -19,7 +19,8 @@ pub enum Alarm {
     Raft(Timer),
     /// A deadline of the state has passed, or a blocking request is due.
     Due,
-    /// Resumes restoring a snapshot or applying a backlog, after yielding to other inputs.
+    /// Resumes restoring a snapshot, applying a backlog or evaluating commands, after yielding to
+    /// other inputs.
     Piece,
 }
 
@@ -192,6 +193,9 @@ impl<S: Service> Group<S> {
     /// Proposes a tick if a deadline has passed, and returns the index that a new read must wait
     /// for. Returns zero if no tick is needed or it cannot be written, as on a full disk.
     pub(super) fn tick_for_read(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> Index {
+        if let Some(restore) = self.restored {
+            return restore.read_index();
+        }
         let time_ms = self.time_ms(ctx.now());
         let has_passed = |due: u64| due <= time_ms;
         if !S::State::READS_ON_TIME
@@ -211,6 +215,10 @@ impl<S: Service> Group<S> {
     }
 
     pub(super) fn tick(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, time_ms: u64) -> Option<Index> {
+        // Time stands still during an evaluation, which any new entry would invalidate.
+        if self.evaluator.is_running() {
+            return None;
+        }
         let tick: Record<<S::State as State>::Command> = Record { time_ms, event: Event::Tick };
         self.raft.propose(ctx, &tick.encode()).ok().map(|placed| placed.index)
     }

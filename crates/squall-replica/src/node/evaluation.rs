@@ -3,54 +3,219 @@
 //! Such a command must see every earlier entry, but waiting for those to commit would allow only
 //! one per round trip. The leader therefore applies its uncommitted entries to a fork of the state.
 //! By Log Matching, the resulting entry is applied after exactly those entries, or not at all.
+//!
+//! Evaluations must not delay heartbeats, or the followers would elect a new leader. They therefore
+//! take turns with other inputs, and a slow one continues in the background while all writes wait.
 
-use squall_node::{Ctx, Duration, Refusal};
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, VecDeque};
+
+use squall_node::{Ctx, Duration, Refusal, Sender, hash_text};
 use squall_raft::{EntryId, Index, Kind};
 
-use super::forwarding::try_again;
-use super::{APPLY_BYTES, Group, Replicated};
+use super::forwarding::{NO_ANSWER, Waiting, try_again};
+use super::writes::Proposal;
+use super::{APPLY_BYTES, Alarm, Group, Replicated};
 use crate::record::Record;
 use crate::service::Service;
 use crate::sessions::Sessions;
-use crate::state::{Applied, Evaluation, State};
+use crate::state::{Applied, Evaluation, Progress, State};
 
 /// Maximum number of unapplied entries. With more, evaluations are refused.
 const BACKLOG_MAX: u64 = 200_000;
-/// Once evaluations have taken this long since the last heartbeat, further ones are refused until
-/// the next. Otherwise the followers would elect a new leader.
-const BUSY_MAX: Duration = Duration::from_millis(100);
+/// Once evaluations have taken this long, further ones wait until other inputs have been handled.
+const SLICE: Duration = Duration::from_millis(10);
+/// The pause between two slices, and between two checks of a background evaluation.
+const PAUSE: Duration = Duration::from_micros(100);
+/// Maximum number of requests that wait for their turn. Further ones are refused.
+const QUEUED_MAX: usize = 100_000;
+/// Maximum number of queued requests that are served in one slice.
+const SLICE_REQUESTS_MAX: usize = 1_000;
+
+type Command<S> = <<S as Service>::State as State>::Command;
 
 pub(super) struct Evaluator<S: Service> {
     /// A fork that is ahead of the state, with the leader's term and the fork's last index.
     ahead: Option<(EntryId, Sessions<S::State>)>,
-    /// The time spent on evaluations since the last heartbeat.
+    /// The time spent on evaluations in this slice.
     pub(super) busy: Duration,
+    running: Option<Running<S>>,
+    queue: VecDeque<Queued<S>>,
+    /// The number of queued and running requests of each client, by hash of its name.
+    clients: BTreeMap<u64, usize>,
+    /// Whether the request that is being served comes from the queue.
+    is_draining: bool,
+    is_timer_set: bool,
+}
+
+/// A request that waits for its turn, and its timeout if it may be forwarded.
+struct Queued<S: Service> {
+    asked: Waiting<S>,
+    timeout: Option<Duration>,
+}
+
+/// An evaluation in the background.
+struct Running<S: Service> {
+    request: Queued<S>,
+    poll: Box<dyn FnMut() -> Option<(Command<S>, Evaluation)> + Send + Sync>,
+    /// The entry that the result must follow, and the result's time.
+    after: EntryId,
+    time_ms: u64,
+}
+
+fn client_of<S: Service>(asked: &Waiting<S>) -> u64 {
+    hash_text(&asked.forward.id.owner.client)
 }
 
 impl<S: Service> Evaluator<S> {
     pub(super) const fn new() -> Self {
-        Self { ahead: None, busy: Duration::ZERO }
+        Self {
+            ahead: None,
+            busy: Duration::ZERO,
+            running: None,
+            queue: VecDeque::new(),
+            clients: BTreeMap::new(),
+            is_draining: false,
+            is_timer_set: false,
+        }
     }
 
     /// Drops the fork once the state has caught up with it.
     pub(super) fn applied(&mut self, index: Index) {
         self.ahead.take_if(|(last, _)| last.index <= index);
     }
+
+    pub(super) const fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
+    /// Returns whether a request would overtake an earlier one from the same client.
+    pub(super) fn has_earlier(&self, asked: &Waiting<S>) -> bool {
+        !self.clients.is_empty()
+            && !self.is_draining
+            && self.clients.contains_key(&client_of(asked))
+    }
+
+    /// Returns whether the leader must queue a command.
+    pub(super) fn must_wait(&self, command: &Command<S>) -> bool {
+        let is_busy = self.busy >= SLICE || !self.queue.is_empty() && !self.is_draining;
+        self.running.is_some() || is_busy && S::State::needs_evaluation(command)
+    }
+
+    pub(super) fn senders(&self) -> impl Iterator<Item = Sender> {
+        let running = self.running.iter().map(|running| &running.request);
+        running.chain(&self.queue).map(|request| request.asked.from)
+    }
+
+    fn hold(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, asked: &Waiting<S>) {
+        *self.clients.entry(client_of(asked)).or_default() += 1;
+        self.set_timer(ctx);
+    }
+
+    fn release(&mut self, asked: &Waiting<S>) {
+        let client = client_of(asked);
+        if let Some(count @ 2..) = self.clients.remove(&client) {
+            self.clients.insert(client, count - 1);
+        }
+    }
+
+    fn set_timer(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+        if !core::mem::replace(&mut self.is_timer_set, true) {
+            ctx.arm(PAUSE, Alarm::Piece);
+        }
+    }
 }
 
 impl<S: Service> Group<S> {
-    /// Evaluates a command as the leader's next entry, which will have the time `time_ms`.
+    /// Queues a request until it is its turn.
+    pub(super) fn defer(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        asked: Waiting<S>,
+        timeout: Option<Duration>,
+    ) {
+        if self.evaluator.queue.len() >= QUEUED_MAX {
+            let refusal = try_again("too many requests are pending: try again later");
+            return self.answer(ctx, asked.from, Err(refusal));
+        }
+        self.evaluator.hold(ctx, &asked);
+        self.evaluator.queue.push_back(Queued { asked, timeout });
+    }
+
+    /// Starts a new slice. A request that has waited for `wait_max` is refused.
+    pub(super) fn next_slice(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, wait_max: Duration) {
+        (self.evaluator.busy, self.evaluator.is_timer_set) = (Duration::ZERO, false);
+        self.poll_evaluation(ctx);
+        self.evaluator.is_draining = true;
+        for _ in 0..SLICE_REQUESTS_MAX {
+            if self.evaluator.is_running() || self.evaluator.busy >= SLICE {
+                break;
+            }
+            let Some(Queued { asked, timeout }) = self.evaluator.queue.pop_front() else { break };
+            self.evaluator.release(&asked);
+            if ctx.now().since(asked.since) >= wait_max {
+                self.answer(ctx, asked.from, Err(try_again(NO_ANSWER)));
+            } else {
+                self.request(ctx, asked, timeout);
+            }
+        }
+        self.evaluator.is_draining = false;
+        if !self.evaluator.clients.is_empty() {
+            self.evaluator.set_timer(ctx);
+        }
+    }
+
+    /// Proposes the result of the background evaluation if it is ready. If the log has changed, the
+    /// request starts over instead.
+    fn poll_evaluation(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+        let Some(mut running) = self.evaluator.running.take() else { return };
+        if !self.raft.is_leader() || self.log_end() != running.after {
+            self.evaluator.queue.push_front(running.request);
+        } else if let Some((command, evaluation)) = (running.poll)() {
+            let Running { request: Queued { asked, timeout }, time_ms, .. } = running;
+            self.evaluator.release(&asked);
+            self.propose(ctx, asked, Proposal { command, time_ms, evaluation }, timeout);
+        } else {
+            self.evaluator.running = Some(running);
+        }
+    }
+
+    /// Returns the leader's term and its last index.
+    fn log_end(&self) -> EntryId {
+        let status = self.raft.status();
+        EntryId { term: status.term, index: status.last.index }
+    }
+
+    /// Evaluates a command as the leader's next entry, and proposes the result.
     pub(super) fn evaluate(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        command: &mut <S::State as State>::Command,
-        time_ms: u64,
-    ) -> Result<Evaluation, Refusal> {
-        let status = self.raft.status();
-        let last = EntryId { term: status.term, index: status.last.index };
-        if self.evaluator.busy >= BUSY_MAX {
-            return Err(try_again("BUSY other scripts have used up the leader's time: try again"));
+        asked: Waiting<S>,
+        mut command: Command<S>,
+        timeout: Option<Duration>,
+    ) {
+        let time_ms = self.time_ms(ctx.now());
+        match self.begin_evaluation(ctx, &mut command, time_ms) {
+            Ok(Progress::Done(evaluation)) => {
+                self.evaluator.busy = Duration(self.evaluator.busy.0 + evaluation.took.0);
+                self.propose(ctx, asked, Proposal { command, time_ms, evaluation }, timeout);
+            }
+            Ok(Progress::Running(poll)) => {
+                self.evaluator.hold(ctx, &asked);
+                let (request, after) = (Queued { asked, timeout }, self.log_end());
+                self.evaluator.running = Some(Running { request, poll, after, time_ms });
+            }
+            Err(refusal) => self.answer(ctx, asked.from, Err(refusal)),
         }
+    }
+
+    fn begin_evaluation(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        command: &mut Command<S>,
+        time_ms: u64,
+    ) -> Result<Progress<Command<S>>, Refusal> {
+        let last = self.log_end();
         self.evaluator.applied(self.applied);
         let is_behind = self.keeping.is_reading() || last.index.0 - self.applied.0 > BACKLOG_MAX;
         if is_behind || self.applied < last.index && self.run_ahead(ctx, last).is_none() {
@@ -59,9 +224,7 @@ impl<S: Service> Group<S> {
         let ahead = self.evaluator.ahead.as_ref().filter(|(at, _)| *at == last);
         let state = ahead.map_or(&self.state, |(_, fork)| fork);
         let at = Applied { index: last.index.next(), time_ms: time_ms.max(state.time_ms) };
-        let evaluation = state.state.evaluate(at, command);
-        self.evaluator.busy = Duration(self.evaluator.busy.0 + evaluation.took.0);
-        Ok(evaluation)
+        Ok(state.state.begin_evaluation(at, command))
     }
 
     /// Applies all entries up to `last` to the fork.

@@ -4,12 +4,15 @@ mod apply;
 mod clients;
 mod clock;
 mod contact;
+mod digests;
 mod evaluation;
 mod forwarding;
 mod memory;
 mod operations;
+mod options;
 mod order;
 mod reads;
+mod resume;
 mod snapshots;
 mod space;
 mod waits;
@@ -23,29 +26,31 @@ use core::any::Any;
 use core::fmt;
 
 use squall_node::{
-    ActorId, Ctx, Duration, FEATURE_LEVEL, Input, Instant, Node, PeerHint, Refusal, Sender, View,
-    code,
+    ActorId, Ctx, Duration, Input, Instant, Node, PeerHint, Refusal, Sender, View, code,
 };
-use squall_raft::{Config, EntryId, Index, Members, Raft, Term, Timer};
+use squall_raft::{EntryId, Index, Members, Raft, Term, Timer};
 
 use self::clients::Clients;
 pub(crate) use self::clients::name as name_of_client;
 pub use self::clock::Alarm;
 use self::clock::Clock;
 pub(crate) use self::contact::Contact;
+use self::digests::Digests;
 use self::evaluation::Evaluator;
 use self::forwarding::{NO_ANSWER, Waiting, try_again};
 pub(crate) use self::memory::Limit;
 use self::memory::Memory;
 pub use self::memory::OUT_OF_MEMORY;
 use self::operations::Exports;
+pub use self::options::{Options, SHUFFLES};
 use self::reads::Reading;
+use self::resume::Restore;
 use self::snapshots::Snapshots;
 pub use self::space::is_disk_full;
 use self::waits::Waits;
 pub use self::waits::{TOPICS_MAX, WAIT_MAX, WAITS_MAX};
 use self::writes::Writing;
-use crate::control::Control;
+use crate::control::{Control, Inspection};
 use crate::message::{Message, Wish};
 use crate::record::{Forward, RequestId, Turn};
 use crate::service::{Ask, Service};
@@ -54,70 +59,6 @@ use crate::state::{Owner, State};
 
 /// Maximum bytes of entries applied in one step.
 const APPLY_BYTES: usize = 1 << 20;
-
-/// Number of intervals after which shuffling stops; see [`Options::shuffle`].
-pub const SHUFFLES: u64 = 10;
-
-/// The node's configuration. It must be the same on all members.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Options {
-    /// Raft's timeouts and size limits.
-    pub raft: Config,
-    /// Number of entries between snapshots. The interval grows by the same amount for every 8 MiB
-    /// of state. Default: 100,000.
-    pub snapshot_entries: u64,
-    /// Bytes of entries that also trigger a snapshot. The size of the last snapshot is used instead
-    /// if it is larger. Default: 64 MiB.
-    pub snapshot_bytes: u64,
-    /// Whether this member replaces one whose disk was lost; see [`Raft::recover`]. Default:
-    /// `false`.
-    pub recovers: bool,
-    /// Interval at which the leader randomly reassigns voters and learners, to test membership
-    /// changes. Shuffling stops after [`SHUFFLES`] intervals. Default: `None`.
-    pub shuffle: Option<Duration>,
-    /// Request timeout. It limits how long the leader waits for a majority, and how long a follower
-    /// waits for the leader. The outcome is then unknown. Default: 10 s.
-    pub patience: Duration,
-    /// How long a request waits for a leader after this member has lost contact with one. Default:
-    /// zero, so the request is refused and the client can try another member.
-    pub wait: Duration,
-    /// Whether the network never duplicates messages, as with TCP. A leader that refuses a command
-    /// then cannot have accepted another copy of it. Default: `false`.
-    pub is_once: bool,
-}
-
-impl Options {
-    /// Returns the default options.
-    #[must_use]
-    pub const fn usual() -> Self {
-        Self {
-            raft: Config::usual(),
-            snapshot_entries: 100_000,
-            snapshot_bytes: 64 << 20,
-            recovers: false,
-            shuffle: None,
-            patience: Duration::from_secs(10),
-            wait: Duration(0),
-            is_once: false,
-        }
-    }
-
-    /// Returns options for a network with a latency of a few milliseconds and no duplicates. Set
-    /// `recovers` if this member has lost its disk.
-    #[must_use]
-    pub const fn local(recovers: bool) -> Self {
-        let raft = Config {
-            beat: Duration::from_millis(50),
-            election: Duration::from_millis(400),
-            // A leader without a majority steps down after one election timeout.
-            lonely: Duration::from_millis(400),
-            ..Config::usual()
-        };
-        // An election rarely takes longer than this.
-        let wait = Duration::from_millis(900);
-        Self { raft, recovers, wait, is_once: true, ..Self::usual() }
-    }
-}
 
 /// The number of a request that was forwarded to the leader.
 #[derive(Clone, Copy, Debug)]
@@ -198,6 +139,9 @@ struct Group<S: Service> {
     exports: Exports<S>,
     /// Whether this member has tried to transfer leadership because it is leaving.
     has_abdicated: bool,
+    /// Present once an operator's tool has asked for them.
+    digests: Option<Digests<S>>,
+    restored: Option<Restore>,
 }
 
 impl<S: Service> Replicated<S> {
@@ -330,6 +274,8 @@ impl<S: Service> Replicated<S> {
         }
         let mut group = Group {
             replay_end: raft.status().last.index,
+            restored: Restore::of(&mut raft),
+            digests: None,
             raft,
             state: Sessions::new((self.initial)(), self.options.raft.without),
             applied: Index::ZERO,
@@ -419,7 +365,7 @@ impl<S: Service> Node for Replicated<S> {
                 group.contact.iter_mut().for_each(|it| it.hear(from.actor, ctx.now()));
                 group.raft.step(ctx, squall_raft::Input::Message { from: from.actor, message });
             }
-            Input::Timer(Alarm::Piece) => group.read_more(ctx, self.options.raft.append_bytes),
+            Input::Timer(Alarm::Piece) => group.continue_work(ctx, &self.options),
             Input::Timer(Alarm::Raft(timer)) => {
                 group.raft.step(ctx, squall_raft::Input::Timer(timer));
                 if matches!(timer, Timer::Beat(_)) {
@@ -456,9 +402,12 @@ impl<S: Service> Node for Replicated<S> {
     }
 
     fn control(&mut self, ctx: &mut Ctx<'_, Self>, request: &mut dyn Any) {
-        if let (Some(group), Some(control)) = (&mut self.group, request.downcast_mut::<Control>()) {
+        let Some(group) = &mut self.group else { return };
+        if let Some(control) = request.downcast_mut::<Control>() {
             control.response = Some(group.operate(ctx, &control.request));
             self.end_step(ctx);
+        } else if let Some(inspection) = request.downcast_mut::<Inspection>() {
+            group.inspect(ctx.now(), inspection);
         }
     }
 
@@ -492,6 +441,12 @@ impl<S: Service> Group<S> {
         let seat = is_known.then(|| self.clients.seat(ctx.me(), Turn::Once));
         let id = RequestId { owner: Owner { client, first }, number: from.msg_id };
         Forward { id, seat, is_async: false, request }
+    }
+
+    /// Resumes the work that has yielded to other inputs.
+    fn continue_work(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
+        self.read_more(ctx, options.raft.append_bytes);
+        self.next_slice(ctx, options.patience);
     }
 
     /// Does a leader's periodic work. A group that spans the cluster follows the member list.
@@ -530,13 +485,23 @@ impl<S: Service> Group<S> {
         patience: Option<Duration>,
     ) {
         let (from, since) = (asked.from, asked.since);
-        if ctx.cluster().level < FEATURE_LEVEL
+        if ctx.cluster().level == 0
             && let Err(refusal) = S::adapt_to_older_members(&mut asked.forward.request)
         {
             return self.answer(ctx, from, Err(refusal));
         }
         if patience.is_some_and(|patience| ctx.now().since(since) >= patience) {
             return self.answer(ctx, from, Err(try_again(NO_ANSWER)));
+        }
+        if !self.resume(ctx) {
+            return self.answer(
+                ctx,
+                from,
+                Err(try_again("the restore is not complete: try again")),
+            );
+        }
+        if self.evaluator.has_earlier(&asked) {
+            return self.defer(ctx, asked, patience);
         }
         if patience.is_some() && self.must_queue(&asked) {
             return self.wait_for_leader(asked);
@@ -602,8 +567,10 @@ impl<S: Service> Group<S> {
     fn make_progress(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
         if self.raft.take_replaced() {
             self.restore(ctx, options.raft.append_bytes);
+            self.restored = None;
         }
         self.run_clock(ctx.now());
+        self.resume(ctx);
         if self.applied < self.raft.commit() && !self.keeping.is_reading() {
             self.apply(ctx);
             self.evaluator.applied(self.applied);
@@ -720,6 +687,8 @@ where
             state: self.state.clone(),
             applied: self.applied,
             replay_end: self.replay_end,
+            restored: self.restored,
+            digests: None,
             writes: self.writes.clone(),
             latest: self.latest.clone(),
             reads: self.reads.clone(),

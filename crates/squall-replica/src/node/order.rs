@@ -20,7 +20,8 @@ impl<S: Service> Replicated<S> {
             let queued = group.waiting.values().chain(group.handed.values()).map(|it| it.from);
             let reads = group.reads.values().map(|it| it.from);
             let writes = group.writes.values().map(|it| it.from);
-            queued.chain(reads).chain(writes).any(|from| from.actor == client)
+            let mut all = queued.chain(reads).chain(writes).chain(group.evaluator.senders());
+            all.any(|from| from.actor == client)
         })
     }
 }

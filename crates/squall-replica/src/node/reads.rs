@@ -77,6 +77,7 @@ impl<S: Service> Group<S> {
             Ok(_) if self.raft.is_recovering() => {
                 try_again("this member has lost its files and is still recovering")
             }
+            Ok(_) if self.restored.is_some() => try_again(NO_LEADER),
             Ok(Ask::Read(_)) if !self.contact.as_ref().is_none_or(may_be_stale) => {
                 try_again(NO_LEADER)
             }

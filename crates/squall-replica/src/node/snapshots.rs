@@ -72,7 +72,8 @@ impl<S: Service> Group<S> {
     /// Starts or continues a snapshot if the log has grown long or the disk is full.
     pub(super) fn maybe_snapshot(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
         let piece_bytes = options.raft.append_bytes;
-        if self.keeping.is_reading() {
+        // A snapshot would hide an unfinished restore from the next incarnation.
+        if self.keeping.is_reading() || self.restored.is_some() {
             return;
         }
         if self.keeping.writing.is_some() {

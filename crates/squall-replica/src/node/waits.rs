@@ -228,13 +228,14 @@ impl<S: Service> Waits<S> {
         }
     }
 
-    /// Removes a finished request. If it was woken by a touch but not served, the next command is
-    /// woken instead.
+    /// Removes a finished request. If it was woken by a touch, the next command is woken instead,
+    /// unless the request was certainly served from the touched topic.
     fn end(&mut self, number: u64, is_served: bool) {
         let Some(wait) = self.all.remove(&number) else { return };
         self.by_sender.remove(&wait.from);
+        let has_used_touch = is_served && wait.topics.len() == 1;
         for topic in wait.topics {
-            if wait.is_called && !is_served {
+            if wait.is_called && !has_used_touch {
                 self.call_next(topic);
             }
             if let Some(named) = self.topics.get_mut(&topic) {

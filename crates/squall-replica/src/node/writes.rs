@@ -9,7 +9,7 @@ use crate::message::Message;
 use crate::record::{Event, Forward, Record, RequestId};
 use crate::service::Service;
 use crate::sessions::unknown;
-use crate::state::State;
+use crate::state::{Evaluation, State};
 
 /// A proposed command and the client to respond to.
 #[derive(Clone, Copy, Debug)]
@@ -17,6 +17,13 @@ pub(super) struct Writing {
     pub(super) placed: EntryId,
     pub(super) from: Sender,
     since: Instant,
+}
+
+/// A command that is ready for the log, with its time and its effect on memory.
+pub(super) struct Proposal<S: Service> {
+    pub(super) command: <S::State as State>::Command,
+    pub(super) time_ms: u64,
+    pub(super) evaluation: Evaluation,
 }
 
 impl<S: Service> Group<S> {
@@ -28,24 +35,36 @@ impl<S: Service> Group<S> {
         mut command: <S::State as State>::Command,
         patience: Option<Duration>,
     ) {
-        let (from, since) = (asked.from, asked.since);
-        let forward = asked.forward;
         if S::State::KNOWS_OWNERS && patience.is_some() {
-            self.clients.changes(from.actor);
+            self.clients.changes(asked.from.actor);
         }
-        let (id, time_ms) = (forward.id.clone(), self.time_ms(ctx.now()));
-        let (mut may_free, mut growth) = (S::may_free_space(&forward.request), 0);
+        let may_free_space = S::may_free_space(&asked.forward.request);
+        let mut evaluation = Evaluation { may_free_space, ..Evaluation::default() };
         if self.raft.is_leader() {
+            if self.evaluator.must_wait(&command) {
+                return self.defer(ctx, asked, patience);
+            }
             self.state.state.prepare(&mut command);
             if S::State::needs_evaluation(&command) && !self.raft.is_handing_over() {
-                match self.evaluate(ctx, &mut command, time_ms) {
-                    Ok(found) => (may_free, growth) = (found.may_free_space, found.growth),
-                    Err(refusal) => return self.answer(ctx, from, Err(refusal)),
-                }
-            } else if self.memory.is_some() && !may_free {
-                growth = self.state.state.growth(&command);
+                return self.evaluate(ctx, asked, command, patience);
+            } else if self.memory.is_some() && !may_free_space {
+                evaluation.growth = self.state.state.growth(&command);
             }
         }
+        let time_ms = self.time_ms(ctx.now());
+        self.propose(ctx, asked, Proposal { command, time_ms, evaluation }, patience);
+    }
+
+    /// Appends a command to the log if the disk and memory limits allow it.
+    pub(super) fn propose(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        Waiting { from, forward, since, .. }: Waiting<S>,
+        Proposal { command, time_ms, evaluation }: Proposal<S>,
+        patience: Option<Duration>,
+    ) {
+        let (id, may_free, growth) =
+            (forward.id.clone(), evaluation.may_free_space, evaluation.growth);
         let is_limited = self.raft.is_leader() && !may_free;
         let is_guarded = S::State::is_unknown_to_older_members(&command);
         let record = Record { time_ms, event: Event::Command { id, seat: forward.seat, command } };

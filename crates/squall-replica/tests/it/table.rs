@@ -75,3 +75,27 @@ fn lookup_by_hash_works_for_any_hash_distribution() {
         assert!(table.iter().copied().eq(map));
     }
 }
+
+#[test]
+fn a_span_counts_and_skips_from_either_end() {
+    let (table, map) = grown(20_000, 3_000);
+    for n in 0..300 {
+        let (start, end, skip) = (mix(n) % 3_100, mix(!n) % 3_100, usize::try_from(n).unwrap());
+        let expected = || map.keys().filter(|key| (start..end).contains(*key));
+        let span = || table.span(&start, &end);
+        assert_eq!(span().count(), expected().count());
+        assert!(span().skip(skip).map(|it| &it.0).eq(expected().skip(skip)));
+        assert!(span().rev().skip(skip).map(|it| &it.0).eq(expected().rev().skip(skip)));
+    }
+}
+
+#[test]
+fn a_table_with_many_leaves_shrinks_to_nothing_beside_its_clone() {
+    let (mut table, map) = grown(60_000, 1_000_000);
+    let clone = table.clone();
+    let mut keys: Vec<_> = map.keys().collect();
+    keys.sort_by_key(|key| mix(**key));
+    assert!(keys.iter().all(|key| table.remove(key).map(|it| it.1) == map.get(key).copied()));
+    assert_eq!((table.iter().count(), table.insert(1, 1)), (0, None));
+    assert!(clone.iter().copied().eq(map));
+}

@@ -1,3 +1,5 @@
+mod careless;
+
 use super::*;
 
 /// Returns member `me` of a three-member cluster, with a new directory whose ID is `number`.
@@ -13,6 +15,10 @@ fn member(me: usize, number: u64) -> Directory {
         named: 3,
         has_list: false,
         origin: 0,
+        invited_by: 0,
+        is_on_probation: false,
+        checkpoint: 0,
+        checkpoints: BTreeMap::new(),
         me,
         number,
         recovers: false,
@@ -28,7 +34,7 @@ fn member(me: usize, number: u64) -> Directory {
 
 fn greet(from: &Directory, to: &mut Directory) -> Admission {
     let hello = from.hello(7, to.me);
-    let standing = to.greet(&hello);
+    let standing = to.check_former_peer(&hello, true).unwrap_or_else(|| to.greet(&hello));
     if standing == Admission::Heard {
         to.hear(&hello);
     }
@@ -186,4 +192,59 @@ fn founders_must_be_restored_from_the_same_backup() {
     let restored = Directory { origin: 7, ..member(0, 1) };
     assert_refused(&greet(&restored, &mut member(1, 2)), "not restored from the same backup");
     assert_eq!(greet(&restored, &mut Directory { origin: 7, ..member(1, 2) }), Admission::Waits);
+}
+
+#[test]
+fn a_restored_directory_never_joins_a_running_cluster() {
+    let [mut a, ..] = group();
+    let mut restored = Directory { origin: 7, ..member(1, 20) };
+    assert_refused(&greet(&restored, &mut a), "b holds a restored backup");
+    assert_mistaken(&greet(&a, &mut restored), "b holds a restored backup");
+    let error = restored.await_group(0, true).unwrap_err().to_string();
+    assert!(error.contains("--recover with an empty directory"), "{error}");
+}
+
+#[test]
+fn a_straggler_does_not_stop_a_restored_cluster() {
+    let [old, ..] = group();
+    let mut hello = old.hello(7, 1);
+    hello.notice.has_majority = Some(false);
+    let restored = Directory { origin: 7, ..member(1, 20) };
+    assert_refused(&restored.check_former_peer(&hello, true).unwrap(), "replaced by a restored");
+    hello.notice.has_majority = Some(true);
+    assert_eq!(Directory { group: 9, ..restored }.check_former_peer(&hello, true), None);
+}
+
+#[test]
+fn a_wiped_founder_stops_when_an_added_member_reaches_it() {
+    let [_, added, _] = group();
+    let mut wiped = Directory { founders: 1, ..member(0, 10) };
+    wiped.await_group(0, false).unwrap();
+    assert_eq!(wiped.group, 0, "it must wait for objections");
+    assert_mistaken(&greet(&added, &mut wiped.clone()), "a has lost its data: b has");
+    wiped.end_probation();
+    assert_mistaken(&greet(&added, &mut wiped.clone()), "has founded a second cluster");
+    let mut deliberate = Directory { has_list: true, ..wiped };
+    assert_refused(&greet(&added, &mut deliberate), "different groups");
+}
+
+#[test]
+fn a_copy_of_a_running_member_is_recognized_by_its_checkpoint() {
+    let [a, mut b, _] = group();
+    let (copy, current) =
+        (Directory { checkpoint: 3, ..a.clone() }, Directory { checkpoint: 8, ..a });
+    assert_eq!(greet(&current, &mut b), Admission::Heard);
+    b.record_checkpoint(0, 8);
+    assert_refused(&greet(&restarted(&copy, 1), &mut b), "a has an old copy");
+    assert_mistaken(&greet(&b, &mut restarted(&copy, 1)), "a has an old copy");
+    assert_eq!(greet(&b, &mut restarted(&current, 1)), Admission::Heard);
+}
+
+#[test]
+fn a_member_recovers_only_into_the_cluster_that_it_joined() {
+    let [a, ..] = group();
+    let mut b = Directory { recovers: true, invited_by: a.group ^ 1, ..member(1, 20) };
+    assert_refused(&greet(&a, &mut b), "another cluster");
+    b.invited_by = a.group;
+    assert_eq!(greet(&a, &mut b), Admission::Heard);
 }

@@ -41,20 +41,27 @@ impl Levels {
     }
 
     pub(super) fn of(&self, member: usize) -> u32 {
-        self.heard.get(member).copied().flatten().unwrap_or(self.assumed)
+        self.reported(member).unwrap_or(self.assumed)
+    }
+
+    /// Returns the level in a member's latest hello.
+    pub(super) fn reported(&self, member: usize) -> Option<u32> {
+        self.heard.get(member).copied().flatten()
     }
 }
 
 impl Runtime<'_> {
     /// Returns the hello for member `to`.
     pub(super) fn hello(&self, to: usize) -> Hello {
+        let hello = self.directory.hello(self.peers.cluster, to);
         let notice = Notice {
             level: FEATURE_LEVEL,
             common_level: self.peers.levels.common,
-            origin: self.directory.origin,
             list: Some(self.peers.list.clone()).filter(|list| list.version > 0),
+            has_majority: Some(self.has_majority()),
+            ..hello.notice
         };
-        Hello { notice, ..self.directory.hello(self.peers.cluster, to) }
+        Hello { notice, ..hello }
     }
 
     /// Brings the links and the node in line with the member list and the levels.
@@ -127,7 +134,8 @@ impl Runtime<'_> {
         if !list.is_valid() || !listed.eq(names) {
             return Err("the cluster's member list does not match --members".to_owned());
         }
-        let stored = Stored { disk: self.directory.number, list: Some(list.clone()) };
+        let (disk, cluster) = (self.directory.number, self.directory.invited_by);
+        let stored = Stored { disk, cluster, list: Some(list.clone()) };
         let written = stored.write(&self.options.data);
         written.map_err(|error| format!("cannot store the member list: {error}"))?;
         for (at, member) in list.members.iter().enumerate() {
@@ -162,9 +170,7 @@ impl Runtime<'_> {
                 member.disk = self.directory.disks[at];
             }
         }
-        let links = self.peers.links.iter().enumerate();
-        let is_connected =
-            links.map(|(at, link)| at == me || link.as_ref().is_some_and(|it| it.is_up(now)));
+        let is_connected = (0..self.peers.links.len()).map(|at| self.is_responsive(at, now));
         let level = |at| if at == me { FEATURE_LEVEL } else { self.peers.levels.of(at) };
         let levels = (0..list.members.len()).map(level).collect();
         Overview { list, me, is_connected: is_connected.collect(), levels }

@@ -1,9 +1,10 @@
 //! Syncs of a member's data files.
 
 use squall_disk::SyncJob;
-use squall_node::{DiskError, DriverInput, Duration, Position};
+use squall_node::{Disk, DiskError, DriverInput, Duration, Instant, Position};
 
 use super::Runtime;
+use crate::directory::CHECKPOINT;
 
 /// Maximum interval between records of the durable position under continuous writes.
 const REMEMBER_EVERY: Duration = Duration::from_millis(500);
@@ -21,7 +22,10 @@ impl Runtime<'_> {
 
     pub(super) fn begin_sync(&mut self, upto: Position) {
         let now = self.now();
-        self.disk.written = Some(now);
+        (self.disk.written, self.disk.sync_began) = (Some(now), now);
+        if upto > Position(0) {
+            self.advance_checkpoint(now);
+        }
         if now.since(self.disk.remembered) > REMEMBER_EVERY {
             // The sync detects a failing disk.
             self.remember().ok();
@@ -34,6 +38,17 @@ impl Runtime<'_> {
             self.disk.synced = Some(sync_here(&job));
         } else {
             self.disk.syncer.begin(job);
+        }
+    }
+
+    /// Writes the next checkpoint number, by which peers recognize an older copy of this directory.
+    fn advance_checkpoint(&mut self, now: Instant) {
+        let next = self.directory.checkpoint + 1;
+        if self.options.members.len() > 1
+            && now.since(self.disk.checkpointed) > REMEMBER_EVERY
+            && self.disk.store.put(CHECKPOINT, &next.to_le_bytes()).is_ok()
+        {
+            (self.disk.checkpointed, self.disk.unsynced_checkpoint) = (now, Some(next));
         }
     }
 
@@ -58,6 +73,9 @@ impl Runtime<'_> {
         match self.disk.store.end_sync_first(mark) {
             Ok(()) => {
                 self.disk.needs_sync_record = true;
+                if let Some(checkpoint) = self.disk.unsynced_checkpoint.take() {
+                    self.directory.checkpoint = checkpoint;
+                }
                 self.step(DriverInput::Synced(upto));
             }
             Err(error) => {

@@ -28,8 +28,6 @@ const FRAMING_BYTES: usize = 16;
 const STEPS_MAX: usize = 256;
 /// Maximum time for those steps.
 const SLICE_MAX: Duration = Duration::from_millis(20);
-/// Maximum bytes of unread announcements per client; above it, the connection is closed.
-const ANNOUNCED_BYTES_MAX: usize = 32 << 20;
 
 /// An incoming connection.
 pub(super) struct Inbound {
@@ -153,6 +151,9 @@ impl Runtime<'_> {
             return self.leave(guest);
         }
         if let Role::Client(client) = &mut guest.role {
+            if client.is_subscriber {
+                guest.connection.compact();
+            }
             if client.is_backed_up(&guest.connection) {
                 self.watch_stall(token);
             }
@@ -189,6 +190,7 @@ impl Runtime<'_> {
     fn leave(&mut self, guest: Inbound) {
         if let Role::Member(member) = guest.role {
             self.door.hear_shared(member.index(), &[]);
+            self.peers.heartbeats.forget(member.index());
         }
         if let Role::Client(mut client) = guest.role {
             self.notify_disconnected(&mut client);
@@ -371,31 +373,6 @@ impl Runtime<'_> {
         self.inbound.open_bytes += client.asking();
         client.tell(&mut guest.connection);
         self.inbound.told.insert(token);
-    }
-
-    /// Sends an announcement from the node to all subscribed clients.
-    pub(super) fn announce(&mut self, message: &Outgoing) {
-        let Some(announce) = self.door.announcer(message) else { return };
-        let mut slow = Vec::new();
-        for (token, guest) in &mut self.inbound.guests {
-            let Role::Client(client) = &mut guest.role else { continue };
-            let mut bytes = Vec::new();
-            announce(client.actor, &mut bytes);
-            if bytes.is_empty() || client.stage != Stage::Talks {
-                continue;
-            }
-            client.say(bytes);
-            client.tell(&mut guest.connection);
-            self.inbound.told.insert(*token);
-            if client.unheard(&guest.connection) > ANNOUNCED_BYTES_MAX {
-                slow.push(*token);
-            }
-        }
-        drop(announce);
-        for token in slow {
-            self.remark("disconnected a subscriber that does not read its messages".into());
-            self.disconnect(token);
-        }
     }
 
     /// Pauses a client whose next request is too large to accept now.

@@ -1,11 +1,13 @@
 //! A cluster member: the event loop that connects one node to its sockets and files.
 
+mod announcements;
 mod callers;
 mod cluster;
 mod direct;
 mod disk;
 mod door;
 mod guests;
+mod heartbeats;
 mod open;
 mod peers;
 mod reports;
@@ -99,6 +101,11 @@ struct DiskState {
     /// such record.
     written: Option<Instant>,
     remembered: Instant,
+    /// When the latest sync began, and when the checkpoint number was last raised.
+    sync_began: Instant,
+    checkpointed: Instant,
+    /// The checkpoint number that the sync in progress makes durable.
+    unsynced_checkpoint: Option<u64>,
 }
 
 /// The clocks, timers and event counter.
@@ -139,6 +146,8 @@ struct Connections {
     /// Clients with output queued in this turn.
     told: BTreeSet<Token>,
     stalls: BTreeMap<Token, stalls::Stall>,
+    /// See [`Handle::limit_backlog`](crate::Handle::limit_backlog).
+    backlog_limit: usize,
 }
 
 /// The outbound connections, and what is known about the other members.
@@ -153,6 +162,7 @@ struct Peers {
     list: MemberList,
     levels: Levels,
     sharing: sharing::Sharing,
+    heartbeats: heartbeats::Heartbeats,
 }
 
 impl Runtime<'_> {
@@ -160,7 +170,8 @@ impl Runtime<'_> {
     fn run(mut self, stop: &AtomicBool) -> Result<(), ServeError> {
         let mut events = Events::with_capacity(1_024);
         self.reconfigure();
-        if !self.directory.recovers || self.directory.group != 0 {
+        if self.directory.group != 0 || !self.directory.recovers && !self.directory.is_on_probation
+        {
             self.start();
         }
         self.end_turn()?;
@@ -192,9 +203,12 @@ impl Runtime<'_> {
             {
                 self.event(token);
             }
-            self.serve_round_robin();
-            self.read_stalled_clients(now);
-            self.deliver_calls();
+            self.end_probation(now)?;
+            if self.accepts_requests() {
+                self.serve_round_robin();
+                self.read_stalled_clients(now);
+                self.deliver_calls();
+            }
             self.poll_syncer();
             // Fire only the timers that were due before this input was read, so that a busy member
             // does not mistake its peers for silent.
@@ -209,6 +223,7 @@ impl Runtime<'_> {
             }
             self.report(now);
             self.share(now);
+            self.send_heartbeats(now);
             self.end_turn()?;
             if self.disk.syncing.is_none()
                 && self.disk.written.is_some_and(|at| now.since(at) > IDLE)
@@ -218,6 +233,16 @@ impl Runtime<'_> {
                 self.disk.written = None;
             }
         }
+        self.shut_down()
+    }
+
+    /// Returns whether clients are served. Until then, their requests wait.
+    const fn accepts_requests(&self) -> bool {
+        !self.directory.is_on_probation && self.operator_error.is_none()
+    }
+
+    /// Stops the node, and makes its writes durable.
+    fn shut_down(mut self) -> Result<(), ServeError> {
         self.step(DriverInput::Stop);
         self.end_turn()?;
         if self.disk.syncing.is_some() {
@@ -245,6 +270,9 @@ impl Runtime<'_> {
                 Request::LimitMemory(bytes) => self.driver.get_mut().limit_memory(bytes),
                 Request::Operators(accepted) => self.handles.operators = Some(accepted),
                 Request::Overview(answer) => drop(answer.send(self.overview())),
+                Request::RollCall(answer) => drop(answer.send(self.roll_call())),
+                Request::Publish(value) => self.peers.heartbeats.published = value,
+                Request::LimitBacklog(bytes) => self.inbound.backlog_limit = bytes,
                 Request::Adopt(list, answer) => match self.adopt(&list) {
                     Ok(()) => drop(answer.send(())),
                     Err(why) => self.remark(why),
@@ -306,14 +334,17 @@ impl Runtime<'_> {
     /// Returns the poll timeout: the time until there is work other than I/O.
     fn patience(&self) -> Option<StdDuration> {
         // Effects requested after the end of the last turn are pending work too.
-        let is_over = self.inbound.unread.is_empty()
-            && self.inbound.unheard.is_empty()
-            && self.callers.all_delivered();
-        if !is_over || !self.fx.list.is_empty() {
+        let has_requests = !self.inbound.unread.is_empty() || !self.callers.all_delivered();
+        if has_requests && self.accepts_requests()
+            || !self.inbound.unheard.is_empty()
+            || !self.fx.list.is_empty()
+        {
             return Some(StdDuration::ZERO);
         }
         let tries = self.peers.links.iter().flatten().filter_map(Link::next_try);
-        let due = tries.chain(self.time.timers.next_due()).min()?;
+        let probation = self.directory.is_on_probation.then_some(peers::PROBATION_END);
+        let timers = self.time.timers.next_due().into_iter().chain(probation);
+        let due = tries.chain(timers).chain([self.peers.heartbeats.due]).min()?;
         Some(StdDuration::from_nanos(due.since(self.now()).0))
     }
 

@@ -233,6 +233,7 @@ impl Resources {
             list: self.list,
             levels: self.levels,
             sharing: super::sharing::Sharing::default(),
+            heartbeats: super::heartbeats::Heartbeats::default(),
         };
         let disk = DiskState {
             store: self.store,
@@ -243,6 +244,9 @@ impl Resources {
             needs_sync_record: false,
             written: None,
             remembered: Instant(0),
+            sync_began: Instant(0),
+            checkpointed: Instant(0),
+            unsynced_checkpoint: None,
         };
         let runtime = Runtime {
             driver,
@@ -301,6 +305,7 @@ impl Connections {
             buffer: vec![0; READ_BYTES],
             told: BTreeSet::new(),
             stalls: BTreeMap::new(),
+            backlog_limit: usize::MAX,
         }
     }
 }

@@ -3,23 +3,27 @@
 use std::io;
 
 use mio::Token;
-use squall_node::{ActorId, Arrival, DiskError, DriverInput};
+use squall_node::{ActorId, Arrival, DiskError, DriverInput, Instant};
 
 use super::Runtime;
 use super::guests::{Inbound, Role};
 use crate::channel::GREETING;
 use crate::connection::{Connection, Filled};
-use crate::directory::Admission;
-use crate::frame::{self, Hello, Notice};
+use crate::directory::{Admission, fence};
+use crate::frame::{self, Hello, MessageFrame, Notice};
+use crate::links::RECONNECT_DELAY_MAX;
 
 /// A peer that sends this many bytes without a complete hello is disconnected.
 const HELLO_BYTES_MAX: usize = 64 << 10;
+/// The time by which every running former peer has tried to connect.
+pub(super) const PROBATION_END: Instant = Instant(RECONNECT_DELAY_MAX.0 * 2);
 
 impl Runtime<'_> {
     /// Handles input from another member. An error gives the reason for closing the connection, and
     /// is empty if the peer closed it.
     pub(super) fn listen(&mut self, token: Token, guest: &mut Inbound) -> Result<(), String> {
         let (mut filled, mut is_one) = (guest.connection.fill(&mut self.inbound.buffer), true);
+        let now = self.now();
         loop {
             let Some((bytes, used)) = frame::next(guest.connection.unread())? else {
                 let is_long = guest.connection.unread().len() > HELLO_BYTES_MAX;
@@ -55,27 +59,8 @@ impl Runtime<'_> {
                 }
             };
             let said = frame::message(bytes)?;
-            if said.name == frame::NOTICE {
-                let notice = Notice::decode(said.body).map_err(|error| error.to_string())?;
-                notice.list.iter().try_for_each(|list| self.adopt(list))?;
-                self.hear_levels(from.index(), &notice, false);
-                guest.connection.take(used);
-                continue;
-            }
-            if said.name == frame::SHARED {
-                self.door.hear_shared(from.index(), said.body);
-                guest.connection.take(used);
-                continue;
-            }
-            let arrival = Arrival {
-                from,
-                msg_id: said.msg_id,
-                in_reply_to: said.in_reply_to,
-                name: &said.name,
-                form: said.form,
-                body: said.body,
-            };
-            self.step_after(DriverInput::Message(arrival), Some(said.stamp));
+            self.peers.heartbeats.record_message(from.index(), now);
+            self.receive(from, &said)?;
             guest.connection.take(used);
         }
         match filled {
@@ -86,6 +71,25 @@ impl Runtime<'_> {
                 return Err(error.to_string());
             }
             Ok(Filled::Closed) | Err(_) => return Err(String::new()),
+        }
+        Ok(())
+    }
+
+    /// Handles a message from another member.
+    fn receive(&mut self, from: ActorId, message: &MessageFrame<'_>) -> Result<(), String> {
+        let MessageFrame { stamp, msg_id, in_reply_to, form, ref name, body } = *message;
+        match &**name {
+            frame::HEARTBEAT => self.receive_heartbeat(from.index(), body),
+            frame::SHARED => self.door.hear_shared(from.index(), body),
+            frame::NOTICE => {
+                let notice = Notice::decode(body).map_err(|error| error.to_string())?;
+                notice.list.iter().try_for_each(|list| self.adopt(list))?;
+                self.hear_levels(from.index(), &notice, false);
+            }
+            name => {
+                let arrival = Arrival { from, msg_id, in_reply_to, name, form, body };
+                self.step_after(DriverInput::Message(arrival), Some(stamp));
+            }
         }
         Ok(())
     }
@@ -113,13 +117,25 @@ impl Runtime<'_> {
     /// Validates a peer's hello, and drops any connection from its earlier incarnations.
     fn greet(&mut self, hello: &Hello) -> Result<Role, String> {
         let from = hello.from as usize;
-        if hello.cluster != self.peers.cluster {
+        let has_same_founders = hello.cluster == self.peers.cluster;
+        match self.directory.check_former_peer(hello, has_same_founders) {
+            Some(Admission::Mistaken(why)) => return Err(self.stop_serving(why)),
+            Some(Admission::Refused(why)) => return Err(why),
+            _ => {}
+        }
+        if !has_same_founders {
             return Err("the two members have different names in --members".to_owned());
         }
         // Only a directory of this group, or one that is about to recover into it, takes its list.
         let is_recovering = self.directory.group == 0 && self.directory.recovers;
         if hello.group != 0 && (hello.group == self.directory.group || is_recovering) {
             hello.notice.list.iter().try_for_each(|list| self.adopt(list))?;
+        }
+        let is_foreign = ![0, hello.group].contains(&self.directory.group) && hello.group != 0;
+        if is_foreign && from >= self.peers.lives.len() {
+            return Err(
+                "the two members have data from different groups; check their --data".into()
+            );
         }
         if self.peers.list.is_removed(from) {
             return Err(format!(
@@ -148,10 +164,7 @@ impl Runtime<'_> {
         }
         match standing {
             Admission::Refused(why) => return Err(why),
-            Admission::Mistaken(why) => {
-                self.operator_error = Some(why);
-                return Err(String::new());
-            }
+            Admission::Mistaken(why) => return Err(self.stop_serving(why)),
             Admission::Waits => {
                 self.hear_levels(from, &hello.notice, true);
                 return Ok(Role::Waits);
@@ -172,11 +185,34 @@ impl Runtime<'_> {
         }
         self.hear_levels(from, &hello.notice, true);
         self.drop_connections_of(from);
+        self.peers.heartbeats.record_message(from, self.now());
         Ok(Role::Member(ActorId(hello.from)))
+    }
+
+    /// Ends the member because it has the wrong directory. Returns an empty reason for the peer.
+    fn stop_serving(&mut self, why: String) -> String {
+        if self.directory.group != 0
+            && let Err(error) = fence(&self.options.data, &why)
+        {
+            self.remark(format!("cannot mark the directory as outdated: {error}"));
+        }
+        self.operator_error = Some(why);
+        String::new()
+    }
+
+    /// Founds the group, and starts the node, once no former peer has objected in time.
+    pub(super) fn end_probation(&mut self, now: Instant) -> Result<(), DiskError> {
+        if self.directory.is_on_probation && now >= PROBATION_END && self.operator_error.is_none() {
+            self.directory.end_probation();
+            self.learn()?;
+            self.start();
+        }
+        Ok(())
     }
 
     pub(super) fn drop_connections_of(&mut self, member: usize) {
         self.door.hear_shared(member, &[]);
+        self.peers.heartbeats.forget(member);
         let is_its = |role: &Role| matches!(role, Role::Member(it) if it.index() == member);
         self.inbound.guests.retain(|_, guest| !is_its(&guest.role));
     }

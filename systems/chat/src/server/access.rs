@@ -13,6 +13,7 @@ use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::{Algorithm, DecodingKey, Validation};
 use ring::hmac;
 use serde::Deserialize;
+use squall_cluster::RequiredClaims;
 use squall_web::{Error, Knows};
 
 use super::frames;
@@ -43,6 +44,7 @@ impl User {
 pub(super) struct Gate {
     knows: Option<Arc<Knows>>,
     keys: Vec<DecodingKey>,
+    rules: Validation,
 }
 
 /// HS256 from `ring`, which TLS needs anyway. The built-in providers take minutes to compile.
@@ -76,31 +78,44 @@ impl Gate {
         // This fails only if a provider is already installed.
         PROVIDER.install_default().ok();
         let keys = secrets.iter().filter_map(|it| DecodingKey::from_secret(it.as_bytes()).ok());
-        Self { knows, keys: keys.collect() }
-    }
-
-    fn verify(&self, token: &str) -> Result<User, String> {
+        let RequiredClaims { audience, issuer, .. } = RequiredClaims::get();
         let mut rules = Validation::new(Algorithm::HS256);
         rules.validate_nbf = true;
         // A token that names another audience must not open the chat.
-        rules.set_audience(&["chat"]);
+        rules.set_audience(&[audience.as_deref().unwrap_or("chat")]);
+        issuer.iter().for_each(|issuer| rules.set_issuer(&[issuer]));
+        let required = [audience.map(|_| "aud"), issuer.map(|_| "iss")];
+        rules.required_spec_claims.extend(required.into_iter().flatten().map(str::to_owned));
+        Self { knows, keys: keys.collect(), rules }
+    }
+
+    fn verify(&self, token: &str) -> Result<User, String> {
         let mut why = "the password or the signature is wrong".to_owned();
         for key in &self.keys {
-            match jsonwebtoken::decode::<User>(token, key, &rules).map_err(|it| it.into_kind()) {
+            let decoded = jsonwebtoken::decode::<User>(token, key, &self.rules);
+            match decoded.map_err(|it| it.into_kind()) {
                 Ok(token) if token.claims.exp > EXP_MAX => {
                     return Err("exp must be in seconds, not milliseconds".to_owned());
                 }
                 Ok(token) if !token.claims.has_expired() => {
-                    let name = frames::composed(&token.claims.name);
-                    frames::name(&name, true).map_err(|why| format!("invalid sub: {why}"))?;
-                    return Ok(User { name, ..token.claims });
+                    let name = &token.claims.name;
+                    frames::name(name, true).map_err(|why| format!("invalid sub: {why}"))?;
+                    // Subjects are compared exactly (RFC 7519, section 2), so normalizing one would
+                    // merge two users.
+                    if frames::composed(name) != *name {
+                        return Err("sub must be in Unicode NFC, without surrounding spaces".into());
+                    }
+                    return Ok(token.claims);
                 }
                 Ok(_) | Err(ErrorKind::ExpiredSignature) => {
                     why = "the token has expired".to_owned();
                 }
                 Err(ErrorKind::InvalidSignature | ErrorKind::InvalidToken) => {}
                 Err(ErrorKind::InvalidAlgorithm) => why = "tokens must use HS256".to_owned(),
-                Err(ErrorKind::InvalidAudience) => why = "aud must be \"chat\"".to_owned(),
+                Err(ErrorKind::InvalidAudience) => {
+                    let audience = self.rules.aud.iter().flatten().next();
+                    why = format!("aud must be {:?}", audience.map_or("", String::as_str));
+                }
                 Err(other) => {
                     why = format!("invalid token: {}", jsonwebtoken::errors::Error::from(other));
                 }

@@ -17,9 +17,10 @@ use std::sync::atomic::AtomicBool;
 use std::thread;
 use std::time::Duration;
 
+use squall_cluster::health_routes;
 use squall_node::code;
 use squall_replica::Replicated;
-use squall_system::serve_web;
+use squall_system::serve_web_with_public;
 use squall_tcp::{Closed, Handle, Member, MemberList, Options, ServeError, Standing};
 use squall_web::Entry;
 
@@ -104,7 +105,8 @@ pub(crate) fn run(
     announce(Arc::clone(&hub), place.announced);
     let is_protected = entry.knows.is_some();
     let gate = (!jwt_secrets.is_empty()).then(|| Gate::new(entry.knows.take(), jwt_secrets));
-    serve_web(member, place.address, routes::routes(hub, gate, is_protected), entry, stop, ready)
+    let routers = (routes::routes(hub, gate, is_protected), health_routes(member.handle()));
+    serve_web_with_public(member, place.address, routers, entry, stop, ready)
 }
 
 /// Periodically announces this member's address to the group, and tracks the other members'

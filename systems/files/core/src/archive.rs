@@ -1,7 +1,8 @@
 //! Backups of the files. They hold each file's bytes, so they can be restored on any number of
-//! members. Every file is saved as it was at one moment; unfinished multipart uploads are left out.
+//! members. A backup is one snapshot of the index, without unfinished multipart uploads.
 
-use std::io;
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -18,7 +19,7 @@ use crate::{
     Blob, Config, Error, ExtentId, Layout, ShardName, Store, WriteId, code, decode, encode,
 };
 
-/// Number of attempts to read a file or a page of the listing, with the ping interval in between.
+/// Number of attempts to read a file, with the ping interval in between.
 const ATTEMPTS_MAX: usize = 30;
 
 /// A record of a backup. `Bytes` is followed by the bytes themselves.
@@ -34,57 +35,118 @@ enum Record {
 type Sink<'s> = &'s mut dyn FnMut(&[u8]) -> io::Result<()>;
 
 fn failed(what: &str, error: &Error) -> io::Error {
-    io::Error::other(match error {
-        Error::Unavailable(why) | Error::Unknown(why) => format!("cannot read {what}: {why}"),
-        Error::Damaged => format!("cannot read {what}: too many of its shards are lost"),
-        Error::Rejected(_) | Error::Full => format!("cannot read {what}"),
-    })
+    match error {
+        Error::Unavailable(why) | Error::Unknown(why) => {
+            io::Error::other(format!("cannot read {what}: {why}"))
+        }
+        Error::Damaged => io::Error::new(
+            ErrorKind::InvalidData,
+            format!(
+                "cannot read {what:?}: too many of its shards are lost. Delete it or upload it \
+                 again; /_squall/status names all lost files"
+            ),
+        ),
+        Error::Rejected(_) | Error::Full => io::Error::other(format!("cannot read {what}")),
+    }
+}
+
+/// Passes the records of a backup to `out`, without a running cluster. `read` returns an intact
+/// shard's payload. Returns the paths of the files that have too few shards, which are omitted.
+///
+/// # Errors
+/// Fails if `out` does.
+pub fn rescue(
+    index: &Index,
+    read: &dyn Fn(ShardName) -> Option<Bytes>,
+    out: Sink<'_>,
+) -> io::Result<Vec<String>> {
+    for (bucket, time_ms) in index.buckets() {
+        out(&encode(&Record::Bucket(bucket.clone(), *time_ms)))?;
+    }
+    let mut lost = Vec::new();
+    'files: for (path, object) in index.objects() {
+        out(&encode(&Record::Begin))?;
+        for (extent, layout) in index.layouts_of(object) {
+            let Some(bytes) = assemble(extent, &layout, read) else {
+                lost.push(path.to_owned());
+                continue 'files;
+            };
+            out(&[encode(&Record::Bytes), bytes].concat())?;
+        }
+        out(&encode(&Record::Commit(path.to_owned(), object.clone())))?;
+    }
+    Ok(lost)
+}
+
+/// Returns the bytes of an extent, if enough of its shards can be read.
+fn assemble(
+    extent: ExtentId,
+    layout: &Layout,
+    read: &dyn Fn(ShardName) -> Option<Bytes>,
+) -> Option<Vec<u8>> {
+    let data = usize::from(layout.data);
+    let found = layout.shards(extent).enumerate().filter_map(|(at, it)| Some((at, read(it.1)?)));
+    let mut shards: BTreeMap<usize, Bytes> = found.take(data).collect();
+    if !(0..data).all(|at| shards.contains_key(&at)) {
+        code::restore(layout, &mut shards)?;
+    }
+    let mut bytes = shards.into_values().take(data).collect::<Vec<_>>().concat();
+    bytes.truncate(layout.size as usize);
+    (bytes.len() == layout.size as usize).then_some(bytes)
 }
 
 impl Store {
-    /// Passes the records of a backup to `out`.
+    /// Passes the records of a backup to `out`. Unless the host provides a
+    /// [snapshot](crate::Host::snapshot), each file is saved as it was at a different moment.
     ///
     /// # Errors
     /// Fails if `out` does, or if a file cannot be read.
     pub async fn export(self: &Arc<Self>, out: Sink<'_>) -> io::Result<()> {
-        for Entry { key: bucket, time_ms, .. } in self.page(Query::Buckets).await? {
+        let _pin = self.pin_garbage();
+        let index = self.current_index().await.map_err(|error| failed("the index", &error))?;
+        let index = index.as_ref();
+        for Entry { key: bucket, time_ms, .. } in self.page(index, Query::Buckets).await? {
             out(&encode(&Record::Bucket(bucket.clone(), time_ms)))?;
             let mut listing =
                 Listing { bucket: bucket.clone(), limit: PAGE_MAX, ..Listing::default() };
             loop {
-                let page = self.page(Query::List(listing.clone())).await?;
+                let page = self.page(index, Query::List(listing.clone())).await?;
                 let Some(last) = page.last() else { break };
                 listing.after.clone_from(&last.key);
                 for Entry { key, .. } in page {
-                    self.export_file(&format!("{bucket}/{key}"), out).await?;
+                    self.export_file(index, &format!("{bucket}/{key}"), out).await?;
                 }
             }
         }
         Ok(())
     }
 
-    async fn page(&self, query: Query) -> io::Result<Vec<Entry>> {
-        let mut attempts = 1..ATTEMPTS_MAX;
-        loop {
-            match self.query(query.clone()).await {
-                Ok(Response::Page(entries, _)) => return Ok(entries),
-                Err(Error::Rejected(Rejection::NoSuchBucket)) => return Ok(Vec::new()),
-                Err(_) if attempts.next().is_some() => self.pause().await,
-                other => {
-                    return Err(failed(
-                        "the index",
-                        &other.err().unwrap_or_else(Error::unexpected),
-                    ));
-                }
-            }
+    /// Runs a query on a snapshot, or without one on the current index.
+    async fn query_in(&self, snapshot: Option<&Index>, query: Query) -> Result<Response, Error> {
+        match snapshot {
+            Some(index) => index.answer(&query).map_err(Error::Rejected),
+            None => self.query(query).await,
         }
     }
 
-    async fn export_file(self: &Arc<Self>, path: &str, out: Sink<'_>) -> io::Result<()> {
+    async fn page(&self, snapshot: Option<&Index>, query: Query) -> io::Result<Vec<Entry>> {
+        match self.query_in(snapshot, query).await {
+            Ok(Response::Page(entries, _)) => Ok(entries),
+            Err(Error::Rejected(Rejection::NoSuchBucket)) => Ok(Vec::new()),
+            other => Err(failed("the index", &other.err().unwrap_or_else(Error::unexpected))),
+        }
+    }
+
+    async fn export_file(
+        self: &Arc<Self>,
+        snapshot: Option<&Index>,
+        path: &str,
+        out: Sink<'_>,
+    ) -> io::Result<()> {
         let mut attempts = 1..ATTEMPTS_MAX;
         loop {
-            match self.try_export_file(path, out).await? {
-                // The file may have been deleted since it was listed.
+            match self.try_export_file(snapshot, path, out).await? {
+                // Without a snapshot, the file may have been deleted since it was listed.
                 Ok(()) | Err(Error::Rejected(_)) => return Ok(()),
                 Err(Error::Unavailable(_)) if attempts.next().is_some() => self.pause().await,
                 Err(error) => return Err(failed(path, &error)),
@@ -95,13 +157,16 @@ impl Store {
     /// The outer error is that of `out`.
     async fn try_export_file(
         self: &Arc<Self>,
+        snapshot: Option<&Index>,
         path: &str,
         out: Sink<'_>,
     ) -> io::Result<Result<(), Error>> {
-        let (object, layouts) = match self.query(Query::Object(path.to_owned())).await {
+        let (object, layouts) = match self.query_in(snapshot, Query::Object(path.to_owned())).await
+        {
             Ok(Response::Object(object, layouts)) => (object, layouts),
             other => return Ok(Err(other.err().unwrap_or_else(Error::unexpected))),
         };
+        let layouts = snapshot.map_or(layouts, |index| index.layouts_of(&object));
         out(&encode(&Record::Begin))?;
         let mut download = self.download(&object, layouts, 0..object.size());
         loop {

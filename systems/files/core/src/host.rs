@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use squall_node::{Duration, Instant, Refusal};
 
 use crate::ShardName;
-use crate::index::{Request, Response};
+use crate::index::{Index, Request, Response};
 
 /// A request to a member's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,7 +19,7 @@ pub enum ShardRequest {
     Has(ShardName),
     /// Removes the shard.
     Remove(ShardName),
-    /// Does nothing.
+    /// Checks that the member responds. It may return its [`Store::report`](crate::Store::report).
     Ping,
 }
 
@@ -63,6 +63,29 @@ pub trait Host: Send + Sync + 'static {
 
     /// Returns whether this member's disk is nearly full. Garbage is then removed at once.
     fn is_nearly_full(&self) -> bool {
+        false
+    }
+
+    /// Returns whether this member's disk can take another shard.
+    fn accepts_shards(&self) -> bool {
+        true
+    }
+
+    /// Returns a number that identifies the loss of this member's shards, until they are rebuilt.
+    fn rebuild(&self) -> Option<u64> {
+        None
+    }
+
+    /// Reports that every shard that can be rebuilt after this loss is stored.
+    fn end_rebuild(&self, _rebuild: u64) {}
+
+    /// Returns a copy of this member's replica of the index, or `None` if it has none.
+    fn snapshot(&self) -> BoxFuture<'_, Option<Index>> {
+        Box::pin(async { None })
+    }
+
+    /// Returns whether an operator is waiting for a member's removal.
+    fn is_removal_pending(&self) -> bool {
         false
     }
 

@@ -27,7 +27,7 @@ pub use bytes::Bytes;
 pub use self::code::{seal, unseal};
 pub use self::host::{Host, Membership, ShardError, ShardRequest};
 pub use self::layout::{Blob, ExtentId, Layout, Scheme, ShardName, WriteId};
-pub use self::store::{Config, Download, Error, Health, Store, Upload, Written};
+pub use self::store::{Config, Download, Error, Health, Redundancy, Store, Upload, Written};
 
 /// Encodes a value of the index, or a shard's name.
 #[must_use]

@@ -37,10 +37,12 @@ pub(super) async fn serve(server: &Server, call: &Call<'_>) -> Reply {
     let name = call.parameter("name").unwrap_or_default();
     let path = if name.contains('/') { name.to_owned() } else { format!("{DEMO_BUCKET}/{name}") };
     let result = match (call.head.method.as_str(), call.key.as_str()) {
-        ("GET", "status") => json!(server.store.health()),
+        ("GET", "status") => status(server).await,
         ("POST", "scrub") => {
+            // The caller compares later counts of passes with this one.
+            let before = status(server).await;
             server.store.scrub();
-            json!(server.store.health())
+            before
         }
         ("GET", "shards") if is_open => shards(server).await?,
         ("POST", "upload") if is_open && !name.is_empty() => upload(server, path).await?,
@@ -50,6 +52,16 @@ pub(super) async fn serve(server: &Server, call: &Call<'_>) -> Reply {
         _ => return Err(Error::not_implemented("This operation")),
     };
     Ok(Json(result).into_response())
+}
+
+/// Returns this member's counters, and the redundancy of the whole cluster.
+async fn status(server: &Server) -> Value {
+    let (mut status, cluster) = (json!(server.store.health()), server.store.redundancy().await);
+    status["disks_may_fail"] = json!(cluster.disks_may_fail);
+    status["degraded"] = json!(cluster.degraded);
+    status["lost"] = json!(cluster.lost);
+    status["lost_files"] = json!(cluster.lost_files);
+    status
 }
 
 /// Returns the state of the shards of the first extent of a few files.

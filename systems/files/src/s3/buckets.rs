@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
-use squall_shards::index::{Command, Entry, Listing, Query, Response};
+use squall_shards::index::{BUCKETS_MAX, Command, Entry, Listing, Query, Response};
 
 use super::error::Error;
 use super::payload::Payload;
@@ -23,14 +23,24 @@ pub(super) async fn check(server: &Server, bucket: &str) -> Result<(), Error> {
         .map(drop)
 }
 
-pub(super) async fn list(server: &Server) -> Reply {
+/// Every bucket counts as being in any region, so `bucket-region` selects them all.
+pub(super) async fn list(server: &Server, call: &Call<'_>) -> Reply {
+    let [prefix, after] = ["prefix", "continuation-token"].map(|name| call.parameter(name));
+    let limit = call.number("max-buckets")?.unwrap_or(BUCKETS_MAX);
+    if !(1..=BUCKETS_MAX).contains(&limit) {
+        return Err(Error::argument("max-buckets must be 1 to 10,000"));
+    }
+    let (mut found, _) = page(server, Query::Buckets).await?;
+    found.retain(|it| it.key.starts_with(prefix.unwrap_or_default()) && Some(&*it.key) > after);
+    let next = (found.len() > limit).then(|| element("ContinuationToken", &found[limit - 1].key));
     let bucket = |it: Entry| {
         Xml::from_iter([element("Name", it.key), xml::time("CreationDate", it.time_ms)])
             .within("Bucket")
     };
-    let buckets: Xml = page(server, Query::Buckets).await?.0.into_iter().map(bucket).collect();
-    Ok(Xml::from_iter([xml::owner("Owner"), buckets.within("Buckets")])
-        .response("ListAllMyBucketsResult"))
+    let buckets: Xml = found.into_iter().take(limit).map(bucket).collect();
+    let fields = [xml::owner("Owner"), buckets.within("Buckets")].into_iter();
+    let fields = fields.chain(next).chain(prefix.map(|prefix| element("Prefix", prefix)));
+    Ok(fields.collect::<Xml>().response("ListAllMyBucketsResult"))
 }
 
 pub(super) async fn create(server: &Server, call: &Call<'_>, payload: Payload<'_>) -> Reply {

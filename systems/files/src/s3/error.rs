@@ -97,7 +97,12 @@ impl From<squall_shards::Error> for Error {
             Store::Unknown(why) => {
                 Self::new(503, "ServiceUnavailable", format!("The outcome is unknown: {why}"))
             }
-            Store::Full => Self::new(507, "InsufficientStorage", "Too few members have free space"),
+            Store::Full => Self::new(
+                507,
+                "InsufficientStorage",
+                "Too few members have free space. Each file needs it on two members, so add two \
+                 members or delete files",
+            ),
             Store::Damaged => Self::new(
                 500,
                 "InternalError",

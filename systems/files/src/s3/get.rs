@@ -1,6 +1,5 @@
 //! Reads of a file: conditions, ranges and the streamed body.
 
-use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -8,12 +7,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::Response;
-use futures_util::{StreamExt, stream};
 use squall_shards::index::{self, Object, Query, Rejection};
 use squall_shards::{ExtentId, Layout};
 
 use super::error::Error;
 use super::request::{Call, STORED_HEADERS, unquoted};
+use super::streaming::Stream;
 use super::xml::Xml;
 use super::{Reply, Server, checksum};
 
@@ -33,7 +32,7 @@ fn modified(object: &Object) -> SystemTime {
 /// Evaluates the conditional headers that start with `prefix` (RFC 9110 §13.2.2). Returns whether
 /// the client's copy is current.
 pub(super) fn is_unmodified(call: &Call<'_>, prefix: &str, object: &Object) -> Result<bool, Error> {
-    let header = |name| call.header(&format!("{prefix}{name}"));
+    let header = |name| call.option(&format!("{prefix}{name}"));
     let has_tag = |name| {
         header(name)
             .map(|tags| tags.split(',').map(unquoted).any(|it| it == "*" || it == object.etag))
@@ -125,23 +124,17 @@ pub(super) async fn object(server: &Server, call: &Call<'_>) -> Reply {
     Ok(response)
 }
 
-/// Reads the first extent at once, so that a failure there gets an error response. A later failure
-/// closes the connection before the declared length.
 async fn body(server: &Server, (object, layouts): Found, range: Range<u64>) -> Result<Body, Error> {
-    let length = range.end - range.start;
-    let is_small = length <= server.store.config().small_bytes as u64;
-    let turn =
-        if is_small { None } else { Arc::clone(&server.downloads).acquire_owned().await.ok() };
+    let is_small = range.end - range.start <= server.store.config().small_bytes as u64;
     let mut download = server.store.download(&object, layouts, range);
-    let first = download.next().await?.unwrap_or_default();
-    if first.len() as u64 == length {
-        return Ok(first.into());
+    if !is_small {
+        return Ok(Stream::new(download, Arc::clone(&server.downloads)).into_body().await?);
     }
-    let rest = stream::try_unfold((download, turn), async |(mut download, turn)| {
-        let next = download.next().await.map_err(|error| io::Error::other(format!("{error:?}")))?;
-        Ok::<_, io::Error>(next.map(|bytes| (bytes, (download, turn))))
-    });
-    Ok(Body::from_stream(stream::iter([Ok(first)]).chain(rest)))
+    let mut whole = Vec::new();
+    while let Some(bytes) = download.next().await? {
+        whole.extend_from_slice(&bytes);
+    }
+    Ok(whole.into())
 }
 
 /// No file has tags, but the AWS CLI asks for them before it copies a large one.

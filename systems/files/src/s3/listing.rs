@@ -9,7 +9,7 @@ use super::buckets::page;
 use super::error::Error;
 use super::request::Call;
 use super::xml::{self, Xml, element};
-use super::{Reply, Server};
+use super::{Reply, Server, multipart};
 
 fn listing(call: &Call<'_>, after: String, limit: &str) -> Result<Listing, Error> {
     if call.parameter("encoding-type").is_some_and(|kind| kind != "url") {
@@ -108,8 +108,10 @@ pub(super) async fn objects(server: &Server, call: &Call<'_>) -> Reply {
 }
 
 pub(super) async fn uploads(server: &Server, call: &Call<'_>) -> Reply {
-    let (after, id) =
-        (call.parameter("key-marker").unwrap_or_default(), call.number("upload-id-marker")?);
+    let after = call.parameter("key-marker").unwrap_or_default();
+    let marker = call.parameter("upload-id-marker").filter(|text| !text.is_empty());
+    let invalid = || Error::argument("upload-id-marker is not an upload's id");
+    let id = marker.map(|text| multipart::parse_id(text).ok_or_else(invalid)).transpose()?;
     let listing = listing(call, after.to_owned(), "max-uploads")?;
     let mut parts = vec![
         element("Bucket", &call.bucket),
@@ -120,13 +122,13 @@ pub(super) async fn uploads(server: &Server, call: &Call<'_>) -> Reply {
     if let Some(last) = page.0.last().filter(|_| page.1) {
         parts.extend([
             key(call, "NextKeyMarker", &last.key),
-            element("NextUploadIdMarker", last.number),
+            element("NextUploadIdMarker", multipart::format_id(server, last.number)),
         ]);
     }
     parts.extend(common(call, &page, &|upload| {
         let fields = [
             key(call, "Key", &upload.key),
-            element("UploadId", upload.number),
+            element("UploadId", multipart::format_id(server, upload.number)),
             xml::time("Initiated", upload.time_ms),
             element("StorageClass", "STANDARD"),
             xml::owner("Owner"),

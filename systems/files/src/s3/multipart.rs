@@ -1,5 +1,7 @@
 //! Multipart uploads.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
@@ -12,12 +14,24 @@ use super::error::Error;
 use super::payload::Payload;
 use super::request::{Call, now_ms, unquoted};
 use super::xml::{self, Xml, element};
-use super::{Reply, Server, get, put};
+use super::{Reply, Server, get, put, verification};
 
 const PARTS_MAX: u16 = 10_000;
+/// Precedes an upload's number, since some SDKs convert any id that looks like one.
+const ID_PREFIX: &str = "upload-";
+
+/// Returns an upload's id. Older members accept only the number itself.
+pub(super) fn format_id(server: &Server, number: u64) -> String {
+    let prefix = if server.facts.is_upgraded.load(Relaxed) { ID_PREFIX } else { "" };
+    format!("{prefix}{number}")
+}
+
+pub(super) fn parse_id(id: &str) -> Option<u64> {
+    id.strip_prefix(ID_PREFIX).unwrap_or(id).parse().ok()
+}
 
 fn upload(call: &Call<'_>) -> Result<(String, u64), Error> {
-    let id = call.parameter("uploadId").and_then(|id| id.parse().ok());
+    let id = call.parameter("uploadId").and_then(parse_id);
     Ok((call.path(), id.ok_or(Rejection::NoSuchUpload)?))
 }
 
@@ -40,7 +54,7 @@ pub(super) async fn begin(server: &Server, call: &Call<'_>) -> Reply {
     };
     Ok(names(call)
         .into_iter()
-        .chain([element("UploadId", id)])
+        .chain([element("UploadId", format_id(server, id))])
         .collect::<Xml>()
         .response("InitiateMultipartUploadResult"))
 }
@@ -48,9 +62,9 @@ pub(super) async fn begin(server: &Server, call: &Call<'_>) -> Reply {
 pub(super) async fn put_part(server: &Server, call: &Call<'_>, payload: Payload<'_>) -> Reply {
     let (upload, number, modified_ms) =
         (upload(call)?, part_number(call.parameter("partNumber"))?, now_ms());
-    let (written, etag, response) = if call.header("x-amz-copy-source").is_some() {
+    let (written, etag, response) = if call.option("x-amz-copy-source").is_some() {
         let source = put::source(server, call).await?;
-        let range = match call.header("x-amz-copy-source-range") {
+        let range = match call.option("x-amz-copy-source-range") {
             None => 0..source.0.size(),
             Some(text) => {
                 let range =
@@ -77,7 +91,7 @@ pub(super) async fn list_parts(server: &Server, call: &Call<'_>) -> Reply {
     let limit = call.number("max-parts")?.unwrap_or(PAGE_MAX).min(PAGE_MAX);
     let mut fields = Vec::from(names(call));
     fields.extend([
-        element("UploadId", upload.1),
+        element("UploadId", call.parameter("uploadId").unwrap_or_default()),
         element("PartNumberMarker", after),
         element("MaxParts", limit),
     ]);
@@ -123,6 +137,7 @@ fn chosen_parts(text: &str) -> Result<Vec<(u16, String)>, Error> {
 
 pub(super) async fn complete(server: &Server, call: &Call<'_>, payload: Payload<'_>) -> Reply {
     let (upload, parts) = (upload(call)?, chosen_parts(&payload.without_checksum().text().await?)?);
+    verification::verify_parts(server, call, &upload, &parts).await?;
     let mut md5 = Md5::new();
     for (_, etag) in &parts {
         md5.update(HEX.decode(etag.as_bytes()).map_err(|_| Rejection::InvalidPart)?);

@@ -46,7 +46,7 @@ pub(super) struct Verified {
     pub(super) checksum: Option<(String, String)>,
 }
 
-fn bad_digest(name: &str) -> Error {
+pub(super) fn bad_digest(name: &str) -> Error {
     Error::new(400, "BadDigest", format!("The body does not match {name}"))
 }
 
@@ -54,7 +54,7 @@ fn bad_digest(name: &str) -> Error {
 type Declared<'h> = (String, Checksum, Option<&'h str>);
 
 /// Returns the checksum that a request declares in a header or announces as a trailer.
-fn declared<'h>(call: &Call<'h>) -> Result<Option<Declared<'h>>, Error> {
+pub(super) fn declared<'h>(call: &Call<'h>) -> Result<Option<Declared<'h>>, Error> {
     let is_checksum = |name: &&str| {
         name.strip_prefix(checksum::PREFIX)
             .is_some_and(|it| !["algorithm", "mode", "type"].contains(&it))

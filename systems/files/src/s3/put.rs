@@ -1,11 +1,15 @@
 //! Writes: uploads, copies and deletions of files.
 
+use std::pin::pin;
+use std::time::Duration;
+
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use data_encoding::HEXLOWER;
 use md5::{Digest, Md5};
 use squall_shards::index::{Command, Condition, Object, PAGE_MAX, Rejection};
 use squall_shards::{Upload, Written};
+use tokio::time::timeout;
 
 use super::error::Error;
 use super::get::{self, Found};
@@ -16,6 +20,8 @@ use super::{Reply, Server, buckets};
 
 /// Maximum size of a single upload, and of a part.
 const BLOB_BYTES_MAX: u64 = 5 << 30;
+/// A client that takes longer than this to send an extent gives up its turn meanwhile.
+const SLOW_EXTENT: Duration = Duration::from_secs(1);
 /// Maximum length of the id that SDKs keep the same in all attempts of one call.
 const TOKEN_BYTES_MAX: usize = 64;
 
@@ -34,15 +40,31 @@ pub(super) async fn receive(
 ) -> Result<(Written, Verified), Error> {
     let (config, mut size) = (server.store.config(), 0);
     check_size(payload.length.unwrap_or(0))?;
-    let mut _turn = None;
-    if payload.length.is_none_or(|length| length > config.small_bytes as u64) {
+    let is_large = payload.length.is_none_or(|length| length > config.small_bytes as u64);
+    let (mut _open, mut turn) = (None, None);
+    if is_large {
         buckets::check(server, &call.bucket).await?;
-        _turn = server.uploads.acquire().await.ok();
+        _open = server.open_uploads.acquire().await.ok();
+        turn = server.uploads.acquire().await.ok();
     }
     let mut upload = server.store.upload().await?;
-    while let Some(extent) = upload.meanwhile(payload.next(config.extent_bytes as usize)).await? {
+    loop {
+        let next = {
+            let mut next = pin!(upload.meanwhile(payload.next(config.extent_bytes as usize)));
+            match timeout(SLOW_EXTENT, &mut next).await {
+                Ok(next) => next,
+                Err(_) => {
+                    turn = None;
+                    next.await
+                }
+            }
+        };
+        let Some(extent) = next? else { break };
         size += extent.len() as u64;
         check_size(size)?;
+        if is_large && turn.is_none() {
+            turn = server.uploads.acquire().await.ok();
+        }
         upload.push(extent).await?;
     }
     let verified = payload.finish()?;
@@ -91,7 +113,7 @@ pub(super) async fn object(server: &Server, call: &Call<'_>, payload: Payload<'_
 
 /// Returns the source of a copy, if it meets the request's conditions.
 pub(super) async fn source(server: &Server, call: &Call<'_>) -> Result<Found, Error> {
-    let source = call.header("x-amz-copy-source").unwrap_or_default();
+    let source = call.option("x-amz-copy-source").unwrap_or_default();
     let source = source.strip_suffix("?versionId=null").unwrap_or(source);
     if source.contains("?versionId=") {
         return Err(Error::not_implemented("Versioning"));
@@ -132,7 +154,7 @@ pub(super) async fn duplicate(
 
 pub(super) async fn copy(server: &Server, call: &Call<'_>) -> Reply {
     let source = source(server, call).await?;
-    let headers = match call.header("x-amz-metadata-directive") {
+    let headers = match call.option("x-amz-metadata-directive") {
         None | Some("COPY") => source.0.headers.clone(),
         Some("REPLACE") => call.stored_headers()?,
         Some(_) => return Err(Error::argument("x-amz-metadata-directive must be COPY or REPLACE")),

@@ -29,9 +29,9 @@ pub(super) const STORED_HEADERS: [&str; 6] = [
 pub(super) const SUBRESOURCES: [&str; 6] =
     ["delete", "location", "tagging", "uploadId", "uploads", "versioning"];
 /// The other known parameters. An unknown one may select an operation that is not implemented.
-const PARAMETERS: &str = "AWSAccessKeyId Expires Signature continuation-token delimiter \
-    encoding-type fetch-owner key-marker list-type marker max-buckets max-keys max-parts \
-    max-uploads part-number-marker partNumber prefix start-after upload-id-marker x-id \
+const PARAMETERS: &str = "AWSAccessKeyId Expires Signature bucket-region continuation-token \
+    delimiter encoding-type fetch-owner key-marker list-type marker max-buckets max-keys \
+    max-parts max-uploads part-number-marker partNumber prefix start-after upload-id-marker x-id \
     content-type content-md5";
 /// Prefixes of headers whose features are not implemented, and must not be ignored silently.
 const UNSUPPORTED_HEADERS: [&str; 7] = [
@@ -98,6 +98,11 @@ impl<'h> Call<'h> {
             .map(|value| str::from_utf8(value.as_bytes()).unwrap_or("\u{fffd}"))
     }
 
+    /// Returns an `x-amz-` header. Presigned URLs carry these in their query, which is signed too.
+    pub(super) fn option(&self, name: &str) -> Option<&str> {
+        self.header(name).or_else(|| self.parameter(name).filter(|_| name.starts_with("x-amz-")))
+    }
+
     pub(super) fn parameter(&self, name: &str) -> Option<&str> {
         self.query.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
@@ -123,8 +128,10 @@ impl<'h> Call<'h> {
                 return Err(Error::not_implemented(&format!("The parameter {name}")));
             }
         }
-        for (name, value) in &self.head.headers {
-            let is_unsupported = match name.as_str() {
+        let in_query = self.query.iter().map(|(name, _)| name.as_str());
+        for name in self.head.headers.keys().map(|name| name.as_str()).chain(in_query) {
+            let value = self.option(name).unwrap_or_default();
+            let is_unsupported = match name {
                 "x-amz-acl" => value != "private" && value != "bucket-owner-full-control",
                 "x-amz-tagging" => !value.is_empty(),
                 "x-amz-bucket-object-lock-enabled" => value != "false",

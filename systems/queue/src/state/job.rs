@@ -52,7 +52,7 @@ pub(super) struct More {
 /// A worker's lease on a job.
 #[derive(Clone, Debug)]
 pub(super) struct Lease {
-    /// The index of the log entry that granted the lease, so tokens are unique and increasing.
+    /// Derived from the index of the log entry that granted the lease, so tokens only increase.
     pub(super) token: u64,
     pub(super) lease_ms: u64,
     /// When the lease expires.

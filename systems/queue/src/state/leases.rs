@@ -103,11 +103,12 @@ impl Queue {
         job.place = Place::Reserved;
         let more = job.more_mut();
         more.counts.reserves += 1;
-        more.token = at.index.0;
+        let token = self.token_offset + at.index.0;
+        more.token = token;
         more.worker = wanted.worker.clone().unwrap_or_default();
         more.is_dead = false;
         let owner = wanted.worker.is_none().then(|| Connection::from(who));
-        let (until_ms, token) = (self.now_ms.saturating_add(lease_ms), at.index.0);
+        let until_ms = self.now_ms.saturating_add(lease_ms);
         let mut lease = Lease { token, lease_ms, until_ms, due_ms: until_ms, owner };
         lease.due_ms = self.due(&lease);
         self.leases.insert(id, lease);

@@ -69,6 +69,8 @@ pub struct Queue {
     count: u64,
     last_id: u64,
     last_tube: u32,
+    /// The difference between a new fencing token and its log index. A restore raises it.
+    token_offset: u64,
     /// Total size of all jobs in bytes, including the completed ones.
     bytes: u64,
     completed_bytes: u64,
@@ -112,6 +114,9 @@ impl Queue {
 
 /// Estimated memory of a job, a key or a tube, apart from its body: the entry and its indexes.
 const ENTRY_BYTES: usize = 256;
+/// Maximum first token after a restore, which is a time in the year 2183. Even with a wrong clock,
+/// tokens thus stay below 2^53, where JSON numbers are exact.
+const RESUMED_TOKEN_MAX: u64 = 3 << 51;
 
 impl State for Queue {
     type Command = Command;
@@ -120,6 +125,7 @@ impl State for Queue {
     type View = Self;
 
     const KNOWS_OWNERS: bool = true;
+    const IS_COMPARABLE: bool = true;
 
     fn apply(&mut self, at: Applied, command: &Command) -> Result<Answer, Refusal> {
         self.apply_for(at, &Owner::default(), command)
@@ -155,6 +161,13 @@ impl State for Queue {
     fn tick(&mut self, at: Applied) {
         self.now_ms = at.time_ms;
         self.pass_deadlines(at);
+    }
+
+    /// The original queue logged less than one entry per microsecond, so its tokens are all below
+    /// the current time.
+    fn resume(&mut self, at: Applied, unix_us: u64) {
+        let offset = unix_us.min(RESUMED_TOKEN_MAX).saturating_sub(at.index.0);
+        self.token_offset = self.token_offset.max(offset);
     }
 
     fn left(&mut self, at: Applied, who: &Owner) {

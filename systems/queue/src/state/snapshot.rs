@@ -17,6 +17,8 @@ use crate::command::Tube;
 
 /// The snapshot format version. Later releases must also be able to read this version.
 const VERSION: u64 = 1;
+/// The version for a restored queue, in which the offset of its tokens precedes the header.
+const VERSION_WITH_OFFSET: u64 = 2;
 /// Number of rows written or read per batch.
 const ROWS: usize = 64;
 
@@ -53,7 +55,13 @@ impl Queue {
                 let reserved: Vec<u64> = self.leases.iter().map(|(id, _)| *id).collect();
                 reserved.into_iter().for_each(|id| self.remove(id));
             }
-            put_u64(&mut out, VERSION);
+            match self.token_offset {
+                0 => put_u64(&mut out, VERSION),
+                offset => {
+                    put_u64(&mut out, VERSION_WITH_OFFSET);
+                    put_u64(&mut out, offset);
+                }
+            }
             put_row(&mut out, &self.head());
         }
         let (section, row) = (TUBES.max(at >> SECTION), at & (cursor(1, 0) - 1));
@@ -123,14 +131,18 @@ impl Queue {
     }
 
     fn read_head(from: &mut Source<'_>) -> Result<Self, WireError> {
-        let version = from.u64()?;
-        if version != VERSION {
-            let text = format!("snapshot format version {version} requires a newer release");
-            return Err(WireError::Malformed(text));
-        }
+        let token_offset = match from.u64()? {
+            VERSION => 0,
+            VERSION_WITH_OFFSET => from.u64()?,
+            version => {
+                let text = format!("snapshot format version {version} requires a newer release");
+                return Err(WireError::Malformed(text));
+            }
+        };
         let head: Head = whole(&from.bytes()?)?;
         let without = RULES.iter().find(|known| known.rule as u32 == head.without);
         Ok(Self {
+            token_offset,
             count: head.count,
             last_id: head.last_id,
             last_tube: head.last_tube,

@@ -45,7 +45,7 @@ pub(crate) fn reason(refusal: &Refusal) -> Option<Reason> {
 }
 
 impl Clock {
-    fn at(&mut self) -> Applied {
+    pub(crate) fn at(&mut self) -> Applied {
         self.index += 1;
         Applied { index: Index(self.index), time_ms: self.now_ms }
     }

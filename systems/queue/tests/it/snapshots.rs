@@ -61,6 +61,21 @@ fn empty_queue_survives_a_snapshot() {
     assert_eq!(restored(&Queue::default()).digest(), Queue::default().digest());
 }
 
+#[test]
+fn tokens_after_a_restore_exceed_the_time_and_stay_exact_in_json() {
+    for unix_us in [1_800_000_000_000_000, u64::MAX] {
+        let mut clock = Clock::default();
+        clock.put(put("x"));
+        let at = clock.at();
+        clock.queue.resume(at, unix_us);
+        // A second restore, on a machine whose clock is behind.
+        clock.queue.resume(at, 5);
+        clock.queue = restored(&clock.queue);
+        let token = clock.reserve("w").unwrap().token;
+        assert!((1_800_000_000_000_000..1 << 53).contains(&token), "{token}");
+    }
+}
+
 /// Counts the jobs in each status by looking them up one by one.
 fn counted(clock: &Clock) -> BTreeMap<Status, u64> {
     let mut counts = BTreeMap::new();

@@ -15,7 +15,7 @@ use squall_tcp::{Handle, Options, ServeError};
 
 use self::requests::KeyRequest;
 pub use self::requests::SingleReplicaRequest;
-use squall_web::{Limits, start_api, start_tunnel};
+use squall_web::{Limits, start_api_with_public, start_tunnel};
 
 use squall_cluster::Failure;
 use squall_cluster::listen;
@@ -77,8 +77,8 @@ pub fn serve_redis(
             }
         }
         if let Some(listener) = web.take() {
-            let routes = routes(handle.requests());
-            match start_api(listener, routes, LIMITS, entry.clone()) {
+            let routes = (routes(handle.requests()), squall_cluster::health_routes(handle.clone()));
+            match start_api_with_public(listener, routes, LIMITS, entry.clone()) {
                 Ok(running) => api = Some(running),
                 Err(error) => remark(&format!("squall: cannot serve HTTP: {error}")),
             }

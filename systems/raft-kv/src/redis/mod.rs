@@ -27,6 +27,7 @@ use commands::{Context, wrong_arity};
 pub(crate) use expiry::after as expiry_after;
 use pipeline::{Followup, Pipeline};
 pub(crate) use scripts::{Script, replace_lock_scripts, translate_for_script, write_result};
+pub(crate) use subscribers::Subscribers;
 use subscriptions::Subscriptions;
 use transaction::{Handled, Session};
 

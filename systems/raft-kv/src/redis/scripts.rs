@@ -139,6 +139,10 @@ pub(crate) fn translate_for_script(words: &[Vec<u8>]) -> Result<Word, Vec<u8>> {
         }
         Some(Err(text)) => error(&text),
         None if name == "time" => Err(time()),
+        None if name == "pubsub" && !args.is_empty() => {
+            let verb = String::from_utf8_lossy(args[0]).to_ascii_lowercase();
+            Err(super::subscribers::describe(&verb, &args[1..]))
+        }
         None => match super::transaction::local_reply(&name, args) {
             Some(local) => Err(reply(local)),
             None => error("ERR Unknown Redis command called from script"),

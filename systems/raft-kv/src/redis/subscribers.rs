@@ -1,7 +1,8 @@
 //! The number of subscribers of each channel and pattern, on this member and on the connected ones.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_wire::resp::{Reply, write_reply};
@@ -14,12 +15,15 @@ const SHARED_BYTES_MAX: usize = 4 << 20;
 /// The subscribers of each channel, and of each pattern.
 type Counts = [BTreeMap<Vec<u8>, i64>; 2];
 
-#[derive(Default)]
-struct Subscribers {
-    own: Counts,
+/// Clones share the counts until they change.
+#[derive(Clone, Default)]
+pub(crate) struct Subscribers {
+    own: Arc<Counts>,
     /// The number of changes to `own`.
     version: u64,
-    others: BTreeMap<usize, Counts>,
+    others: BTreeMap<usize, Arc<Counts>>,
+    /// The number of distinct patterns, if it has been counted since they last changed.
+    pattern_count: OnceCell<usize>,
 }
 
 thread_local! {
@@ -28,6 +32,16 @@ thread_local! {
 }
 
 impl Subscribers {
+    /// Returns a copy of this thread's counts, for a script that runs on another thread.
+    pub(crate) fn get() -> Self {
+        SUBSCRIBERS.with_borrow(Self::clone)
+    }
+
+    /// Makes these the counts of this thread.
+    pub(crate) fn set(self) {
+        SUBSCRIBERS.set(self);
+    }
+
     fn all(&self, is_pattern: bool) -> impl Iterator<Item = &BTreeMap<Vec<u8>, i64>> {
         self.others.values().chain([&self.own]).map(move |counts| &counts[usize::from(is_pattern)])
     }
@@ -43,8 +57,11 @@ impl Subscribers {
 
 pub(super) fn count_subscriber(is_pattern: bool, name: &[u8], change: i64) {
     let update = |subscribers: &RefCell<Subscribers>| {
-        let Subscribers { own, version, .. } = &mut *subscribers.borrow_mut();
-        let counts = &mut own[usize::from(is_pattern)];
+        let Subscribers { own, version, pattern_count, .. } = &mut *subscribers.borrow_mut();
+        if is_pattern {
+            pattern_count.take();
+        }
+        let counts = &mut Arc::make_mut(own)[usize::from(is_pattern)];
         let count = counts.remove(name).unwrap_or(0) + change;
         counts.extend((count > 0).then(|| (name.to_vec(), count)));
         *version += 1;
@@ -59,7 +76,8 @@ pub(super) fn version() -> u64 {
 
 /// Encodes this member's counts, for [`hear`] on the others.
 pub(super) fn encode(out: &mut Vec<u8>) {
-    SUBSCRIBERS.with_borrow(|Subscribers { own: [channels, patterns], .. }| {
+    SUBSCRIBERS.with_borrow(|subscribers| {
+        let [channels, patterns] = &*subscribers.own;
         let all = patterns.iter().map(|it| (1, it)).chain(channels.iter().map(|it| (0, it)));
         for (kind, (name, count)) in all {
             if out.len() + name.len() <= SHARED_BYTES_MAX {
@@ -78,7 +96,10 @@ pub(super) fn hear(member: usize, data: &[u8]) {
         let count = u32::try_from(count).unwrap_or(u32::MAX);
         counts[usize::from(kind == 1)].insert(name.to_vec(), count.into());
     }
-    SUBSCRIBERS.with_borrow_mut(|subscribers| subscribers.others.insert(member, counts));
+    SUBSCRIBERS.with_borrow_mut(|subscribers| {
+        subscribers.others.insert(member, Arc::new(counts));
+        subscribers.pattern_count.take();
+    });
 }
 
 /// Returns the number of subscriptions that match a channel.
@@ -109,7 +130,8 @@ pub(super) fn describe(verb: &str, args: &[&[u8]]) -> Vec<u8> {
             }
         }
         ("numpat", []) => {
-            say(Reply::Integer(i64::try_from(subscribers.names(true).len()).unwrap_or(i64::MAX)));
+            let count = subscribers.pattern_count.get_or_init(|| subscribers.names(true).len());
+            say(Reply::Integer(i64::try_from(*count).unwrap_or(i64::MAX)));
         }
         _ => say(Reply::Error("ERR unknown subcommand or wrong number of arguments for 'pubsub'")),
     });

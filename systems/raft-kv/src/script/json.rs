@@ -1,7 +1,8 @@
 //! The library `cjson`, with the defaults that it has in Redis.
 
+mod decode;
+
 use mlua::{Error, Function, Lua, LuaString, Result, Table, Value};
-use serde_json::Value as Json;
 
 /// Maximum nesting depth of an encoded value, and its maximum size. Beyond them, it is an error.
 const DEPTH_MAX: usize = 128;
@@ -16,33 +17,12 @@ pub(super) fn library(lua: &Lua) -> Result<Table> {
         encoder.value(&value, 0)?;
         lua.create_string(encoder.out)
     };
-    let decode = |lua: &Lua, text: LuaString| {
-        decoded(lua, &serde_json::from_slice(&text.as_bytes()).map_err(Error::runtime)?)
-    };
+    let decode = |lua: &Lua, text: LuaString| decode::decode(lua, &text.as_bytes());
     let library = lua.create_table()?;
     library.raw_set("encode", lua.create_function(encode)?)?;
     library.raw_set("decode", lua.create_function(decode)?)?;
     library.raw_set("null", Value::NULL)?;
     Ok(library)
-}
-
-fn decoded(lua: &Lua, json: &Json) -> Result<Value> {
-    Ok(match json {
-        Json::Null => Value::NULL,
-        Json::Bool(flag) => Value::Boolean(*flag),
-        Json::Number(number) => Value::Number(number.as_f64().unwrap_or(f64::NAN)),
-        Json::String(text) => Value::String(lua.create_string(text)?),
-        Json::Array(elements) => {
-            let table = lua.create_table()?;
-            elements.iter().try_for_each(|element| table.raw_push(decoded(lua, element)?))?;
-            Value::Table(table)
-        }
-        Json::Object(fields) => {
-            let table = lua.create_table()?;
-            fields.iter().try_for_each(|(name, it)| table.raw_set(&**name, decoded(lua, it)?))?;
-            Value::Table(table)
-        }
-    })
 }
 
 /// Writes JSON. Unlike `serde_json`, it passes on strings that are not UTF-8.

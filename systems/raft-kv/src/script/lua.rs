@@ -9,7 +9,7 @@ use mlua::{
     Error, Function, HookTriggers, Lua, LuaOptions, LuaString, Result, StdLib, Table, Value,
     Variadic, VmState,
 };
-use squall_wire::resp::{Reply, write_reply};
+use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
 use super::cache::sha1_hex;
 use super::{Commands, Job, Outcome, json, replies};
@@ -31,6 +31,7 @@ const OUT_OF_MEMORY: &str = "not enough memory";
 struct Run {
     instructions: Cell<u32>,
     is_out_of_memory: Cell<bool>,
+    is_reply_too_long: Cell<bool>,
     /// The line of the script at which an error was raised.
     line: Cell<Option<usize>>,
 }
@@ -38,8 +39,11 @@ struct Run {
 impl Run {
     /// Returns the limit that has been exceeded, if any, given the latest error.
     fn exceeded(&self, error: &Value) -> Option<String> {
-        if describe(error).contains(OUT_OF_MEMORY) {
+        if describe(error) == OUT_OF_MEMORY {
             self.is_out_of_memory.set(true);
+        }
+        if self.is_reply_too_long.get() {
+            return Some("the size of its writes and its reply".to_owned());
         }
         if self.instructions.get() > INSTRUCTIONS_MAX {
             return Some(format!("{INSTRUCTIONS_MAX} instructions"));
@@ -61,6 +65,7 @@ fn describe(error: &Value) -> String {
     fn innermost(error: &Error) -> String {
         match error {
             Error::CallbackError { cause, .. } => innermost(cause),
+            Error::MemoryError(_) => OUT_OF_MEMORY.to_owned(),
             Error::RuntimeError(text) | Error::SyntaxError { message: text, .. } => text.clone(),
             other => other.to_string(),
         }
@@ -97,6 +102,14 @@ fn bit(lua: &Lua) -> Result<Table> {
     }
     library.raw_set("tobit", lua.create_function(move |_, number| Ok(bits(number)))?)?;
     library.raw_set("bnot", lua.create_function(move |_, number| Ok(!bits(number)))?)?;
+    library.raw_set("bswap", lua.create_function(move |_, it| Ok(bits(it).swap_bytes()))?)?;
+    // A negative width selects upper case.
+    let tohex = move |_: &Lua, (number, width): (f64, Option<f64>)| {
+        let (width, digits) = (width.map_or(8, bits), format!("{:08x}", bits(number)));
+        let digits = &digits[8 - width.unsigned_abs().min(8) as usize..];
+        Ok(if width < 0 { digits.to_uppercase() } else { digits.to_owned() })
+    };
+    library.raw_set("tohex", lua.create_function(tohex)?)?;
     Ok(library)
 }
 
@@ -151,6 +164,7 @@ impl Interpreter {
     pub(super) fn run(&mut self, job: Job<'_>, commands: Commands<'_>) -> Outcome {
         self.run.instructions.set(0);
         self.run.is_out_of_memory.set(false);
+        self.run.is_reply_too_long.set(false);
         self.run.line.set(None);
         let outcome = match self.try_run(job, commands) {
             Ok(Ok(reply)) => Ok(reply),
@@ -200,7 +214,9 @@ impl Interpreter {
         if !is_ok {
             return Ok(Err(value));
         }
-        replies::from_lua(&value, job.is_third, 0, &mut reply).map(|()| Ok(reply))
+        let converted = replies::from_lua(&value, job.is_third, 0, &mut reply);
+        self.run.is_reply_too_long.set(reply.len() > REQUEST_BYTES_MAX);
+        converted.map(|()| Ok(reply))
     }
 
     fn failed(&self, job: Job<'_>, error: &Value) -> Outcome {

@@ -4,6 +4,7 @@
 //! and its reply as one entry. Limits on instructions and memory apply inside the interpreter,
 //! which runs in a [separate process](isolate) so that it can be stopped inside a library function.
 
+mod background;
 mod cache;
 mod json;
 mod locks;
@@ -11,12 +12,13 @@ mod lua;
 mod replies;
 mod worker;
 
+pub(crate) use self::background::in_background;
 pub(crate) use self::cache::flush;
 pub use self::cache::{load, loaded};
 pub(crate) use self::locks::as_lock_command;
 pub use self::locks::{Deed, deed};
-pub(crate) use self::worker::run;
 pub use self::worker::{isolate, worker_main};
+pub(crate) use self::worker::{run, run_briefly};
 
 /// Maximum size of a script. Longer ones are refused.
 pub(crate) const SCRIPT_BYTES_MAX: usize = 1 << 20;
@@ -39,3 +41,6 @@ pub(crate) type Commands<'c> = &'c mut dyn FnMut(Vec<Vec<u8>>) -> Vec<u8>;
 /// The encoded reply for the client, which may be an error. `Err` names a limit that the script has
 /// exceeded, in which case its writes are discarded.
 pub(crate) type Outcome = Result<Vec<u8>, String>;
+
+/// Runs a script, and returns its outcome and its duration, or `None` if it gave up.
+pub(crate) type Runner = fn(Job<'_>, Commands<'_>) -> Option<(Outcome, std::time::Duration)>;

@@ -28,6 +28,11 @@ local redis = {
   log = function() end,
   LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
   replicate_commands = function() return true end,
+  -- Every write is replicated, whatever a script asks for.
+  set_repl = function() end,
+  REPL_NONE = 0, REPL_AOF = 1, REPL_REPLICA = 2, REPL_SLAVE = 2, REPL_ALL = 3,
+  breakpoint = function() return false end,
+  debug = function() end,
   REDIS_VERSION = '7.0.15', REDIS_VERSION_NUM = 0x07000f,
 }
 

@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::process::{Child, Command, Stdio};
-use std::sync::OnceLock;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use std::{env, fs};
 
@@ -19,11 +19,13 @@ use squall_wire::{read_frame, write_frame};
 use super::lua::Interpreter;
 use super::{Commands, Job, Outcome};
 
-/// A script is stopped after this long. It is below the election timeout.
+/// A script is stopped after this long.
 const TIME_MAX: Duration = Duration::from_millis(200);
 /// Time that is spent waiting for a CPU does not count, up to this total. The worker must also
 /// start within it.
 const WALL_TIME_MAX: Duration = Duration::from_secs(3);
+/// How long a script may block the member's own thread. It is far below the election timeout.
+const BRIEF_WALL_TIME_MAX: Duration = Duration::from_millis(30);
 /// The interval at which a silent worker's time is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -35,7 +37,6 @@ const EXCEEDED: &[u8] = b"exceeded";
 static ARGUMENT: OnceLock<&'static str> = OnceLock::new();
 
 thread_local! {
-    static WORKER: RefCell<Option<Worker>> = const { RefCell::new(None) };
     static INTERPRETER: RefCell<Interpreter> = RefCell::new(Interpreter::new());
 }
 
@@ -45,27 +46,44 @@ pub fn isolate(argument: &'static str) {
     ARGUMENT.get_or_init(|| argument);
 }
 
+fn idle_workers() -> MutexGuard<'static, Vec<Worker>> {
+    static IDLE: Mutex<Vec<Worker>> = Mutex::new(Vec::new());
+    IDLE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn take_idle_worker() -> Option<Worker> {
+    std::iter::from_fn(|| idle_workers().pop())
+        .find_map(|mut worker| matches!(worker.child.try_wait(), Ok(None)).then_some(worker))
+}
+
 /// Runs a script. Also returns how long that took.
 pub(crate) fn run(job: Job<'_>, commands: Commands<'_>) -> (Outcome, Duration) {
     let Some(argument) = ARGUMENT.get() else {
         return (INTERPRETER.with_borrow_mut(|it| it.run(job, commands)), Duration::ZERO);
     };
-    let idle =
-        WORKER.take().and_then(|mut it| matches!(it.child.try_wait(), Ok(None)).then_some(it));
-    let mut worker = match idle.map_or_else(|| Worker::start(argument), Ok) {
+    let worker = match take_idle_worker().map_or_else(|| Worker::start(argument), Ok) {
         Ok(worker) => worker,
         Err(error) => return (Err(format!("the member's resources ({error})")), TIME_MAX),
     };
-    let mut clock = Clock::start(worker.child.id());
-    let outcome = match worker.run(job, commands, &mut clock) {
-        Ok(outcome) => {
-            WORKER.set(Some(worker));
-            outcome
-        }
-        Err(error) if error.kind() == ErrorKind::TimedOut => Err(format!("{TIME_MAX:?}")),
-        Err(_) => Err("the interpreter's stack or buffers".to_owned()),
-    };
+    let mut clock = Clock::start(worker.child.id(), WALL_TIME_MAX);
+    let outcome = worker.run_and_rest(job, commands, &mut clock).unwrap_or_else(|error| {
+        Err(match error.kind() {
+            ErrorKind::TimedOut => format!("{TIME_MAX:?}"),
+            _ => "the interpreter's stack or buffers".to_owned(),
+        })
+    });
     (outcome, clock.spent)
+}
+
+/// Like [`run`], but gives up if the script is slow, or if a worker would have to be started.
+pub(crate) fn run_briefly(job: Job<'_>, commands: Commands<'_>) -> Option<(Outcome, Duration)> {
+    if ARGUMENT.get().is_none() {
+        return Some(run(job, commands));
+    }
+    let worker = take_idle_worker()?;
+    let mut clock = Clock::start(worker.child.id(), BRIEF_WALL_TIME_MAX);
+    let outcome = worker.run_and_rest(job, commands, &mut clock).ok()?;
+    Some((outcome, clock.begun.elapsed()))
 }
 
 /// Serves the member that started this process, until it exits.
@@ -120,6 +138,18 @@ impl Worker {
         Ok(worker)
     }
 
+    /// Runs a script, and keeps the worker for the next one unless it failed.
+    fn run_and_rest(
+        mut self,
+        job: Job<'_>,
+        commands: Commands<'_>,
+        clock: &mut Clock,
+    ) -> io::Result<Outcome> {
+        let outcome = self.run(job, commands, clock)?;
+        idle_workers().push(self);
+        Ok(outcome)
+    }
+
     fn run(
         &mut self,
         job: Job<'_>,
@@ -157,6 +187,7 @@ struct Clock {
     worker: u32,
     begun: Instant,
     spent: Duration,
+    wall_time_max: Duration,
     /// The time of the last measurement, and the total waiting time then.
     measured: (Duration, Option<Duration>),
 }
@@ -166,8 +197,9 @@ struct Clock {
     reason = "only the leader runs scripts, and logs their effects"
 )]
 impl Clock {
-    fn start(worker: u32) -> Self {
-        Self { worker, begun: Instant::now(), spent: Duration::ZERO, measured: Default::default() }
+    fn start(worker: u32, wall_time_max: Duration) -> Self {
+        let (spent, measured) = Default::default();
+        Self { worker, begun: Instant::now(), spent, wall_time_max, measured }
     }
 
     /// Fails once the time is up. The waiting time is read only during long runs.
@@ -185,7 +217,7 @@ impl Clock {
             };
             self.measured = (elapsed, Some(waited));
         }
-        let is_over = self.spent > TIME_MAX || elapsed > WALL_TIME_MAX;
+        let is_over = self.spent > TIME_MAX || elapsed > self.wall_time_max;
         if is_over { Err(ErrorKind::TimedOut.into()) } else { Ok(()) }
     }
 }

@@ -5,6 +5,7 @@ use squall_replica::groups::Versioned;
 
 use super::deadlines::Deadline;
 use super::float::{self, FloatError};
+use super::pair::{self, Pair};
 use super::questions::ANSWER_BYTES_MAX;
 use super::{Store, VALUE_BYTES_MAX, no_request, refused};
 use crate::message::Word;
@@ -111,7 +112,7 @@ impl Store {
                 self.text_bytes = 0;
                 self.collections.clear();
                 self.deadlines.clear();
-                self.watches.all_changed(pairs.iter().map(|(pair, ())| pair.parts().0));
+                self.watches.all_changed(pairs.iter().map(|(pair, _)| pair.parts().0));
                 Ok(Word::Done(true))
             }
             Change::Expire { key, expiry, when } => Ok(self.expire(key, *expiry, *when)),
@@ -296,21 +297,18 @@ impl Store {
         offset: usize,
         part: &[u8],
     ) -> Result<Word, Refusal> {
-        let value = self.text(key)?;
-        let length = value.map_or(0, <[u8]>::len);
+        self.text(key)?;
         let end = offset.saturating_add(part.len());
         if end > VALUE_BYTES_MAX {
             return Err(refused("string exceeds maximum allowed size (proto-max-bulk-len)"));
         }
-        let mut new = value.unwrap_or_default().to_vec();
-        new.resize(length.max(end), 0);
-        new[offset..end].copy_from_slice(part);
-        self.set(key, &new, Expiry::Unchanged);
-        Ok(Word::Changed(new.len() as u64))
+        let length = self.edit(key, end, |value| value[offset..end].copy_from_slice(part));
+        Ok(Word::Changed(length as u64))
     }
 
     fn rename(&mut self, key: &[u8], to: &[u8], only_new: bool) -> Result<Word, Refusal> {
-        let Some(value) = self.value(key).map(<[u8]>::to_vec) else {
+        let renamed = |(pair, long): &pair::Row| (Pair::new(to, pair.parts().1), long.clone());
+        let Some(row) = self.row(key).map(renamed) else {
             let text = "no such key".to_owned();
             return Err(Refusal { code: code::KEY_DOES_NOT_EXIST, text });
         };
@@ -319,7 +317,7 @@ impl Store {
             let deadline = self.deadlines.of(key);
             let head = self.collections.take(key);
             self.remove(key);
-            self.set(to, &value, Expiry::Never);
+            self.set_row(to, row, Expiry::Never);
             if let Some(head) = head {
                 self.collections.put_head(to, head);
                 self.touch(to, head.kind);

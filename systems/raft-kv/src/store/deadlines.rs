@@ -94,6 +94,19 @@ impl Deadlines {
         self.by_key.insert(key, deadline);
     }
 
+    /// Moves every deadline forward to its Unix timestamp, given that the time is now `unix_ms`.
+    pub(super) fn catch_up(&mut self, unix_ms: u64) {
+        let before = std::mem::take(&mut self.by_key);
+        self.clear();
+        for (key, deadline) in before.iter() {
+            let due_ms = self.now_ms.saturating_add(deadline.unix_ms.saturating_sub(unix_ms));
+            self.put(
+                Arc::clone(key),
+                Deadline { due_ms: due_ms.min(deadline.due_ms), ..*deadline },
+            );
+        }
+    }
+
     pub(super) fn clear(&mut self) {
         *self = Self { now_ms: self.now_ms, ..Self::default() };
     }

@@ -17,6 +17,7 @@ mod questions;
 #[cfg(feature = "doors")]
 mod scripts;
 
+mod canonical;
 mod snapshot;
 
 use std::sync::Arc;
@@ -37,7 +38,7 @@ use deadlines::Deadlines;
 use events::Events;
 #[cfg(feature = "doors")]
 pub(crate) use glob::{PATTERN_BYTES_MAX, matches};
-use pair::Pair;
+use pair::{LongValue, Pair, Row};
 use usage::ENTRY_BYTES;
 pub(crate) use usage::only_removes;
 use watches::Watches;
@@ -48,7 +49,7 @@ pub const VALUE_BYTES_MAX: usize = 8 << 20;
 /// Keys and their values. Clones are cheap, both to create and to keep.
 #[derive(Clone, Debug, Default)]
 pub struct Store {
-    pairs: Table<Pair, ()>,
+    pairs: Table<Pair, LongValue>,
     /// Memory used by `pairs`, in bytes.
     text_bytes: usize,
     collections: Collections,
@@ -103,11 +104,14 @@ impl Store {
 
     /// Returns the value of a key, unless it is missing or expired.
     fn value(&self, key: &[u8]) -> Option<&[u8]> {
+        self.row(key).map(pair::value_of)
+    }
+
+    fn row(&self, key: &[u8]) -> Option<&Row> {
         if self.deadlines.has_passed(key) {
             return None;
         }
-        let (pair, ()) = self.pairs.find(hash_bytes(key), |pair| pair.parts().0.cmp(key))?;
-        Some(pair.parts().1)
+        self.pairs.find(hash_bytes(key), |pair| pair.parts().0.cmp(key))
     }
 
     /// Returns the value of a string key, if it exists. Fails if the key holds another type.
@@ -119,20 +123,48 @@ impl Store {
     }
 
     fn set(&mut self, key: &[u8], value: &[u8], expiry: Expiry) {
+        self.set_row(key, pair::row(key, value), expiry);
+    }
+
+    fn set_row(&mut self, key: &[u8], row: Row, expiry: Expiry) {
         if self.deadlines.has_passed(key) {
             self.events.add(b'x', "expired", key);
         }
         self.collections.drop_head(key);
         self.changed(key);
         self.deadlines.change(key, expiry);
-        self.put_pair(Pair::new(key, value));
+        self.put_row(row);
     }
 
-    fn put_pair(&mut self, pair: Pair) {
-        self.text_bytes += pair.bytes.len() + ENTRY_BYTES;
-        if let Some((old, ())) = self.pairs.insert_hashed(pair, ()) {
-            self.text_bytes -= old.bytes.len() + ENTRY_BYTES;
+    fn put_row(&mut self, row: Row) {
+        self.text_bytes += pair::size_of(&row) + ENTRY_BYTES;
+        if let Some(old) = self.pairs.insert_hashed(row.0, row.1) {
+            self.text_bytes -= pair::size_of(&old) + ENTRY_BYTES;
         }
+    }
+
+    /// Pads a string with zeros to at least `length`, and lets `change` modify it. A long one is
+    /// not copied. Returns its new length.
+    fn edit(&mut self, key: &[u8], length: usize, change: impl FnOnce(&mut [u8])) -> usize {
+        let is_long = self.row(key).is_some_and(|(_, long)| long.is_some());
+        let long = is_long.then(|| self.pairs.get_mut(&Pair::new(key, &[]))?.as_mut()).flatten();
+        let Some(value) = long.map(Arc::make_mut) else {
+            let mut value = self.value(key).unwrap_or_default().to_vec();
+            value.resize(length.max(value.len()), 0);
+            change(&mut value);
+            self.set(key, &value, Expiry::Unchanged);
+            return value.len();
+        };
+        let (old, length) = (value.len(), length.max(value.len()));
+        if length > value.capacity() {
+            // Spare room makes appending cheap. It is small, since the memory limit ignores it.
+            value.reserve_exact(length - old + old / 16);
+        }
+        value.resize(length, 0);
+        change(value);
+        self.text_bytes += length - old;
+        self.changed(key);
+        length
     }
 
     /// Records a change to a collection that blocked clients may be waiting for.
@@ -161,8 +193,8 @@ impl Store {
     fn discard(&mut self, key: &[u8]) -> bool {
         self.deadlines.change(key, Expiry::Never);
         self.collections.drop_head(key);
-        let Some((old, ())) = self.pairs.remove(&Pair::new(key, &[])) else { return false };
-        self.text_bytes -= old.bytes.len() + ENTRY_BYTES;
+        let Some(old) = self.pairs.remove(&Pair::new(key, &[])) else { return false };
+        self.text_bytes -= pair::size_of(&old) + ENTRY_BYTES;
         true
     }
 
@@ -177,7 +209,7 @@ impl PartialEq for Store {
     fn eq(&self, other: &Self) -> bool {
         let mut pairs = self.pairs.iter().zip(other.pairs.iter());
         self.pairs.len() == other.pairs.len()
-            && pairs.all(|((ours, ()), (theirs, ()))| ours.bytes == theirs.bytes)
+            && pairs.all(|(ours, theirs)| ours.0.bytes == theirs.0.bytes && ours.1 == theirs.1)
             && self.collections == other.collections
             && self.deadlines.iter().eq(other.deadlines.iter())
             && self.watches.last == other.watches.last
@@ -196,6 +228,7 @@ impl State for Store {
 
     const HAS_DEADLINES: bool = true;
     const READS_ON_TIME: bool = true;
+    const IS_COMPARABLE: bool = true;
 
     fn apply(&mut self, at: Applied, command: &Word) -> Result<Word, Refusal> {
         self.hear(at);
@@ -237,6 +270,11 @@ impl State for Store {
         self.evaluate_scripts(at, command)
     }
 
+    #[cfg(feature = "doors")]
+    fn begin_evaluation(&self, at: Applied, command: &mut Word) -> squall_replica::Progress<Word> {
+        self.begin_scripts(at, command)
+    }
+
     fn fork(&self) -> Option<Self> {
         Some(self.clone())
     }
@@ -258,6 +296,11 @@ impl State for Store {
         for key in self.deadlines.passed() {
             self.remove(&key);
         }
+    }
+
+    fn resume(&mut self, at: Applied, unix_us: u64) {
+        self.hear(at);
+        self.deadlines.catch_up(unix_us / 1_000);
     }
 
     fn view(&self) -> Self {
@@ -291,6 +334,10 @@ impl State for Store {
         snapshot::write(view, cursor, sink)
     }
 
+    fn canonical_from(view: &mut Self, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
+        canonical::write(view, cursor, sink)
+    }
+
     fn restore_from(
         state: &mut Self,
         cursor: u64,
@@ -300,10 +347,7 @@ impl State for Store {
     }
 
     fn digest(&self) -> u64 {
-        let pair = |(pair, ()): &(Pair, ())| {
-            let (key, value) = pair.parts();
-            mix(hash_bytes(key)) ^ hash_bytes(value)
-        };
+        let pair = |row: &Row| mix(row.0.number) ^ hash_bytes(pair::value_of(row));
         let pairs = self.pairs.iter().map(pair).fold(0, |sum, pair| mix(sum ^ pair));
         let version = |sum: u64, (key, it): &(Arc<[u8]>, Version)| {
             mix(sum ^ mix(hash_bytes(key)) ^ it.time_us ^ it.tie)

@@ -6,6 +6,40 @@ use std::sync::Arc;
 use squall_node::hash_bytes;
 use squall_replica::Hashed;
 
+/// A value of at least this size is stored apart from its key.
+const LONG_BYTES_MIN: usize = 4 << 10;
+
+/// A value that is stored apart from its key, so that it can be changed in place or renamed without
+/// being copied. Its pair then has an empty value.
+pub(super) type LongValue = Option<Arc<Vec<u8>>>;
+
+/// An entry of the table of keys.
+pub(super) type Row = (Pair, LongValue);
+
+pub(super) fn row(key: &[u8], value: &[u8]) -> Row {
+    match value.len() {
+        ..LONG_BYTES_MIN => (Pair::new(key, value), None),
+        _ => (Pair::new(key, &[]), Some(Arc::new(value.to_vec()))),
+    }
+}
+
+pub(super) fn value_of((pair, long): &Row) -> &[u8] {
+    long.as_ref().map_or_else(|| pair.parts().1, |long| long.as_slice())
+}
+
+/// Returns the size of a row's snapshot encoding.
+pub(super) fn size_of((pair, long): &Row) -> usize {
+    pair.bytes.len() + long.as_ref().map_or(0, |long| long.len())
+}
+
+/// Writes a row in its snapshot encoding.
+pub(super) fn write((pair, long): &Row, sink: &mut dyn FnMut(&[u8])) {
+    match long {
+        None => sink(&pair.bytes),
+        Some(long) => sink(&Pair::new(pair.parts().0, long).bytes),
+    }
+}
+
 /// A key-value pair, stored in its snapshot encoding: key length, key, value length, value. Pairs
 /// are ordered by key hash first, so a lookup reads the bytes of only one pair.
 #[derive(Clone, Debug)]

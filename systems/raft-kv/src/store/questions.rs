@@ -104,7 +104,7 @@ impl Store {
             return Err(too_many());
         }
         let (mut left, mut keys) = (ANSWER_BYTES_MAX, Vec::new());
-        for (pair, ()) in self.pairs.iter() {
+        for (pair, _) in self.pairs.iter() {
             let (key, _) = pair.parts();
             if pattern.matches(key) && !self.deadlines.has_passed(key) {
                 left = left.checked_sub(key.len() + 5).ok_or_else(too_many)?;
@@ -123,7 +123,7 @@ impl Store {
         if cursor > place(u64::MAX) {
             return Word::Page { next: 0, keys };
         }
-        for (pair, ()) in self.pairs.range_from(&first) {
+        for (pair, _) in self.pairs.range_from(&first) {
             let at = place(pair.number);
             let is_full = seen >= count.min(SCANNED_MAX) || bytes >= PAGE_BYTES_MAX;
             // Keys with the same cursor value must be on the same page.

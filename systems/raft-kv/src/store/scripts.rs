@@ -1,22 +1,43 @@
 //! Runs scripts on the leader, and turns them into their effects.
 
 use squall_node::{Duration, Wire};
-use squall_replica::{Applied, Evaluation};
+use squall_replica::{Applied, Evaluation, Progress};
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
 use super::changes::TRANSACTION_GROWTH_MAX;
 use super::{Store, only_removes};
 use crate::command_table::keys_of;
 use crate::message::Word;
-use crate::redis::{Script, translate_for_script, write_result};
-use crate::script::run;
+use crate::redis::{Script, Subscribers, translate_for_script, write_result};
+use crate::script::{Runner, in_background, run, run_briefly};
 use crate::slots::slot;
 use crate::words::added::{PUBLISH, SCRIPT};
 use crate::words::{Change, Question};
 
 impl Store {
+    /// Replaces each script in a command with its effects. If that takes long, it starts over on
+    /// another thread.
+    pub(super) fn begin_scripts(&self, at: Applied, command: &mut Word) -> Progress<Word> {
+        let mut evaluated = command.clone();
+        if let Some(evaluation) = self.try_scripts(at, &mut evaluated, run_briefly) {
+            *command = evaluated;
+            return Progress::Done(evaluation);
+        }
+        let (store, mut command, subscribers) = (self.clone(), command.clone(), Subscribers::get());
+        Progress::Running(Box::new(in_background(move || {
+            subscribers.set();
+            let evaluation = store.evaluate_scripts(at, &mut command);
+            (command, evaluation)
+        })))
+    }
+
     /// Replaces each script in a command with its effects.
     pub(super) fn evaluate_scripts(&self, at: Applied, command: &mut Word) -> Evaluation {
+        let evaluation = self.try_scripts(at, command, |job, commands| Some(run(job, commands)));
+        evaluation.expect("this runner never gives up")
+    }
+
+    fn try_scripts(&self, at: Applied, command: &mut Word, runner: Runner) -> Option<Evaluation> {
         let mut copy = self.clone();
         copy.hear(at);
         let words = match command {
@@ -27,7 +48,7 @@ impl Store {
         let mut may_free_space = true;
         for word in words {
             if let Some(script) = word.call(SCRIPT).and_then(Script::decode) {
-                let (reply, writes) = copy.run_script(&script, &mut budget);
+                let (reply, writes) = copy.run_script(&script, &mut budget, runner)?;
                 may_free_space &= writes.iter().all(only_removes);
                 *word = Word::effects(reply, writes);
             } else {
@@ -37,11 +58,16 @@ impl Store {
             }
         }
         let growth = copy.data_bytes().saturating_sub(self.data_bytes());
-        Evaluation { took: budget.took, growth, may_free_space }
+        Some(Evaluation { took: budget.took, growth, may_free_space })
     }
 
     /// Returns a script's reply and its writes. If it exceeds a limit, they are undone.
-    fn run_script(&mut self, script: &Script<'_>, budget: &mut Budget) -> (Vec<u8>, Vec<Word>) {
+    fn run_script(
+        &mut self,
+        script: &Script<'_>,
+        budget: &mut Budget,
+        runner: Runner,
+    ) -> Option<(Vec<u8>, Vec<Word>)> {
         let (before, mut writes, mut bytes) = (self.clone(), Vec::new(), 0);
         let is_too_much = |store: &Self, bytes: usize| {
             bytes > budget.bytes
@@ -64,7 +90,7 @@ impl Store {
             reply
         };
         let (outcome, took) = match budget.took < TRANSACTION_TIME_MAX {
-            true => run(script.job, &mut commands),
+            true => runner(script.job, &mut commands)?,
             false => (Err("the time of its transaction".to_owned()), Default::default()),
         };
         let outcome = outcome.and_then(|reply| match is_too_much(self, bytes + reply.len()) {
@@ -72,7 +98,7 @@ impl Store {
             false => Ok(reply),
         });
         budget.took = Duration(budget.took.0 + u64::try_from(took.as_nanos()).unwrap_or(0));
-        match outcome {
+        Some(match outcome {
             Ok(reply) => {
                 budget.bytes -= bytes + reply.len();
                 (reply, writes)
@@ -83,7 +109,7 @@ impl Store {
                     format!("ERR the script had no effect, because it exceeded a limit: {limit}");
                 (error(&text), Vec::new())
             }
-        }
+        })
     }
 }
 

@@ -9,7 +9,7 @@ use squall_replica::groups::Version;
 
 use super::Store;
 use super::deadlines::Deadline;
-use super::pair::Pair;
+use super::pair;
 use crate::words::Classes;
 
 /// Marker in place of the pair count: a section of deadlines follows.
@@ -104,8 +104,8 @@ fn write_keys(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Opt
         put_u64(&mut out, view.pairs.len() as u64);
         sink(&out);
     }
-    let ((pair, ()), next) = view.pairs.at(cursor)?;
-    sink(&pair.bytes);
+    let (row, next) = view.pairs.at(cursor)?;
+    pair::write(row, sink);
     view.pairs.release(next);
     Some(next)
 }
@@ -162,6 +162,6 @@ pub(super) fn read(
         return Ok(Some(cursor - 1));
     }
     let value = from.bytes()?;
-    state.put_pair(Pair::new(&key, &value));
+    state.put_row(pair::row(&key, &value));
     Ok(Some(cursor - 1).filter(|&left| left > 0))
 }

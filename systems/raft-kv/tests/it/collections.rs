@@ -121,3 +121,18 @@ fn replies_round_trip() {
         assert_eq!(Word::decode(&word.name(), Form::Binary, &body).as_ref(), Ok(&word));
     }
 }
+
+/// A member that has restored a snapshot has its elements in other leaves than the leader.
+#[test]
+fn random_pops_do_not_depend_on_how_a_set_was_built() {
+    let mut store = Store::default();
+    for n in 0..3_000 {
+        change(&mut store, &format!("sadd many {n}"));
+        change(&mut store, &format!("srem many {}", n * 7 % 1_000));
+    }
+    let mut copy = read(&written(&store));
+    for line in ["spop many", "spop many 3", "spop many 700"].repeat(5) {
+        assert_eq!(change(&mut store, line), change(&mut copy, line), "{line}");
+    }
+    assert_eq!(look(&store, "scard many"), Reply::Number(0));
+}

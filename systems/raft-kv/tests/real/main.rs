@@ -13,6 +13,7 @@ mod scripts;
 mod backup;
 mod blocking;
 mod differential;
+mod large_collections;
 mod old_formats;
 mod outdated_files;
 mod publishing;

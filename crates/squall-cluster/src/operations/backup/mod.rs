@@ -3,10 +3,12 @@
 mod file;
 mod restore;
 mod save;
+mod survivors;
 
 pub use self::file::is_snapshot;
 pub use self::restore::restore;
-pub use self::save::{save, save_stopped};
+pub use self::save::save;
+pub use self::survivors::{save_stopped, save_survivors};
 
 use crate::system::Descriptor;
 

@@ -1,10 +1,100 @@
-//! Decides from a member's status whether it can serve requests.
+//! The health checks `/healthz` and `/readyz`.
 
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::http::StatusCode;
+use axum::routing::get;
 use squall_node::{Field, View};
+use squall_tcp::{DiskCondition, Handle, Status};
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 
-/// Returns the reason why a member is not ready, if there is one. The text is public, so it names
-/// no member.
-pub(super) fn obstacle(node: &View) -> Option<&'static str> {
+use super::inspector::Published;
+
+/// A member whose event loop does not report its status within this time is unhealthy.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum number of threads that wait for a status. Further requests wait for one of them.
+const WAITERS_MAX: usize = 4;
+
+/// A failed check: its status code and its reason.
+pub(super) type Unavailable = (StatusCode, String);
+
+/// Queries a member from an asynchronous server.
+#[derive(Clone)]
+pub(super) struct Probe {
+    handle: Handle,
+    waiters: Arc<Semaphore>,
+}
+
+/// Everything that a member's readiness depends on.
+#[derive(Default)]
+pub(super) struct Vitals {
+    pub(super) status: Status,
+    pub(super) disk: DiskCondition,
+    pub(super) replicas: Published,
+}
+
+/// Returns the routes `/healthz` and `/readyz` of a member. They reveal no data.
+pub fn health_routes(handle: Handle) -> Router {
+    let probe = Probe::new(handle);
+    let other = probe.clone();
+    let live = async move || other.ask(Handle::status).await.map(|_| "ok\n");
+    let ready = async move || {
+        let obstacle = probe.ask(Vitals::of).await?.obstacle();
+        obstacle.map_or(Ok("ok\n"), |why| Err(unavailable(why)))
+    };
+    Router::new().route("/healthz", get(live)).route("/readyz", get(ready))
+}
+
+fn unavailable(why: &str) -> Unavailable {
+    (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n"))
+}
+
+impl Probe {
+    pub(super) fn new(handle: Handle) -> Self {
+        Self { handle, waiters: Arc::new(Semaphore::new(WAITERS_MAX)) }
+    }
+
+    pub(super) async fn ask<T: Send + 'static>(
+        &self,
+        question: fn(&Handle) -> Option<T>,
+    ) -> Result<T, Unavailable> {
+        let ask = async {
+            let permit = Arc::clone(&self.waiters).acquire_owned().await.ok()?;
+            let handle = self.handle.clone();
+            // This blocks until the member's next turn, and keeps the permit until then.
+            spawn_blocking(move || (question(&handle), permit).0).await.ok()?
+        };
+        let status = timeout(STATUS_TIMEOUT, ask).await.ok().flatten();
+        status.ok_or_else(|| unavailable("the member is not responding"))
+    }
+}
+
+impl Vitals {
+    pub(super) fn of(handle: &Handle) -> Option<Self> {
+        let (me, roll_call) = (handle.overview()?.me, handle.roll_call()?);
+        let own = roll_call.members.get(me)?;
+        let replicas = Published::of(own).unwrap_or_default();
+        Some(Self { status: handle.status()?, disk: own.disk, replicas })
+    }
+
+    /// Returns the reason why the member is not ready, if there is one. The text is public, so it
+    /// names no member.
+    pub(super) fn obstacle(&self) -> Option<&'static str> {
+        if self.disk == DiskCondition::Stalled {
+            Some("the member's disk has stopped responding")
+        } else if self.replicas.is_outvoted {
+            Some("the member's data differs from that of the majority")
+        } else {
+            obstacle(&self.status.node)
+        }
+    }
+}
+
+fn obstacle(node: &View) -> Option<&'static str> {
     let field = |name: &str| node.fields.iter().find(|(it, _)| it == name).map(|(_, field)| field);
     let text = |name| match field(name) {
         Some(Field::Text(text)) => Some(text.as_str()),
@@ -12,6 +102,9 @@ pub(super) fn obstacle(node: &View) -> Option<&'static str> {
     };
     if text("role") == Some("recovering") || field("recovering").is_some() {
         return Some("the member is recovering from a lost disk");
+    }
+    if field("disk_failed") == Some(&Field::Flag(true)) {
+        return Some("the member's disk has stopped responding, or is no longer mounted");
     }
     // A member with many groups reports their number instead of a leader.
     match (field("groups_without_majority"), text("leader")) {

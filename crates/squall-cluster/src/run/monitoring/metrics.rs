@@ -4,9 +4,10 @@ use std::fmt::{Display, Write};
 use std::fs;
 
 use squall_node::Field;
-use squall_tcp::Status;
 
-use super::{Subject, health};
+use super::Subject;
+use super::health::Vitals;
+use crate::system::Gauge;
 
 /// The text fields that become labels. Each distinct value creates a time series, so they must have
 /// low cardinality.
@@ -23,6 +24,7 @@ const FIELDS: &[(&str, &str)] = &[
     ("groups_without_majority", "Number of groups of which the member cannot reach a majority."),
     ("copies", "Number of groups of which the member has a replica."),
     ("recovering", "Number of replicas that are recovering from a lost disk."),
+    ("disk_failed", "Whether the disk with the shards hangs, or is no longer mounted."),
     ("pending", "Number of quorum writes that are not yet in their group's log."),
     ("keys", "Number of keys in the member's replicas."),
     ("messages", "Number of chat messages that have been accepted."),
@@ -32,7 +34,8 @@ const FIELDS: &[(&str, &str)] = &[
 
 /// Formats the metrics. Numeric fields become gauges, and the fields in [`LABELS`] become labels of
 /// an info metric that is always 1.
-pub(super) fn text(status: &Status, peers: &[(String, Option<u64>)], subject: &Subject) -> String {
+pub(super) fn text(vitals: &Vitals, peers: &[(String, Option<u64>)], subject: &Subject) -> String {
+    let Vitals { status, replicas, .. } = vitals;
     let (mut out, mut labels) = (String::new(), Vec::new());
     for (name, field) in &status.node.fields {
         let number = match field {
@@ -51,8 +54,12 @@ pub(super) fn text(status: &Status, peers: &[(String, Option<u64>)], subject: &S
     }
     let info = format!("squall_member_info{{{}}}", labels.join(","));
     gauge(&mut out, &info, "The member's role, and the leader that it knows.", 1);
-    let is_ready = health::obstacle(&status.node).is_none();
+    let is_ready = vitals.obstacle().is_none();
     gauge(&mut out, "squall_ready", "Whether /readyz succeeds.", u8::from(is_ready));
+    let help = "Whether the member's state differs from that of another member.";
+    gauge(&mut out, "squall_diverged", help, u8::from(replicas.has_mismatch));
+    let help = "Comparisons with other members' states that have found no difference.";
+    gauge(&mut out, "squall_state_comparisons", help, replicas.matches);
     resources(&mut out, subject);
     let name = "squall_messages_sent_total";
     writeln!(out, "# HELP {name} Messages sent to each member.\n# TYPE {name} counter").ok();
@@ -65,6 +72,13 @@ pub(super) fn text(status: &Status, peers: &[(String, Option<u64>)], subject: &S
     for (member, lag) in peers.iter().filter_map(|(member, lag)| Some((member, (*lag)?))) {
         writeln!(out, "{name}{{follower={member:?}}} {lag}").ok();
     }
+    out
+}
+
+/// Formats the metrics of a member's [`Contents`](crate::Contents).
+pub(super) fn gauges(all: &[Gauge]) -> String {
+    let mut out = String::new();
+    all.iter().for_each(|it| gauge(&mut out, it.name, it.help, it.value));
     out
 }
 
@@ -103,6 +117,7 @@ fn gauge(out: &mut String, series: &str, help: &str, value: impl Display) {
 #[cfg(test)]
 mod tests {
     use squall_node::View;
+    use squall_tcp::Status;
 
     use super::*;
 
@@ -114,12 +129,15 @@ mod tests {
         node.set("term", 7_u64);
         let peers = [("n1".to_owned(), None), ("n2".to_owned(), Some(5))];
         let subject = Subject { data: "/nonexistent".into(), memory_limit: Some(9) };
-        let text = text(&Status { node, sent: vec![0, 3] }, &peers, &subject);
+        let vitals = Vitals { status: Status { node, sent: vec![0, 3] }, ..Vitals::default() };
+        let text = text(&vitals, &peers, &subject);
         let samples: Vec<_> = text.lines().filter(|line| line.starts_with("squall_")).collect();
         let expected = [
             "squall_term 7",
             "squall_member_info{role=\"leader\"} 1",
             "squall_ready 0",
+            "squall_diverged 0",
+            "squall_state_comparisons 0",
             "squall_memory_limit_bytes 9",
             "squall_messages_sent_total{to=\"n1\"} 0",
             "squall_messages_sent_total{to=\"n2\"} 3",

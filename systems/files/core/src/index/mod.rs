@@ -48,6 +48,12 @@ pub struct Index {
 }
 
 impl Index {
+    /// Returns the log index of the last command.
+    #[must_use]
+    pub const fn applied(&self) -> u64 {
+        self.applied
+    }
+
     /// Returns whether a write can no longer be committed.
     fn is_closed(&self, write: WriteId) -> bool {
         self.writers.get(&write.member).is_some_and(|(_, writer)| writer.has_closed(write))
@@ -59,6 +65,8 @@ impl State for Index {
     type Answer = Exchange;
     type Query = Query;
     type View = Self;
+
+    const IS_COMPARABLE: bool = true;
 
     fn apply(&mut self, at: Applied, command: &Command) -> Result<Exchange, Refusal> {
         self.applied = at.index.0;

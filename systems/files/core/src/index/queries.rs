@@ -1,4 +1,7 @@
-//! Answers queries. The cost of each depends on its result, not on the size of the index.
+//! Answers queries. The cost of each depends on its result, not on the size of the index. Scans of
+//! the whole index run on a copy, outside the member's own thread.
+
+use std::collections::BTreeSet;
 
 use super::commands::extents_of;
 use super::{Entry, Index, Listing, Object, PAGE_MAX, Query, Rejection, Response};
@@ -16,7 +19,7 @@ fn successor(prefix: &str) -> String {
 }
 
 impl Index {
-    pub(super) fn answer(&self, query: &Query) -> Result<Response, Rejection> {
+    pub(crate) fn answer(&self, query: &Query) -> Result<Response, Rejection> {
         Ok(match query {
             Query::Buckets => {
                 let entry = |(key, time_ms): &(String, u64)| Entry {
@@ -66,6 +69,41 @@ impl Index {
                 Response::Shards(names.copied().collect())
             }
         })
+    }
+
+    pub(crate) fn extents(&self) -> impl Iterator<Item = &(ExtentId, Layout)> {
+        self.extents.iter()
+    }
+
+    pub(crate) fn has_extent(&self, extent: ExtentId) -> bool {
+        self.extents.get(&extent).is_some()
+    }
+
+    pub(crate) fn buckets(&self) -> impl Iterator<Item = &(String, u64)> {
+        self.buckets.iter()
+    }
+
+    pub(crate) fn objects(&self) -> impl Iterator<Item = (&str, &Object)> {
+        self.objects.iter().map(|(path, object)| (&**path, &**object))
+    }
+
+    /// Returns the layouts of all extents of a file, in order.
+    pub(crate) fn layouts_of(&self, object: &Object) -> Vec<(ExtentId, Layout)> {
+        self.layouts(extents_of(&object.blobs))
+    }
+
+    /// Returns the paths of the files and multipart uploads that contain any of these extents.
+    pub(crate) fn paths_of(&self, extents: &BTreeSet<ExtentId>) -> Vec<String> {
+        if extents.is_empty() {
+            return Vec::new();
+        }
+        let writes: BTreeSet<_> = extents.iter().map(|extent| extent.0).collect();
+        let has_any = |object: &Object| object.blobs.iter().any(|it| writes.contains(&it.write));
+        let files = self.objects().filter(|(_, file)| has_any(file)).map(|(path, _)| path.into());
+        let parts = self.parts.iter().filter(|(_, part)| has_any(part));
+        let ids: BTreeSet<_> = parts.map(|((id, _), _)| *id).collect();
+        let uploads = self.uploads.iter().filter(|((_, id), _)| ids.contains(id));
+        files.chain(uploads.map(|((path, _), _)| format!("{path} (unfinished upload)"))).collect()
     }
 
     fn layouts(&self, extents: impl Iterator<Item = ExtentId>) -> Vec<(ExtentId, Layout)> {

@@ -27,6 +27,10 @@ pub struct Download {
     store: Arc<Store>,
     unread: VecDeque<(ExtentId, Range<usize>)>,
     layouts: BTreeMap<ExtentId, Layout>,
+    /// The parts that are being read or are ready, without the bytes that have been returned.
+    requested: VecDeque<(ExtentId, Range<usize>, Layout)>,
+    /// The number of extents that may be read at once. It grows again after a pause.
+    window: usize,
     reading: FuturesOrdered<BoxFuture<'static, Result<Vec<Bytes>, Error>>>,
     ready: VecDeque<Bytes>,
 }
@@ -47,8 +51,25 @@ impl Download {
     /// # Errors
     /// Fails if too few intact shards can be reached.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Error> {
+        self.next_at_most(usize::MAX).await
+    }
+
+    /// Frees all bytes that have been read ahead. They are read again when they are needed.
+    pub fn pause(&mut self) {
+        (self.reading, self.ready, self.window) = (FuturesOrdered::new(), VecDeque::new(), 1);
+        while let Some((extent, range, layout)) = self.requested.pop_back() {
+            self.unread.push_front((extent, range));
+            self.layouts.insert(extent, layout);
+        }
+    }
+
+    /// Like [`Download::next`], but returns at most `size` bytes, which must not be 0.
+    ///
+    /// # Errors
+    /// See [`Download::next`].
+    pub async fn next_at_most(&mut self, size: usize) -> Result<Option<Bytes>, Error> {
         if self.ready.is_empty() {
-            while self.reading.len() < WINDOW
+            while self.reading.len() < self.window
                 && let Some((extent, range)) = self.unread.pop_front()
             {
                 if !self.layouts.contains_key(&extent) {
@@ -58,12 +79,24 @@ impl Download {
                 }
                 let (store, layout) = (Arc::clone(&self.store), self.layouts.remove(&extent));
                 let layout = layout.ok_or_else(replaced)?;
+                self.requested.push_back((extent, range.clone(), layout.clone()));
                 self.reading
                     .push_back(Box::pin(async move { store.read(extent, layout, range).await }));
             }
             self.ready.extend(self.reading.next().await.transpose()?.unwrap_or_default());
+            self.window = WINDOW.min(self.window + 1);
         }
-        Ok(self.ready.pop_front())
+        let Some(mut bytes) = self.ready.pop_front() else { return Ok(None) };
+        if bytes.len() > size {
+            self.ready.push_front(bytes.split_off(size));
+        }
+        if let Some((_, range, _)) = self.requested.front_mut() {
+            range.start += bytes.len();
+            if range.start == range.end {
+                self.requested.pop_front();
+            }
+        }
+        Ok(Some(bytes))
     }
 }
 
@@ -88,8 +121,9 @@ impl Store {
         if unread.iter().any(|(extent, _)| !layouts.contains_key(extent)) {
             layouts.clear();
         }
-        let (reading, ready) = Default::default();
-        Download { store: Arc::clone(self), unread, layouts, reading, ready }
+        let (requested, reading, ready) = Default::default();
+        let (store, window) = (Arc::clone(self), WINDOW);
+        Download { store, unread, layouts, requested, window, reading, ready }
     }
 
     pub(super) async fn layouts(

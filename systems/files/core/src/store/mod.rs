@@ -2,6 +2,10 @@
 //! own.
 
 mod download;
+mod garbage;
+mod redundancy;
+mod removal;
+mod reports;
 mod upkeep;
 mod upload;
 
@@ -15,9 +19,11 @@ use futures_util::future::{Either, select};
 use squall_node::{Duration, Instant};
 
 pub use self::download::Download;
+pub use self::redundancy::Redundancy;
+use self::reports::{Inventory, Report};
 pub use self::upload::{Upload, Written};
 use crate::index::{Command, Query, Rejection, Request, Response, Writer};
-use crate::{ExtentId, Host, Membership, Scheme, ShardError, ShardRequest};
+use crate::{ExtentId, Host, Membership, Scheme, ShardError, ShardRequest, WriteId};
 
 /// How often a waiting request checks whether its member is considered down.
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
@@ -103,6 +109,17 @@ struct State {
     writer: Option<Writer>,
     /// The members that did not respond to the last request.
     down: BTreeSet<u8>,
+    /// The members whose disks take no more shards.
+    full: BTreeSet<u8>,
+    /// The latest report of each member that is up, including this one.
+    reports: BTreeMap<u8, Report>,
+    /// Counts the reports of members that may have lost shards since their previous report.
+    restarts: u64,
+    inventory: Option<Inventory>,
+    /// The number of backups in progress on this member.
+    pins: usize,
+    /// This member's open writes, each with the number of retired members when it began.
+    open_writes: BTreeMap<WriteId, usize>,
     /// The time of each member's latest response.
     heard: BTreeMap<u8, Instant>,
     /// The extents in which reads have found damage.
@@ -192,7 +209,15 @@ impl Store {
             Either::Left((result, _)) => result,
             Either::Right(_) => Err(ShardError::Unreachable),
         };
+        let own_report = (is_ping && member == self.config.me).then(|| self.report());
         let mut state = self.state();
+        match &result {
+            Ok(report) if is_ping => {
+                state.record_report(member, own_report.as_ref().unwrap_or(report));
+            }
+            Err(ShardError::Full) => drop(state.full.insert(member)),
+            _ => {}
+        }
         if result != Err(ShardError::Unreachable) {
             state.heard.insert(member, self.host.now());
             // Extents that were written in its absence can now be encoded.
@@ -200,6 +225,7 @@ impl Store {
         } else if !is_ping || state.heard.get(&member).is_none_or(|&heard| heard <= sent) {
             // A lost ping proves nothing if the member has responded since.
             state.down.insert(member);
+            state.reports.remove(&member);
         }
         result
     }
@@ -211,6 +237,12 @@ impl Store {
 
     fn is_down(&self, member: u8) -> bool {
         self.state().down.contains(&member)
+    }
+
+    /// Returns whether a member is expected to store a new shard.
+    fn is_writable(&self, member: u8) -> bool {
+        let state = self.state();
+        !state.down.contains(&member) && !state.full.contains(&member)
     }
 
     fn membership(&self) -> Membership {

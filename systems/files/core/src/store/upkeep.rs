@@ -1,4 +1,4 @@
-//! Background work: pings, repair, scrubbing and garbage collection.
+//! Background work: pings, repair and scrubbing.
 //!
 //! Each member rebuilds its own shards. An extent with the wrong code, or with a shard on a retired
 //! member, is encoded anew by its first remaining member. A read that finds damage on any member
@@ -12,33 +12,42 @@ use bytes::Bytes;
 use futures_util::future::{join, join_all, join3};
 use squall_node::{Duration, Instant};
 
+use super::reports::{Inventory, LISTED_MAX};
 use super::{Error, Health, Store};
 use crate::index::{Command, PAGE_MAX, Query, Response};
 use crate::{ExtentId, Layout, Membership, ShardError, ShardName, ShardRequest, code};
 
 /// For the rate limit, checking or removing a shard counts as this many bytes.
-const VISIT_BYTES: u64 = 8 << 10;
+pub(super) const VISIT_BYTES: u64 = 8 << 10;
 /// The pacing sleeps only once it owes this much time.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 
 /// Limits the rate of one background task, which may work on several extents at once.
-struct Pace<'s> {
+pub(super) struct Pace<'s> {
     store: &'s Store,
     owed_bytes: AtomicU64,
 }
 
 impl Pace<'_> {
-    fn charge(&self, bytes: u64) {
+    pub(super) fn charge(&self, bytes: u64) {
         self.owed_bytes.fetch_add(bytes, Relaxed);
     }
 
-    async fn pay(&self) {
+    pub(super) async fn pay(&self) {
         let owed_us = self.owed_bytes.load(Relaxed) * 1_000_000 / self.store.config.background_rate;
         if Duration::from_micros(owed_us) >= PAUSE_MIN {
             self.owed_bytes.store(0, Relaxed);
             self.store.host.sleep(Duration::from_micros(owed_us)).await;
         }
     }
+}
+
+/// The reason why a pass left an extent without its full redundancy.
+enum Shortfall {
+    /// This member's shard is missing or corrupt.
+    Shard(Error),
+    /// The extent could not be encoded anew.
+    Encoding(Error),
 }
 
 impl Store {
@@ -61,11 +70,12 @@ impl Store {
         join(pings, join3(self.keep_closing(), self.keep_repairing(), self.keep_passing())).await;
     }
 
-    /// Starts a pass when the membership changes, and pings the members that were added.
+    /// Starts a pass when the membership changes, and pings this member and the added ones.
     async fn keep_following(&self) {
         let mut known = None;
         while let Some(membership) = self.host.membership() {
-            let added = membership.active.iter().filter(|member| **member >= self.config.members);
+            let all = membership.active.iter().chain(&membership.retired);
+            let added = all.filter(|it| **it >= self.config.members || **it == self.config.me);
             let ping = |member: &u8| self.shard(*member, ShardRequest::Ping, Bytes::new());
             join_all(added.map(ping).collect::<Vec<_>>()).await;
             let before = known.replace(membership.clone());
@@ -123,28 +133,26 @@ impl Store {
         let (mut garbage, mut scrubbed, mut due) = (BTreeMap::new(), None, Instant(0));
         loop {
             self.host.sleep(self.config.ping_interval).await;
-            let now = self.host.now();
+            let (now, rebuild) = (self.host.now(), self.host.rebuild());
+            // An operator is waiting for these passes, so they follow each other without a scrub.
+            let is_awaited = rebuild.is_some() || self.host.is_removal_pending();
             let is_thorough = {
                 let mut state = self.state();
-                if !(std::mem::take(&mut state.is_urgent) || state.is_thorough || now >= due) {
+                let is_due = std::mem::take(&mut state.is_urgent) || is_awaited || now >= due;
+                if !is_due && !state.is_thorough {
                     continue;
                 }
                 std::mem::take(&mut state.is_thorough)
             };
             // The first pass only looks for missing shards, which is much faster than a scrub.
-            let is_deep = is_thorough
-                || due > Instant(0)
-                    && scrubbed.is_none_or(|at| now.since(at) >= self.config.scrub_interval);
+            let is_scrub_due =
+                scrubbed.is_none_or(|at| now.since(at) >= self.config.scrub_interval);
+            let is_deep = is_thorough || due > Instant(0) && is_scrub_due && !is_awaited;
             let pace = Pace { store: self, owed_bytes: AtomicU64::new(0) };
             let collected = self.collect(&mut garbage, is_thorough, &pace).await;
             match collected.and(self.repair_all(is_deep, &pace).await) {
-                Ok((degraded, lost)) => {
-                    let health = &mut self.state().health;
-                    if lost > health.lost {
-                        self.host
-                            .log(&format!("{lost} extents have too few intact shards to be read"));
-                    }
-                    *health = Health { passes: health.passes + 1, degraded, lost, ..*health };
+                Ok((degraded, inventory)) => {
+                    self.end_pass(degraded, inventory, rebuild);
                     scrubbed = if is_deep { Some(now) } else { scrubbed };
                     due = self.host.now() + self.config.pass_interval;
                 }
@@ -156,14 +164,34 @@ impl Store {
         }
     }
 
-    /// Visits all extents with a shard here. Returns how many remain degraded, and how many are
-    /// lost.
+    /// Publishes the results of a pass that began during this `rebuild`.
+    fn end_pass(&self, degraded: u64, inventory: Inventory, rebuild: Option<u64>) {
+        let (lost, missing, before) = (inventory.lost, inventory.missing, self.health());
+        if lost > before.lost {
+            self.host.log(&format!(
+                "{lost} extents have too few intact shards to be read; /_squall/status names \
+                 their files"
+            ));
+        }
+        let mut state = self.state();
+        state.health = Health { passes: before.passes + 1, degraded, lost, ..state.health };
+        state.inventory = Some(inventory);
+        drop(state);
+        if let Some(rebuild) = rebuild.filter(|_| missing == 0) {
+            self.host.end_rebuild(rebuild);
+        }
+    }
+
+    /// Visits all extents with a shard here. Also returns how many remain degraded.
     async fn repair_all(
         self: &Arc<Self>,
         is_deep: bool,
         pace: &Pace<'_>,
-    ) -> Result<(u64, u64), Error> {
-        let (mut first, mut degraded, mut lost) = (ExtentId::default(), 0, 0);
+    ) -> Result<(u64, Inventory), Error> {
+        let (mut first, mut degraded, mut inventory) =
+            (ExtentId::default(), 0, Inventory::default());
+        // Only reading a shard shows that it is corrupt, so those known to be lost are read again.
+        let lost = self.state().inventory.clone().unwrap_or_default().lost_extents;
         loop {
             let Response::Layouts(page) = self.query(Query::Extents(first)).await? else {
                 return Err(Error::unexpected());
@@ -171,17 +199,31 @@ impl Store {
             for batch in page.chunks(self.config.repairs_max) {
                 let mut visits = Vec::new();
                 for (extent, layout) in batch {
-                    visits.push(self.visit((*extent, layout), is_deep, pace));
+                    visits.push(self.visit(
+                        (*extent, layout),
+                        is_deep || lost.contains(extent),
+                        pace,
+                    ));
                 }
-                for error in join_all(visits).await.into_iter().filter_map(Result::err) {
-                    degraded += 1;
-                    lost += u64::from(error == Error::Damaged);
+                for ((extent, _), result) in batch.iter().zip(join_all(visits).await) {
+                    degraded += u64::from(result.is_err());
+                    match result {
+                        Err(
+                            Shortfall::Shard(Error::Damaged) | Shortfall::Encoding(Error::Damaged),
+                        ) => {
+                            inventory.lost += 1;
+                            let is_listed = inventory.lost_extents.len() < LISTED_MAX;
+                            inventory.lost_extents.extend(is_listed.then_some(*extent));
+                        }
+                        Err(Shortfall::Shard(_)) => inventory.missing += 1,
+                        Err(Shortfall::Encoding(_)) | Ok(()) => {}
+                    }
                 }
                 pace.pay().await;
             }
             match page.last().filter(|_| page.len() == PAGE_MAX) {
                 Some((ExtentId(write, number), _)) => first = ExtentId(*write, number + 1),
-                None => return Ok((degraded, lost)),
+                None => return Ok((degraded, inventory)),
             }
         }
     }
@@ -192,27 +234,44 @@ impl Store {
         (extent, layout): (ExtentId, &Layout),
         is_deep: bool,
         pace: &Pace<'_>,
-    ) -> Result<(), Error> {
+    ) -> Result<(), Shortfall> {
         let (me, Membership { active, retired }) = (self.config.me, self.membership());
         let mut remaining =
             layout.homes.iter().filter(|home| !retired.contains(home)).chain(&active);
         let is_first = remaining.next() == Some(&me);
         let is_leaving = layout.homes.iter().any(|home| retired.contains(home));
         let mut result = match layout.shards(extent).find(|(member, _)| *member == me) {
-            Some(shard) => self.check(layout, shard, is_deep, pace).await,
+            Some(shard) => self.check(layout, shard, is_deep, pace).await.map_err(Shortfall::Shard),
             None => Ok(()),
         };
         let is_degraded = layout.scheme() != self.scheme(layout.size as usize);
         if result.is_ok() && (is_degraded || is_leaving) && is_first {
-            result = self.reencode((extent, layout), is_leaving, pace).await;
+            let encoded = self.reencode((extent, layout), is_leaving, pace).await;
+            result = encoded.map_err(Shortfall::Encoding);
         }
         // The extent may have been deleted or encoded anew since its layout was read.
-        if result == Err(Error::Damaged)
-            && self.layouts(vec![extent]).await? != [(extent, layout.clone())]
+        if let Err(Shortfall::Shard(Error::Damaged) | Shortfall::Encoding(Error::Damaged)) = result
+            && self.layouts(vec![extent]).await.map_err(Shortfall::Shard)?
+                != [(extent, layout.clone())]
         {
             return Ok(());
         }
         result
+    }
+
+    /// Rebuilds the shards of an extent that are missing on members that are up.
+    pub(super) async fn complete_shards(
+        &self,
+        extent: ExtentId,
+        layout: &Layout,
+    ) -> Result<(), Error> {
+        let pace = Pace { store: self, owed_bytes: AtomicU64::new(0) };
+        for shard in layout.shards(extent).filter(|(member, _)| !self.is_down(*member)) {
+            let lost =
+                |_| Error::Unavailable("a member lost its disk during the upload".to_owned());
+            self.check(layout, shard, false, &pace).await.map_err(lost)?;
+        }
+        Ok(())
     }
 
     /// Checks one shard, and rebuilds it if it is missing or corrupt.
@@ -250,8 +309,8 @@ impl Store {
         pace: &Pace<'_>,
     ) -> Result<(), Error> {
         let (wanted, too_few) =
-            (self.scheme(old.size as usize), Error::Unavailable("members are down".into()));
-        let up = self.membership().active.into_iter().filter(|member| !self.is_down(*member));
+            (self.scheme(old.size as usize), Error::Unavailable("members are down or full".into()));
+        let up = self.membership().active.into_iter().filter(|member| self.is_writable(*member));
         if up.count() < wanted.shards() && !is_leaving {
             return Err(too_few);
         }
@@ -273,41 +332,5 @@ impl Store {
     ) -> Result<Bytes, Error> {
         pace.charge(layout.size.into());
         Ok(self.read_layout(extent, layout, 0..layout.size as usize).await?.concat().into())
-    }
-
-    /// Removes the shards that have been garbage for long enough. `seen` has the time at which each
-    /// of the others was first found.
-    async fn collect(
-        &self,
-        seen: &mut BTreeMap<ShardName, Instant>,
-        is_thorough: bool,
-        pace: &Pace<'_>,
-    ) -> Result<(), Error> {
-        let (me, mut group, mut kept) = (self.config.me, 0, BTreeMap::new());
-        let grace =
-            if is_thorough || self.host.is_nearly_full() { Duration(0) } else { self.config.grace };
-        while let Some(names) = self.host.list(group).await {
-            for page in names.chunks(PAGE_MAX) {
-                let Response::Shards(garbage) =
-                    self.query(Query::Garbage(me, page.to_vec())).await?
-                else {
-                    return Err(Error::unexpected());
-                };
-                pace.charge(VISIT_BYTES * page.len() as u64);
-                pace.pay().await;
-                for name in garbage {
-                    let since = seen.get(&name).copied().unwrap_or_else(|| self.host.now());
-                    if self.host.now().since(since) < grace {
-                        kept.insert(name, since);
-                    } else if self.shard(me, ShardRequest::Remove(name), Bytes::new()).await.is_ok()
-                    {
-                        self.state().health.collected += 1;
-                    }
-                }
-            }
-            group += 1;
-        }
-        *seen = kept;
-        Ok(())
     }
 }

@@ -25,7 +25,9 @@ pub(super) struct OpenWrite(Arc<Store>, pub(super) WriteId);
 
 impl Drop for OpenWrite {
     fn drop(&mut self) {
-        if let Some(writer) = self.0.state().writer.as_mut().filter(|it| it.epoch == self.1.epoch) {
+        let mut state = self.0.state();
+        state.open_writes.remove(&self.1);
+        if let Some(writer) = state.writer.as_mut().filter(|it| it.epoch == self.1.epoch) {
             writer.open.remove(&self.1.number);
         }
     }
@@ -40,6 +42,8 @@ struct Candidates {
 /// A blob that is being written.
 pub struct Upload {
     write: OpenWrite,
+    /// The store's count of restarts when the upload began.
+    restarts: u64,
     size: u64,
     storing: FuturesOrdered<BoxFuture<'static, Result<Layout, Error>>>,
     stored: Vec<Result<Layout, Error>>,
@@ -102,11 +106,15 @@ impl Upload {
         self.drain(0).await?;
         let (write, extent_bytes) = (self.write.1, self.write.0.config.extent_bytes);
         let blob = Blob { write, size: self.size, extent_bytes };
-        Ok(Written {
-            blob,
-            layouts: self.stored.into_iter().collect::<Result<_, _>>()?,
-            _write: self.write,
-        })
+        let layouts: Vec<_> = self.stored.into_iter().collect::<Result<_, _>>()?;
+        let store = &self.write.0;
+        // A member that replaced its disk meanwhile has rebuilt only the shards in the index.
+        if store.state().restarts != self.restarts {
+            for (number, layout) in (0..).zip(&layouts) {
+                store.complete_shards(ExtentId(write, number), layout).await?;
+            }
+        }
+        Ok(Written { blob, layouts, _write: self.write })
     }
 
     async fn drain(&mut self, down_to: usize) -> Result<(), Error> {
@@ -125,15 +133,13 @@ impl Store {
     /// Fails if this is the member's first write, and the index is unavailable.
     pub async fn upload(self: &Arc<Self>) -> Result<Upload, Error> {
         let (write, (storing, stored)) = (self.open_write().await?, Default::default());
-        Ok(Upload { write, size: 0, storing, stored })
+        let restarts = self.state().restarts;
+        Ok(Upload { write, restarts, size: 0, storing, stored })
     }
 
     pub(super) async fn open_write(self: &Arc<Self>) -> Result<OpenWrite, Error> {
         loop {
-            if let Some(Writer { epoch, next, open }) = &mut self.state().writer {
-                open.insert(*next);
-                *next += 1;
-                let id = WriteId { epoch: *epoch, number: *next - 1, member: self.config.me };
+            if let Some(id) = self.next_write() {
                 return Ok(OpenWrite(Arc::clone(self), id));
             }
             // Two requests for an epoch at once would close each other's writes.
@@ -148,6 +154,18 @@ impl Store {
         }
     }
 
+    /// Opens a write, unless this member has no epoch.
+    fn next_write(&self) -> Option<WriteId> {
+        let retired = self.membership().retired.len();
+        let mut state = self.state();
+        let Writer { epoch, next, open } = state.writer.as_mut()?;
+        let id = WriteId { epoch: *epoch, number: *next, member: self.config.me };
+        open.insert(*next);
+        *next += 1;
+        state.open_writes.insert(id, retired);
+        Some(id)
+    }
+
     /// Stores an extent with its usual code. If too few members can take a shard, it stores at
     /// least two full copies instead, which a later pass encodes.
     pub(super) async fn write_extent(
@@ -160,9 +178,9 @@ impl Store {
         let size = u32::try_from(bytes.len()).expect("an extent's size is a u32");
         let mut members = self.membership().active;
         let key = mix(mix(mix(version.epoch) ^ version.number) ^ u64::from(extent.1));
-        members.sort_by_key(|member| (self.is_down(*member), mix(key ^ u64::from(*member))));
-        let up = members.iter().filter(|member| !self.is_down(**member)).count();
-        // A member that seems to be down is tried only if there is no other way.
+        members.sort_by_key(|member| (!self.is_writable(*member), mix(key ^ u64::from(*member))));
+        let up = members.iter().filter(|member| self.is_writable(**member)).count();
+        // A member that seems to be down or full is tried only if there is no other way.
         members.truncate(up.max(2));
         let mut candidates = Candidates { members, is_any_full: false };
         if usual.data > 1 && candidates.members.len() >= usual.shards() {

@@ -117,7 +117,7 @@ impl Store {
             ("hscan", [cursor, options @ ..]) => {
                 let options = scan_options(cursor, options)?;
                 let Some(head) = head else { return Ok(Reply::Page(0, Vec::new())) };
-                let (next, found) = self.collections.page(head, &[], options)?;
+                let (next, found) = self.collections.page(head, options)?;
                 let found =
                     found.into_iter().flat_map(|(field, value)| [field.into(), value.into()]);
                 Reply::Page(next, found.collect())

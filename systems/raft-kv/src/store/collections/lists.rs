@@ -1,5 +1,8 @@
 //! Lists. Each element is keyed by its position, which may be negative.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use squall_node::Refusal;
 
 use super::super::{Store, no_request, refused};
@@ -112,12 +115,13 @@ impl Store {
             _ => return Err(refused(SYNTAX)),
         };
         let Some(head) = self.collection(key, Kind::List)? else { return Ok(Reply::Number(0)) };
-        let mut values = self.values_of(head);
-        let Some(at) = values.iter().position(|it| it == pivot) else {
+        let Some(at) = self.collections.rows(head).position(|(_, it)| **it == *pivot) else {
             return Ok(Reply::Number(-1));
         };
-        values.insert(at + usize::from(!is_before), value.to_vec());
-        Ok(length(Some(self.replace(key, head, values))))
+        let at = at + usize::from(!is_before);
+        let later = self.collections.rows(head).skip(at).map(|(_, it)| Arc::clone(it));
+        let values = [Arc::from(value)].into_iter().chain(later).collect();
+        Ok(length(Some(self.replace_from(key, head, at, values))))
     }
 
     fn push(&mut self, head: &mut Head, at_left: bool, value: &[u8]) {
@@ -172,44 +176,53 @@ impl Store {
         Ok(Reply::Value(value))
     }
 
-    fn values_of(&self, head: Head) -> Vec<Vec<u8>> {
-        self.collections.from(head, &[]).map(|(_, value)| value.to_vec()).collect()
-    }
-
-    /// Replaces the contents of a list.
-    fn replace(&mut self, key: &[u8], mut head: Head, values: Vec<Vec<u8>>) -> Head {
-        while head.count > 0 {
+    /// Replaces the elements from index `at` on. The earlier ones keep their positions.
+    fn replace_from(
+        &mut self,
+        key: &[u8],
+        mut head: Head,
+        at: usize,
+        values: Vec<Arc<[u8]>>,
+    ) -> Head {
+        while head.len() > at + values.len() {
             self.pop(&mut head, false);
         }
+        head.count = at as u64;
         values.iter().for_each(|value| self.push(&mut head, false, value));
         self.keep(key, head);
         head
+    }
+
+    /// Returns the indexes of the elements that equal `value`, among the first `length_max` from
+    /// the head or from the tail.
+    fn matches<'s>(
+        &'s self,
+        head: Head,
+        value: &'s [u8],
+        from_tail: bool,
+        length_max: usize,
+    ) -> impl Iterator<Item = usize> {
+        let mut rows = self.collections.rows(head);
+        let rows =
+            std::iter::from_fn(move || if from_tail { rows.next_back() } else { rows.next() });
+        let found = rows.take(length_max).enumerate().filter(move |(_, (_, it))| **it == *value);
+        found.map(move |(at, _)| if from_tail { head.len() - 1 - at } else { at })
     }
 
     /// Removes the first `count` elements that equal `value`, or the last ones if `count` is
     /// negative.
     fn remove_equal(&mut self, key: &[u8], count: i64, value: &[u8]) -> Result<Reply, Refusal> {
         let Some(head) = self.collection(key, Kind::List)? else { return Ok(Reply::Number(0)) };
-        let mut values = self.values_of(head);
-        let mut left = if count == 0 { u64::MAX } else { count.unsigned_abs() };
-        let mut stays = |it: &Vec<u8>| {
-            let is_gone = left > 0 && it == value;
-            left -= u64::from(is_gone);
-            !is_gone
-        };
-        let before = values.len();
-        if count < 0 {
-            values.reverse();
-            values.retain(&mut stays);
-            values.reverse();
-        } else {
-            values.retain(&mut stays);
+        let count_max = usize::try_from(count.unsigned_abs()).ok().filter(|count| *count > 0);
+        let found = self.matches(head, value, count < 0, usize::MAX);
+        let gone: BTreeSet<usize> = found.take(count_max.unwrap_or(usize::MAX)).collect();
+        if let Some(&first) = gone.first() {
+            let later = (first..).zip(self.collections.rows(head).skip(first));
+            let kept =
+                later.filter(|(at, _)| !gone.contains(at)).map(|(_, row)| Arc::clone(&row.1));
+            self.replace_from(key, head, first, kept.collect());
         }
-        let gone = before - values.len();
-        if gone > 0 {
-            self.replace(key, head, values);
-        }
-        Ok(super::number(gone))
+        Ok(super::number(gone.len()))
     }
 
     pub(super) fn look_at_list(&self, command: &str, args: Args<'_>) -> Result<Reply, Refusal> {
@@ -272,19 +285,10 @@ impl Store {
             return Err(refused(SYNTAX));
         }
         let head = self.collection(key, Kind::List)?;
-        let mut values: Vec<(usize, &[u8])> = head
-            .into_iter()
-            .flat_map(|head| self.collections.from(head, &[]))
-            .map(|(_, value)| value)
-            .enumerate()
-            .collect();
-        if rank < 0 {
-            values.reverse();
-        }
-        let length_max = if length_max == 0 { values.len() } else { length_max };
-        let found = values.into_iter().take(length_max).filter(|(_, it)| it == value);
+        let length_max = if length_max == 0 { usize::MAX } else { length_max };
+        let found = head.into_iter().flat_map(|it| self.matches(it, value, rank < 0, length_max));
         let skipped = usize::try_from(rank.unsigned_abs()).unwrap_or(usize::MAX) - 1;
-        let mut found = found.skip(skipped).map(|(at, _)| super::number(at));
+        let mut found = found.skip(skipped).map(super::number);
         Ok(match count {
             None => found.next().unwrap_or(Reply::Nothing),
             Some(0) => Reply::List(found.collect()),

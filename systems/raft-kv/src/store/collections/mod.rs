@@ -12,6 +12,8 @@ mod waiting;
 
 mod commands;
 mod parts;
+mod random;
+mod scan;
 
 use squall_node::Refusal;
 

@@ -3,26 +3,22 @@
 use std::sync::Arc;
 
 use squall_node::binary::{put_bytes, put_u64};
-use squall_node::{Refusal, WireError, hash_bytes, mix};
-use squall_replica::{Source, Table};
+use squall_node::{WireError, hash_bytes, mix};
+use squall_replica::{Source, Span, Table};
 
-use super::super::glob::Pattern;
 use super::super::usage::{ENTRY_BYTES, Sizes};
+use super::scan::ScanIndex;
 use crate::words::Kind;
 
 /// Number of elements of deleted collections freed per log entry, so that deleting a large
 /// collection does not stall the member.
 const DROPPED_AT_ONCE: usize = 256;
-/// Each page of a scan visits every element, so it returns at least `1 / PAGES_MAX` of them,
-/// subject to the size limit.
-const PAGES_MAX: usize = 64;
-/// Maximum size of a page in bytes, unless it has only one element.
-const PAGE_MAX: usize = 8 << 20;
-/// Number of hash bits in a cursor, limited because some clients store cursors as floats.
-const CURSOR_BITS: u32 = 53;
 
 /// An element's name and value.
-type Part<'s> = (&'s [u8], &'s [u8]);
+pub(super) type Part<'s> = (&'s [u8], &'s [u8]);
+/// An element's key in [`Collections::parts`], and its value.
+pub(super) type Row = (Arc<[u8]>, Arc<[u8]>);
+pub(super) type Rows<'s> = Span<'s, Arc<[u8]>, Arc<[u8]>>;
 
 /// The metadata of a collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,10 +45,16 @@ pub(in crate::store) struct Collections {
     pub(in crate::store) last: u64,
     /// Memory used by the collections, excluding those in `dropped`.
     pub(in crate::store) sizes: Sizes,
+    pub(super) scan_index: ScanIndex,
 }
 
 fn name_of(number: u64, name: &[u8]) -> Vec<u8> {
     [&number.to_be_bytes()[..], name].concat()
+}
+
+/// Returns the name in an element's key.
+pub(super) fn name(key: &[u8]) -> &[u8] {
+    &key[size_of::<u64>()..]
 }
 
 /// Returns the memory used by one element.
@@ -113,9 +115,15 @@ impl Collections {
         let parts = parts.take_while(|(name, _)| name.starts_with(&begin));
         let gone: Vec<Arc<[u8]>> = parts.map(|(name, _)| Arc::clone(name)).collect();
         gone.iter().for_each(|name| drop(self.parts.remove(name)));
+        self.scan_index.sweep(number, DROPPED_AT_ONCE);
         if gone.len() < DROPPED_AT_ONCE {
             self.dropped.remove(&number);
         }
+    }
+
+    /// Returns whether the element with this key belongs to a deleted collection.
+    pub(in crate::store) fn is_dropped(&self, key: &[u8]) -> bool {
+        key.first_chunk().is_none_or(|id| self.dropped.get(&u64::from_be_bytes(*id)).is_some())
     }
 
     /// Mixes a hash of all collections into `sum`.
@@ -140,14 +148,19 @@ impl Collections {
         if self.parts.len().is_multiple_of(DROPPED_AT_ONCE / 2) {
             self.sweep();
         }
-        let old = self.parts.insert(name_of(head.number, name).into(), value.into());
+        let key: Arc<[u8]> = name_of(head.number, name).into();
+        let old = self.parts.insert(Arc::clone(&key), value.into());
+        if old.is_none() {
+            self.index_element(head, &key);
+        }
         let removed = old.as_ref().map_or(0, |(_, old)| size(name, old));
         self.sizes.change(head.number, size(name, value), removed);
         old.is_none()
     }
 
     pub(super) fn remove(&mut self, head: Head, name: &[u8]) -> Option<Arc<[u8]>> {
-        let (_, value) = self.parts.remove(&name_of(head.number, name)[..])?;
+        let (key, value) = self.parts.remove(&name_of(head.number, name)[..])?;
+        self.scan_index.remove(head, &key);
         self.sizes.change(head.number, 0, size(name, &value));
         Some(value)
     }
@@ -164,38 +177,14 @@ impl Collections {
         parts.map(|(name, value)| (&name[8..], &**value))
     }
 
-    /// Returns the next cursor and a page of the elements that match a pattern. The cursor is a
-    /// prefix of a name's hash, so an element that exists throughout the scan is always returned.
-    pub(super) fn page(
-        &self,
-        head: Head,
-        begin: &[u8],
-        (cursor, pattern, count): (u64, Option<Vec<u8>>, usize),
-    ) -> Result<(u64, Vec<Part<'_>>), Refusal> {
-        let pattern = Pattern::new(pattern.as_deref())?;
-        let place = |name: &[u8]| hash_bytes(name) >> (u64::BITS - CURSOR_BITS);
-        let count = count.max(usize::try_from(head.count).unwrap_or(usize::MAX) / PAGES_MAX);
-        let parts = self.from(head, begin).take_while(|(name, _)| name.starts_with(begin));
-        let parts = parts.map(|(name, value)| (&name[begin.len()..], value));
-        let mut parts: Vec<_> = parts.map(|part| (place(part.0), part)).collect();
-        parts.retain(|(place, _)| *place >= cursor);
-        let mut next = 0;
-        let bytes = |(_, (name, value)): &(u64, Part<'_>)| name.len() + value.len();
-        if parts.len() > count || parts.iter().map(bytes).sum::<usize>() > PAGE_MAX {
-            parts.sort_unstable_by_key(|(place, _)| *place);
-            let sums = parts.iter().take(count).scan(0, |sum, part| {
-                *sum += bytes(part);
-                Some(*sum)
-            });
-            let count = sums.take_while(|sum| *sum <= PAGE_MAX).count().max(1);
-            // Elements with the same cursor value must be on the same page.
-            let last = parts[count - 1].0;
-            let end = parts.partition_point(|(place, _)| *place <= last);
-            next = parts.get(end).map_or(0, |(place, _)| *place);
-            parts.truncate(end);
-        }
-        let found = parts.into_iter().map(|(_, part)| part);
-        pattern.finish((next, found.filter(|(name, _)| pattern.matches(name)).collect()))
+    /// Returns all elements of a collection.
+    pub(super) fn rows(&self, head: Head) -> Rows<'_> {
+        self.parts.span(&head.number.to_be_bytes()[..], &(head.number + 1).to_be_bytes()[..])
+    }
+
+    /// Returns the elements from the name `start` up to, but excluding, `end`.
+    pub(super) fn rows_between(&self, head: Head, start: &[u8], end: &[u8]) -> Rows<'_> {
+        self.parts.span(&name_of(head.number, start)[..], &name_of(head.number, end)[..])
     }
 }
 
@@ -268,7 +257,9 @@ impl Collections {
         let (key, number) = (from.bytes()?, from.u64()?);
         let kind = Kind::of(u8::try_from(from.u64()?).unwrap_or(u8::MAX))?;
         let (count, first) = (from.u64()?, from.u64()?.cast_signed());
-        self.heads.insert(key.into(), Head { number, kind, count, first });
+        let head = Head { number, kind, count, first };
+        self.heads.insert(key.into(), head);
+        self.index_if_large(head);
         Ok(Some(left))
     }
 }

@@ -5,12 +5,10 @@ use std::collections::BTreeSet;
 use squall_node::{Refusal, mix};
 
 use super::super::{Store, no_request, refused};
+use super::parts::name;
+use super::random::{REPEATS_MAX, sample};
 use super::{Args, Head, flag, integer, number, scan_options};
 use crate::words::{Kind, Reply};
-
-/// Maximum magnitude of a negative count in `SRANDMEMBER`. A longer reply would exceed the size
-/// limit.
-pub(super) const REPEATS_MAX: i64 = 2_600_000;
 
 /// A set operation: intersection, union or difference.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,28 +26,6 @@ impl SetOperation {
             _ => Self::OnlyOfFirst,
         }
     }
-}
-
-/// Picks up to `count` distinct indexes below `all`, pseudorandomly from `seed`. If `count` is
-/// negative, indexes may repeat.
-pub(super) fn chosen(seed: u64, count: i64, all: usize) -> Vec<usize> {
-    let draw = |turn: usize, below: usize| {
-        let number = mix(seed ^ mix(turn as u64)) % (below.max(1) as u64);
-        usize::try_from(number).unwrap_or(0)
-    };
-    let wanted = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
-    if all == 0 {
-        return Vec::new();
-    }
-    if count < 0 {
-        return (0..wanted).map(|turn| draw(turn, all)).collect();
-    }
-    let mut places: Vec<usize> = (0..all).collect();
-    for at in 0..wanted.min(all) {
-        places.swap(at, at + draw(at, all - at));
-    }
-    places.truncate(wanted);
-    places
 }
 
 impl Store {
@@ -127,9 +103,9 @@ impl Store {
     /// same ones.
     fn drawn(&mut self, key: &[u8], count: i64) -> Result<Vec<Vec<u8>>, Refusal> {
         let Some(mut head) = self.collection(key, Kind::Set)? else { return Ok(Vec::new()) };
-        let all = self.members(head);
-        let places = chosen(self.watches.now ^ mix(head.count), count, all.len());
-        let gone: Vec<Vec<u8>> = places.into_iter().map(|at| all[at].clone()).collect();
+        let seed = self.watches.now ^ mix(head.count);
+        let gone = sample(self.collections.rows(head), head.count, count, seed);
+        let gone: Vec<Vec<u8>> = gone.into_iter().map(|(key, _)| name(key).to_vec()).collect();
         for member in &gone {
             self.collections.remove(head, member);
             head.count -= 1;
@@ -150,6 +126,9 @@ impl Store {
         // Skip repeated sets, which would add cost without changing the result.
         let (mut seen, mut is_first) = (BTreeSet::new(), true);
         heads.retain(|head| std::mem::take(&mut is_first) || seen.insert(head.map(|it| it.number)));
+        if how == SetOperation::Common {
+            heads.sort_by_key(|head| head.map_or(0, |head| head.count));
+        }
         let all = |head: &Option<Head>| head.map_or_else(Vec::new, |head| self.members(head));
         let has = |head: &Option<Head>, member: &[u8]| {
             head.is_some_and(|head| self.collections.get(head, member).is_some())
@@ -189,15 +168,15 @@ impl Store {
             ("srandmember", [count @ .., seed]) if count.len() <= 1 => {
                 let seed = integer(seed)?.cast_unsigned();
                 let wanted = count.first().map_or(Ok(1), |count| integer(count))?;
-                let all = head.into_iter().flat_map(|head| self.collections.from(head, &[]));
-                let all: Vec<&[u8]> = all.map(|(member, _)| member).collect();
                 // A negative count allows repetitions, so the set does not bound the reply.
-                if wanted < -REPEATS_MAX && !all.is_empty() {
+                if wanted < -REPEATS_MAX && head.is_some() {
                     return Err(refused("value is out of range"));
                 }
-                let found = chosen(seed, wanted, all.len());
-                super::check_size(found.iter().map(|at| all[*at]))?;
-                let mut found = found.into_iter().map(|at| Reply::Value(all[at].to_vec()));
+                let found = head.map_or_else(Vec::new, |head| {
+                    sample(self.collections.rows(head), head.count, wanted, seed)
+                });
+                super::check_size(found.iter().map(|(key, _)| name(key)))?;
+                let mut found = found.into_iter().map(|(key, _)| Reply::Value(name(key).to_vec()));
                 match count {
                     [] => found.next().unwrap_or(Reply::Nothing),
                     _ => Reply::List(found.collect()),
@@ -206,7 +185,7 @@ impl Store {
             ("sscan", [cursor, options @ ..]) => {
                 let options = scan_options(cursor, options)?;
                 let Some(head) = head else { return Ok(Reply::Page(0, Vec::new())) };
-                let (next, found) = self.collections.page(head, &[], options)?;
+                let (next, found) = self.collections.page(head, options)?;
                 Reply::Page(next, found.into_iter().map(|(member, _)| member.into()).collect())
             }
             _ => return Err(refused(super::SYNTAX)),

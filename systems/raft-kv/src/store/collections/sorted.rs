@@ -6,10 +6,11 @@ use std::ops::Bound;
 use squall_node::Refusal;
 
 use super::super::{Store, no_request, refused};
+use super::parts::{self, Row, Rows};
 use super::{Args, Head, NO_FLOAT, SYNTAX, flag, float, integer, number, places, scan_options};
 use crate::words::{Kind, Reply, Score};
 
-const BY_MEMBER: u8 = 0;
+pub(super) const BY_MEMBER: u8 = 0;
 const BY_SCORE: u8 = 1;
 
 fn by_member(member: &[u8]) -> Vec<u8> {
@@ -22,6 +23,41 @@ fn by_score(member: &[u8], score: Score) -> Vec<u8> {
 
 /// A member with its score.
 pub(super) type Scored = (Vec<u8>, Score);
+
+/// Returns the member in the key of an element that is prefixed by its score.
+pub(super) fn member_of(key: &[u8]) -> &[u8] {
+    &parts::name(key)[1 + size_of::<u64>()..]
+}
+
+/// Decodes an element that is prefixed by its score.
+pub(super) fn scored((key, _): &Row) -> Scored {
+    let score = parts::name(key)[1..].first_chunk().expect("the name starts with a score");
+    (member_of(key).to_vec(), Score::of_bytes(*score))
+}
+
+/// Returns the first name after those with this score.
+fn after_score(score: Score) -> Vec<u8> {
+    [&[BY_SCORE], &(u64::from_be_bytes(score.bytes()) + 1).to_be_bytes()[..]].concat()
+}
+
+/// The part of a range that a command returns, counted from its low or its high end.
+#[derive(Clone, Copy)]
+struct Window {
+    is_reversed: bool,
+    skipped: usize,
+    count: usize,
+}
+
+impl Window {
+    const ALL: Self = Self { is_reversed: false, skipped: 0, count: usize::MAX };
+
+    fn of<'r>(self, rows: impl DoubleEndedIterator<Item = &'r Row>) -> Vec<Scored> {
+        match self.is_reversed {
+            true => rows.rev().skip(self.skipped).take(self.count).map(scored).collect(),
+            false => rows.skip(self.skipped).take(self.count).map(scored).collect(),
+        }
+    }
+}
 
 /// A range of members.
 enum Span {
@@ -147,10 +183,8 @@ impl Store {
                 let Some(head) = self.collection(key, Kind::SortedSet)? else {
                     return Ok(Reply::List(Vec::new()));
                 };
-                let found: Vec<Scored> = match name {
-                    "zpopmin" => self.scored_from(head, &[BY_SCORE]).take(count).collect(),
-                    _ => self.scored(head).into_iter().rev().take(count).collect(),
-                };
+                let window = Window { is_reversed: name == "zpopmax", skipped: 0, count };
+                let found = window.of(self.by_rank(head));
                 self.remove_members(key, head, found.iter().map(|(member, _)| member));
                 match found.first() {
                     Some((member, score)) if args.is_empty() => {
@@ -168,7 +202,7 @@ impl Store {
                 let Some(head) = self.collection(key, Kind::SortedSet)? else {
                     return Ok(flag(false));
                 };
-                let found = self.between(Some(head), &span);
+                let found = self.between(head, &span, Window::ALL);
                 number(self.remove_members(key, head, found.iter().map(|(member, _)| member)))
             }
             _ => return Err(refused(SYNTAX)),
@@ -258,39 +292,65 @@ impl Store {
 
     /// Returns all members, ordered by score.
     pub(super) fn scored(&self, head: Head) -> Vec<Scored> {
-        self.scored_from(head, &[BY_SCORE]).collect()
+        self.by_rank(head).map(scored).collect()
     }
 
-    fn scored_from(&self, head: Head, from: &[u8]) -> impl Iterator<Item = Scored> {
-        self.collections.from(head, from).filter_map(|(name, _)| {
-            let (score, member) = name.get(1..)?.split_first_chunk()?;
-            Some((member.to_vec(), Score::of_bytes(*score)))
-        })
+    /// Returns the elements that are prefixed by their scores.
+    pub(super) fn by_rank(&self, head: Head) -> Rows<'_> {
+        self.collections.rows_between(head, &[BY_SCORE], &[BY_SCORE + 1])
     }
 
-    /// Returns the members within a range, in order.
-    fn between(&self, head: Option<Head>, span: &Span) -> Vec<Scored> {
-        let Some(head) = head else { return Vec::new() };
-        match span {
-            Span::Places(first, last) => {
-                let wanted = places(*first, *last, usize::try_from(head.count).unwrap_or(0));
-                let all = self.scored_from(head, &[BY_SCORE]);
-                all.skip(wanted.start).take(wanted.len()).collect()
-            }
-            Span::Scores(first, last) => {
-                let begin = match first {
-                    Bound::Included(score) | Bound::Excluded(score) => by_score(&[], *score),
+    /// Returns the elements in a range of scores or of texts. There is no such span if a range of
+    /// texts meets different scores.
+    fn rows_in(&self, head: Head, span: &Span) -> Option<Rows<'_>> {
+        let (start, end) = match span {
+            Span::Scores(first, last) => (
+                match *first {
+                    Bound::Included(score) => by_score(&[], score),
+                    Bound::Excluded(score) => after_score(score),
+                    Bound::Unbounded => vec![BY_SCORE],
+                },
+                match *last {
+                    Bound::Included(score) => after_score(score),
+                    Bound::Excluded(score) => by_score(&[], score),
+                    Bound::Unbounded => vec![BY_SCORE + 1],
+                },
+            ),
+            Span::Texts(first, last) => {
+                let (_, score) = scored(self.by_rank(head).next()?);
+                self.by_rank(head).next_back().filter(|row| scored(row).1 == score)?;
+                let after = |member: &[u8]| by_score(&[member, &[0]].concat(), score);
+                let start = match first {
+                    Bound::Included(member) => by_score(member, score),
+                    Bound::Excluded(member) => after(member),
                     Bound::Unbounded => vec![BY_SCORE],
                 };
-                let all = self.scored_from(head, &begin);
-                let all = all.skip_while(|(_, score)| !is_within(score, first, &Bound::Unbounded));
-                all.take_while(|(_, score)| is_within(score, &Bound::Unbounded, last)).collect()
+                let end = match last {
+                    Bound::Included(member) => after(member),
+                    Bound::Excluded(member) => by_score(member, score),
+                    Bound::Unbounded => vec![BY_SCORE + 1],
+                };
+                (start, end)
             }
-            Span::Nothing => Vec::new(),
-            Span::Texts(first, last) => {
-                let all = self.scored_from(head, &[BY_SCORE]);
-                all.filter(|(member, _)| is_within(member, first, last)).collect()
+            Span::Places(..) | Span::Nothing => return None,
+        };
+        Some(self.collections.rows_between(head, &start, &end))
+    }
+
+    /// Returns a window of the members within a range. Ranks count in the window's direction.
+    fn between(&self, head: Head, span: &Span, window: Window) -> Vec<Scored> {
+        match (self.rows_in(head, span), span) {
+            (Some(rows), _) => window.of(rows),
+            (None, Span::Places(first, last)) => {
+                let wanted = places(*first, *last, usize::try_from(head.count).unwrap_or(0));
+                Window { skipped: wanted.start, count: wanted.len(), ..window }
+                    .of(self.by_rank(head))
             }
+            (None, Span::Texts(first, last)) => {
+                let is_wanted = |row: &&Row| is_within(&scored(row).0, first, last);
+                window.of(self.by_rank(head).filter(is_wanted))
+            }
+            (None, _) => Vec::new(),
         }
     }
 
@@ -305,7 +365,11 @@ impl Store {
                 _ => text_span(first, last)?,
             };
             let head = self.collection(key, Kind::SortedSet)?;
-            return Ok(number(self.between(head, &span).len()));
+            let count = |head| match self.rows_in(head, &span) {
+                Some(rows) => rows.count(),
+                None => self.between(head, &span, Window::ALL).len(),
+            };
+            return Ok(number(head.map_or(0, count)));
         }
         let head = self.collection(key, Kind::SortedSet)?;
         let score = |member: &Vec<u8>| {
@@ -322,16 +386,15 @@ impl Store {
                 else {
                     return Ok(Reply::Nothing);
                 };
-                let own = (own, member);
-                let all = self.scored_from(head, &[BY_SCORE]);
-                let before = all.take_while(|(member, score)| (*score, member) < own).count();
+                let own = by_score(member, own);
+                let before = self.collections.rows_between(head, &[BY_SCORE], &own).count();
                 let count = usize::try_from(head.count).unwrap_or(usize::MAX);
                 number(if name == "zrank" { before } else { count - 1 - before })
             }
             ("zscan", [cursor, options @ ..]) => {
                 let options = scan_options(cursor, options)?;
                 let Some(head) = head else { return Ok(Reply::Page(0, Vec::new())) };
-                let (next, found) = self.collections.page(head, &[BY_MEMBER], options)?;
+                let (next, found) = self.collections.page(head, options)?;
                 let found = found.into_iter().flat_map(|(member, score)| {
                     let score = score.try_into().map(Score::of_bytes);
                     [member.to_vec(), score.map(Score::text).unwrap_or_default().into_bytes()]
@@ -383,24 +446,11 @@ impl Store {
             Span::Places(integer(first)?, integer(last)?)
         };
         let head = self.collection(key, Kind::SortedSet)?;
-        let mut found = match (&span, head) {
-            // Reversed ranks count from the other end.
-            (Span::Places(first, last), Some(head)) if is_reversed => {
-                let count = usize::try_from(head.count).unwrap_or(0);
-                let wanted = places(*first, *last, count);
-                let all = self.scored_from(head, &[BY_SCORE]);
-                all.skip(count - wanted.end).take(wanted.len()).collect()
-            }
-            _ => self.between(head, &span),
-        };
-        if is_reversed {
-            found.reverse();
-        }
-        if let Some((skipped, count)) = limit {
-            let skipped = usize::try_from(skipped).unwrap_or(usize::MAX);
-            let count = usize::try_from(count).unwrap_or(usize::MAX);
-            found = found.into_iter().skip(skipped).take(count).collect();
-        }
+        // A negative offset selects nothing, and a negative count everything.
+        let [skipped, count] = <[i64; 2]>::from(limit.unwrap_or((0, -1)))
+            .map(|number| usize::try_from(number).unwrap_or(usize::MAX));
+        let window = Window { is_reversed, skipped, count };
+        let found = head.map_or_else(Vec::new, |head| self.between(head, &span, window));
         Ok(if with_scores {
             Reply::Scores(found)
         } else {

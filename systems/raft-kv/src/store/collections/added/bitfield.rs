@@ -1,12 +1,14 @@
 //! `BITFIELD`: integers of any width at any bit offset in a string.
 
+use std::collections::BTreeMap;
+
 use squall_node::Refusal;
 
 use super::super::super::{Store, refused};
 use super::super::{Args, SYNTAX, integer};
 use super::bits::{bit, offset};
 use super::is;
-use crate::words::{Expiry, Reply};
+use crate::words::Reply;
 
 #[derive(Clone, Copy)]
 enum Overflow {
@@ -131,11 +133,19 @@ impl Store {
         let (fields, old) = (parse(args)?, self.text(key)?.unwrap_or_default());
         let written = fields.iter().filter(|field| !matches!(field.action, Action::Get));
         let length = written.map(|field| (field.offset + field.width).div_ceil(8)).max();
-        let mut value = old.to_vec();
-        value.resize(old.len().max(length.unwrap_or(0)), 0);
-        let replies = fields.iter().map(|field| reply(field.apply(&mut value))).collect();
-        if value != old {
-            self.set(key, &value, Expiry::Unchanged);
+        // The fields are applied to a copy of only the bytes that they cover.
+        let (mut bytes, mut replies) = (BTreeMap::new(), Vec::new());
+        let original = |at: usize| old.get(at).copied().unwrap_or(0);
+        for field in fields {
+            let covered = field.offset / 8..(field.offset + field.width).div_ceil(8);
+            let current = |at| bytes.get(&at).copied().unwrap_or_else(|| original(at));
+            let mut window: Vec<u8> = covered.clone().map(current).collect();
+            replies.push(reply(Field { offset: field.offset % 8, ..field }.apply(&mut window)));
+            bytes.extend(covered.zip(window));
+        }
+        bytes.retain(|at, byte| *byte != original(*at));
+        if let Some(length) = length.filter(|length| *length > old.len() || !bytes.is_empty()) {
+            self.edit(key, length, |value| bytes.iter().for_each(|(at, byte)| value[*at] = *byte));
         }
         Ok(Reply::List(replies))
     }

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use squall_node::Refusal;
 
 use super::super::super::{Store, no_request, refused};
-use super::super::sorted::Scored;
-use super::super::{Args, Head, SYNTAX, float, integer, number, wrong_type};
+use super::super::sorted::{Scored, member_of};
+use super::super::{Args, Head, SYNTAX, float, integer, number, parts, wrong_type};
 use super::{at_least, is};
 use crate::words::{Kind, Reply, Score};
 
@@ -142,7 +142,11 @@ impl Store {
                         .or_insert(score);
                 }
             } else if name.starts_with("zdiff") {
-                self.scores(head).iter().for_each(|(member, _)| _ = result.remove(member));
+                if head.is_some_and(|head| head.count < result.len() as u64) {
+                    self.scores(head).iter().for_each(|(member, _)| _ = result.remove(member));
+                } else {
+                    result.retain(|member, _| self.score_in(head, member).is_none());
+                }
             } else {
                 result.retain(|member, score| {
                     let other = self.score_in(head, member);
@@ -167,10 +171,14 @@ impl Store {
             _ => return Err(refused(SYNTAX)),
         };
         heads.sort_by_key(|head| head.map_or(0, |head| head.count));
-        let is_common = |(member, _): &(Vec<u8>, f64)| {
-            heads[1..].iter().all(|head| self.score_in(*head, member).is_some())
-        };
-        let common = self.scores(heads[0]).into_iter().filter(is_common);
+        let is_common =
+            |member: &&[u8]| heads[1..].iter().all(|head| self.score_in(*head, member).is_some());
+        let members = heads[0].into_iter().flat_map(|head| {
+            let is_plain = head.kind == Kind::Set;
+            let rows = if is_plain { self.collections.rows(head) } else { self.by_rank(head) };
+            rows.map(move |(key, _)| if is_plain { parts::name(key) } else { member_of(key) })
+        });
+        let common = members.filter(is_common);
         Ok(number(common.take(if limit == 0 { usize::MAX } else { limit }).count()))
     }
 

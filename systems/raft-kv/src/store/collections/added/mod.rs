@@ -10,7 +10,9 @@ use squall_replica::not_yet;
 
 use super::super::{Store, no_request, refused};
 use super::lists::is_left;
-use super::sets::{REPEATS_MAX, chosen};
+use super::parts::{Row, name};
+use super::random::{REPEATS_MAX, sample};
+use super::sorted::{member_of, scored};
 use super::{Args, Head, SYNTAX, check_size, flag, integer};
 use crate::words::{Expiry, Kind, Reply};
 
@@ -177,30 +179,31 @@ impl Store {
             [_, it] if is(it, if kind == Kind::Hash { "withvalues" } else { "withscores" }) => true,
             _ => return Err(refused(SYNTAX)),
         };
-        let all: Vec<(Vec<u8>, Reply)> = match self.collection(key, kind)? {
+        let found = match self.collection(key, kind)? {
             None => Vec::new(),
             Some(_) if wanted < -REPEATS_MAX => return Err(refused("value is out of range")),
             Some(head) if kind == Kind::Hash => {
-                let fields = self.collections.from(head, &[]);
-                fields.map(|(field, value)| (field.into(), Reply::Value(value.into()))).collect()
+                sample(self.collections.rows(head), head.count, wanted, seed)
             }
-            Some(head) => {
-                self.scored(head).into_iter().map(|(it, score)| (it, Reply::Score(score))).collect()
-            }
+            Some(head) => sample(self.by_rank(head), head.count, wanted, seed),
         };
-        let found = chosen(seed, wanted, all.len());
-        check_size(found.iter().flat_map(|at| match &all[*at] {
-            (name, Reply::Value(value)) if has_values => [&name[..], value],
-            (name, _) => [&name[..], &[]],
+        check_size(found.iter().flat_map(|(key, value)| match kind {
+            Kind::Hash => [name(key), if has_values { value } else { &[] }],
+            _ => [member_of(key), &[]],
         }))?;
-        let mut found = found.into_iter().map(|at| (Reply::Value(all[at].0.clone()), &all[at].1));
+        let mut found = found
+            .into_iter()
+            .map(|row: &Row| match kind {
+                Kind::Hash if has_values => (name(&row.0).to_vec(), Reply::Value(row.1.to_vec())),
+                Kind::Hash => (name(&row.0).to_vec(), Reply::Nothing),
+                _ => (member_of(&row.0).to_vec(), Reply::Score(scored(row).1)),
+            })
+            .map(|(name, value)| (Reply::Value(name), value));
         Ok(match options {
             [] => found.next().map_or(Reply::Nothing, |(name, _)| name),
             _ if !has_values => Reply::List(found.map(|(name, _)| name).collect()),
-            _ if is_third => {
-                Reply::List(found.map(|(a, b)| Reply::List(vec![a, b.clone()])).collect())
-            }
-            _ => Reply::List(found.flat_map(|(name, value)| [name, value.clone()]).collect()),
+            _ if is_third => Reply::List(found.map(|(a, b)| Reply::List(vec![a, b])).collect()),
+            _ => Reply::List(found.flat_map(|(name, value)| [name, value]).collect()),
         })
     }
 }

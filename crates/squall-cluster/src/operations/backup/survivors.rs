@@ -1,0 +1,182 @@
+//! Takes a snapshot backup from the directories of stopped members, which need not be a majority.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use squall_node::{ActorId, DiskError};
+use squall_replica::control::archive::{self, Piece};
+use squall_replica::control::{Index, Term};
+use squall_replica::groups::voting_groups;
+use squall_tcp::Stopped;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::remark;
+
+use super::file::{CONTENTS, ENTRY, STATE, Writer};
+use super::find;
+use super::save::create;
+use crate::run::member::serve_failure;
+use crate::system::{Descriptor, RescueContents, Survivors};
+
+/// Maximum number of lost files that an error names. A backup that omits them names all.
+const NAMED_MAX: usize = 20;
+
+/// Like [`save`](super::save), but reads the directory of a stopped member, so it needs no
+/// majority.
+///
+/// # Errors
+/// Fails if the member is running, or has only a part of the data.
+pub fn save_stopped(
+    systems: &[&Descriptor],
+    data: &Path,
+    path: &Path,
+) -> Result<(&'static str, u64), Failure> {
+    save_survivors(systems, &[], &[data.to_owned()], false, path)
+}
+
+/// Like [`save_stopped`], but takes the latest copy of each group from several members. `rescuers`
+/// names the systems whose [`Contents`](crate::Contents) can be read that way.
+///
+/// # Errors
+/// Fails if a member is running, if they belong to different clusters, or if they lack some data.
+/// With `skips_lost`, files that cannot be read are omitted instead.
+pub fn save_survivors(
+    systems: &[&Descriptor],
+    rescuers: &[(&str, RescueContents)],
+    directories: &[PathBuf],
+    skips_lost: bool,
+    path: &Path,
+) -> Result<(&'static str, u64), Failure> {
+    let mut members = open_all(directories)?;
+    let system = find(systems, &members[0].files.system)?;
+    let rescue = rescuers.iter().find(|(name, _)| *name == system.name).map(|(_, rescue)| rescue);
+    if system.restore.is_some() && rescue.is_none() {
+        return Err(Failure::data(format!("back up a running {} cluster with --at", system.name)));
+    }
+    let unwritable = |error| Failure::cannot_create(format!("{}: {error}", path.display()));
+    let mut file = create(path, system).map_err(unwritable)?;
+    for group in 0..system.groups_count() {
+        let (member, prefix) = (latest(&mut members, system, group)?, system.file_prefix(group));
+        let Some(rescue) = rescue else {
+            copy_group(member, &prefix, &mut file)?.map_err(unwritable)?;
+            continue;
+        };
+        let survivors = Survivors { disk: member.files.disk(), prefix: &prefix, directories };
+        let lost = rescue(survivors, &mut |record| file.record(CONTENTS, record));
+        report_lost(&lost.map_err(|error| Failure::input_output(error.to_string()))?, skips_lost)?;
+    }
+    Ok((system.name, file.finish().map_err(unwritable)?))
+}
+
+struct Survivor<'s> {
+    directory: &'s Path,
+    files: Stopped,
+}
+
+impl Survivor<'_> {
+    fn unreadable(&self, error: &DiskError) -> Failure {
+        Failure::data(format!("{}: {error}", self.directory.display()))
+    }
+
+    /// Returns the term and the index of the member's last entry in a group, unless it has none.
+    fn last_entry(
+        &mut self,
+        system: &Descriptor,
+        group: u16,
+    ) -> Result<Option<(Term, Index)>, DiskError> {
+        let me = ActorId(u32::try_from(self.files.me).unwrap_or(u32::MAX));
+        let mut last = (Term(0), Index::ZERO);
+        archive::read(self.files.disk(), &system.file_prefix(group), &mut |piece| match piece {
+            Piece::Start(entry) => last = (entry.term, entry.index),
+            Piece::State(_) => {}
+            Piece::Entry(term, _) => last = (term, last.1.next()),
+        })?;
+        let is_current = last.1 > Index::ZERO
+            && (system.layout.is_none()
+                || self.files.cluster()? == 0
+                || voting_groups(self.files.disk(), me)?.contains(&group));
+        Ok(is_current.then_some(last))
+    }
+}
+
+fn open_all(directories: &[PathBuf]) -> Result<Vec<Survivor<'_>>, Failure> {
+    let (mut members, mut first) = (Vec::new(), None);
+    for directory in directories {
+        let files = Stopped::open(directory).map_err(serve_failure)?;
+        let mut member = Survivor { directory, files };
+        let cluster = member.files.cluster().map_err(|error| member.unreadable(&error))?;
+        let identity = (member.files.system.clone(), cluster);
+        if *first.get_or_insert_with(|| identity.clone()) != identity {
+            let [a, b] = [&directories[0], directory].map(|it| it.display());
+            return Err(Failure::data(format!("{a} and {b} do not belong to the same cluster")));
+        }
+        members.push(member);
+    }
+    first.map(|_| members).ok_or_else(|| Failure::usage("pass a member's directory with --data"))
+}
+
+/// Returns the member with the most up-to-date log of a group, as an election would choose it.
+fn latest<'m, 's>(
+    members: &'m mut [Survivor<'s>],
+    system: &Descriptor,
+    group: u16,
+) -> Result<&'m mut Survivor<'s>, Failure> {
+    let (mut best, mut failure) = (None, None);
+    for (at, member) in members.iter_mut().enumerate() {
+        match member.last_entry(system, group) {
+            Ok(last) => best = best.max(last.map(|last| (last, at))),
+            // An unfinished recovery has acknowledged nothing, so another member will do.
+            Err(error @ DiskError::Failed(_)) => failure = Some(member.unreadable(&error)),
+            Err(error) => return Err(member.unreadable(&error)),
+        }
+    }
+    let Some((_, at)) = best else {
+        let names: Vec<_> = members.iter().map(|it| it.directory.display().to_string()).collect();
+        return Err(failure.unwrap_or_else(|| {
+            Failure::data(format!(
+                "{}: some or all of the cluster's data is not here. Pass the directory of each \
+                 surviving member with its own --data, or back up the running cluster with --at",
+                names.join(", ")
+            ))
+        }));
+    };
+    if members[at].files.has_left && group == 0 {
+        remark("warning: this member was removed from its cluster, so it lacks all later writes");
+    }
+    Ok(&mut members[at])
+}
+
+/// Writes a group's snapshot and log. The inner error is that of `file`.
+fn copy_group(
+    member: &mut Survivor<'_>,
+    prefix: &str,
+    file: &mut Writer,
+) -> Result<io::Result<()>, Failure> {
+    let mut written = Ok(());
+    let mut sink = |piece: Piece<'_>| {
+        if written.is_ok() {
+            written = match piece {
+                Piece::Start(last) => file.group(last),
+                Piece::State(bytes) => file.record(STATE, bytes),
+                Piece::Entry(term, command) => {
+                    let command = command.unwrap_or_default();
+                    file.record(ENTRY, &[&term.0.to_le_bytes(), command].concat())
+                }
+            };
+        }
+    };
+    let read = archive::read(member.files.disk(), prefix, &mut sink);
+    read.map(|()| written).map_err(|error| member.unreadable(&error))
+}
+
+fn report_lost(lost: &[String], are_skipped: bool) -> Result<(), Failure> {
+    if are_skipped || lost.is_empty() {
+        lost.iter().for_each(|name| remark(&format!("warning: the backup omits {name:?}")));
+        return Ok(());
+    }
+    let names: String = lost.iter().take(NAMED_MAX).map(|name| format!("\n  {name:?}")).collect();
+    Err(Failure::data(format!(
+        "these directories hold too few shards of {} of the files, including:{names}\nAdd --data \
+         for every other survivor, or pass --skip-lost to back up the rest",
+        lost.len()
+    )))
+}

@@ -1,0 +1,104 @@
+//! The thread that inspects a member's replicas, and publishes their condition to the others.
+
+use std::thread;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use squall_node::FEATURE_LEVEL;
+use squall_replica::control::Inspection;
+use squall_tcp::{Handle, PeerReport};
+
+use super::divergence::{Comparisons, Digest, Mismatch};
+
+const INTERVAL: Duration = Duration::from_millis(200);
+/// The pause between two steps of a digest, in which the member serves its clients.
+const HASHING_PAUSE: Duration = Duration::from_millis(2);
+
+/// The condition of a member's replicas.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Published {
+    pub(crate) is_recovering: bool,
+    /// Whether its state differs from that of any peer, and from that of a majority.
+    pub(crate) has_mismatch: bool,
+    pub(crate) is_outvoted: bool,
+    /// The number of comparisons that found equal states.
+    pub(crate) matches: u64,
+    /// Digests are compared only within one release, so that an upgrade may change their form.
+    release: String,
+    digests: Vec<Digest>,
+}
+
+impl Published {
+    /// Returns `None` for a member that is starting, unreachable or older.
+    pub(crate) fn of(member: &PeerReport) -> Option<Self> {
+        Self::deserialize(&member.published).ok()
+    }
+}
+
+struct Inspector {
+    handle: Handle,
+    memory_limit: Option<usize>,
+    log: fn(&str),
+    comparisons: Comparisons,
+}
+
+/// Inspects a member until it stops.
+pub(crate) fn start(handle: Handle, memory_limit: Option<usize>, log: fn(&str)) {
+    let mut inspector =
+        Inspector { handle, memory_limit, log, comparisons: Comparisons::default() };
+    thread::spawn(move || while inspector.inspect().is_some() {});
+}
+
+impl Inspector {
+    /// Publishes the member's condition, and then waits or hashes for one interval.
+    fn inspect(&mut self) -> Option<()> {
+        let mut inspection = self.handle.control(Inspection::default())?;
+        if inspection.is_running {
+            self.publish(&inspection)?;
+        }
+        let mut left = INTERVAL;
+        while inspection.is_hashing && left >= HASHING_PAUSE {
+            thread::sleep(HASHING_PAUSE);
+            left -= HASHING_PAUSE;
+            inspection = self.handle.control(Inspection::default())?;
+        }
+        thread::sleep(left);
+        Some(())
+    }
+
+    fn publish(&mut self, inspection: &Inspection) -> Option<()> {
+        if let Some(limit) = self.memory_limit {
+            // A buffer's capacity can be twice its contents.
+            self.handle.limit_backlog(limit.saturating_sub(inspection.state_bytes) / 2);
+        }
+        let release = format!("{}/{FEATURE_LEVEL}", env!("CARGO_PKG_VERSION"));
+        let digests = inspection.digests.iter();
+        let digests: Vec<_> = digests
+            .map(|it| Digest { group: it.group, index: it.index, value: it.value })
+            .collect();
+        let (overview, roll_call) = (self.handle.overview()?, self.handle.roll_call()?);
+        let published: Vec<_> = roll_call.members.iter().map(Published::of).collect();
+        let peers = published.iter().enumerate().filter(|(at, _)| *at != overview.me);
+        let peers = peers.filter_map(|(at, peer)| {
+            Some((at, &peer.as_ref().filter(|peer| peer.release == release)?.digests[..]))
+        });
+        let mismatches = self.comparisons.update(&digests, &peers.collect::<Vec<_>>());
+        for Mismatch { peer, group, index } in mismatches {
+            let name = overview.list.members.get(peer).map_or("a member", |it| &it.name);
+            (self.log)(&format!(
+                "error: the data here differs from that of {name} (group {group}, entry {index}); \
+                 see \"Diverged replicas\" in docs/operations.md"
+            ));
+        }
+        self.handle.publish(json!(Published {
+            is_recovering: inspection.is_recovering,
+            has_mismatch: self.comparisons.has_mismatch(),
+            is_outvoted: self.comparisons.is_outvoted(),
+            matches: self.comparisons.matches,
+            release,
+            digests,
+        }));
+        Some(())
+    }
+}

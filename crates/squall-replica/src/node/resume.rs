@@ -1,0 +1,55 @@
+//! The first entry of a restored group, which carries its leader's wall clock; see
+//! [`State::resume`].
+//!
+//! A member whose last command is the end of a backup proposes that entry as soon as it leads. Any
+//! other leader already has it, so it precedes all requests. A second copy does no harm.
+
+use squall_node::Ctx;
+use squall_raft::{EntryId, Index, Raft};
+
+use super::{Group, Replicated};
+use crate::record::{Event, Record, restored_entry};
+use crate::service::Service;
+use crate::state::State;
+
+/// The feature level at which members can read the entry.
+const LEVEL: u32 = 2;
+
+/// A restore that no later command has followed yet.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Restore {
+    /// The entry that ends the backup.
+    pub(super) end: Index,
+    /// The entry that this member has proposed.
+    proposed: Option<EntryId>,
+}
+
+impl Restore {
+    /// Returns the restore with which a newly opened log ends, if any.
+    pub(super) fn of(raft: &mut Raft) -> Option<Self> {
+        let last = raft.take_last_loaded_command()?;
+        (last.data[..] == restored_entry()).then_some(Self { end: last.id.index, proposed: None })
+    }
+
+    /// Returns the entry that reads must wait for.
+    pub(super) fn read_index(self) -> Index {
+        self.proposed.map_or(Index::ZERO, |entry| entry.index)
+    }
+}
+
+impl<S: Service> Group<S> {
+    /// Proposes the entry if this member leads and has yet to. Returns `false` if that fails, in
+    /// which case no request may be served.
+    pub(super) fn resume(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> bool {
+        let Some(restore) = self.restored else { return true };
+        let is_proposed = restore.proposed.is_some_and(|it| it.term == self.raft.status().term);
+        if is_proposed || !self.raft.is_leader() || ctx.cluster().level < LEVEL {
+            return true;
+        }
+        let event = Event::<<S::State as State>::Command>::Resumed(ctx.wall() / 1_000);
+        let record = Record { time_ms: self.time_ms(ctx.now()), event };
+        let proposed = self.raft.propose(ctx, &record.encode()).ok();
+        self.restored = Some(Restore { proposed, ..restore });
+        proposed.is_some()
+    }
+}

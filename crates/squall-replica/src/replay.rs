@@ -1,0 +1,43 @@
+//! Rebuilds a state from the files of a stopped member.
+
+use alloc::string::ToString;
+use alloc::vec::Vec;
+
+use squall_node::{Bytes, Disk, DiskError, WireError};
+use squall_raft::Index;
+use squall_raft::archive::{self, Piece};
+
+use crate::record::Record;
+use crate::service::Service;
+use crate::sessions::Sessions;
+use crate::state::{Source, State};
+
+/// Applies a stopped member's snapshot and log, including uncommitted entries. `prefix` is as for
+/// [`archive::read`].
+///
+/// # Errors
+/// Fails as [`archive::read`] does, or if the data does not belong to this service.
+pub fn replay<S: Service>(disk: &mut dyn Disk, prefix: &str) -> Result<S::State, DiskError> {
+    let (mut index, mut snapshot, mut commands) = (Index::ZERO, Vec::new(), Vec::new());
+    archive::read(disk, prefix, &mut |piece| match piece {
+        Piece::Start(last) => index = last.index,
+        Piece::State(bytes) => snapshot.push(Bytes::from(bytes)),
+        Piece::Entry(_, command) => {
+            index = index.next();
+            commands.extend(command.map(|command| (index, Bytes::from(command))));
+        }
+    })?;
+    let corrupt = |error: WireError| DiskError::Corrupt(error.to_string());
+    let mut sessions = Sessions::new(S::initial(), None);
+    if !snapshot.is_empty() {
+        let mut pieces = snapshot.into_iter();
+        let mut next = || pieces.next();
+        let mut from = Source::new(&mut next);
+        sessions = Sessions::restore(&mut from, S::initial(), None).map_err(corrupt)?;
+        sessions.state = S::State::restore(&mut from).map_err(corrupt)?;
+    }
+    for (index, command) in commands {
+        sessions.apply(index, &Record::decode(&command).map_err(corrupt)?);
+    }
+    Ok(sessions.state)
+}

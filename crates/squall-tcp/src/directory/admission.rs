@@ -1,0 +1,200 @@
+//! Decides from a peer's hello whether the two directories belong to one cluster and are current.
+
+use super::{Directory, LIVES_MAX};
+use crate::frame::Hello;
+
+/// The decision on a peer that has sent a hello.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Admission {
+    /// The peer is accepted.
+    Heard,
+    /// The decision is deferred, because one side does not belong to a group yet.
+    Waits,
+    /// This member has the wrong data and must stop. The text explains how to fix it.
+    Mistaken(String),
+    /// The peer is rejected for the given reason.
+    Refused(String),
+}
+
+impl Directory {
+    /// Handles a hello from another cluster that expects one of its members at this address.
+    /// Returns `None` for any other hello. `has_same_founders` compares the founders' names.
+    pub(crate) fn check_former_peer(
+        &self,
+        hello: &Hello,
+        has_same_founders: bool,
+    ) -> Option<Admission> {
+        let (from, our_name) = (hello.from as usize, &self.names[self.me]);
+        if hello.group == 0 || hello.group == self.group {
+            return None;
+        }
+        if self.group == 0 && self.invited_by != 0 {
+            let why = || format!("{our_name} was started with --join to another cluster");
+            return (hello.group != self.invited_by).then(|| Admission::Refused(why()));
+        }
+        // A name alone is weak evidence, so it never stops a member that has begun to serve.
+        let is_recipient = match has_same_founders {
+            true => hello.to as usize == self.me,
+            false => self.group == 0 && hello.notice.recipient.as_ref() == Some(our_name),
+        };
+        let recorded = hello.disks.get(hello.to as usize).copied().unwrap_or(0);
+        let is_recovering = self.group == 0 && self.recovers;
+        if !is_recipient || recorded == 0 || recorded == self.number || is_recovering {
+            return None;
+        }
+        let listed = hello.notice.list.as_ref().and_then(|list| list.members.get(from));
+        let known = self.names.get(from).filter(|_| has_same_founders);
+        let their_name = listed.map(|it| &it.name).or(known).map_or("a member", String::as_str);
+        let join = listed.map_or_else(String::new, |it| format!("--join {} ", it.address));
+        let recover = format!("{join}--recover {our_name}");
+        Some(match (self.group, self.origin) {
+            (0, 0) => Admission::Mistaken(format!(
+                "{our_name} has lost its data: {their_name} has a different directory on record \
+                 for it. Check --data first. If the data is gone, start it with an empty \
+                 directory and {recover}, which restores its data from the other members. (If \
+                 this is meant to be a new group, {their_name} still has data from an old one.)"
+            )),
+            (0, _) if hello.notice.has_majority == Some(false) => Admission::Refused(format!(
+                "{their_name} belongs to a cluster that was replaced by a restored backup"
+            )),
+            (0, _) => Admission::Mistaken(format!(
+                "{our_name} holds a restored backup, but {their_name} expects it to be a member \
+                 of a running cluster. To replace a lost disk, start {our_name} with an empty \
+                 directory and {recover}. To replace the whole cluster, stop its members first"
+            )),
+            // A restore, a membership change or a new directory for the sender shows that the
+            // operator meant to start another cluster.
+            (_, 0) if !self.has_list && self.disks.get(from).is_none_or(|disk| *disk == 0) => {
+                Admission::Mistaken(format!(
+                    "{our_name} has lost its data, and has founded a second cluster: \
+                     {their_name} has a different directory on record for it. Move this \
+                     directory aside, and start {our_name} with an empty one and {recover}"
+                ))
+            }
+            _ => return None,
+        })
+    }
+
+    /// Decides whether to accept a peer, and updates the records from its hello. Changes must be
+    /// persisted before they are relied on.
+    pub(crate) fn greet(&mut self, hello: &Hello) -> Admission {
+        let (from, me) = (hello.from as usize, self.me);
+        let (their_name, our_name) = (&self.names[from], &self.names[me]);
+        let is_known = hello.disk == self.disks[from];
+        // 0 means that the peer has no directory on record for this member.
+        let their_disk_of_us = hello.disks.get(me).copied().unwrap_or(0);
+        if hello.to as usize != me {
+            return Admission::Refused(format!(
+                "{their_name} expected a different member at this address; check the addresses in \
+                 its --members"
+            ));
+        }
+        if self.group == 0 || hello.group == 0 {
+            return self.admit_ungrouped(hello, their_disk_of_us);
+        }
+        // A member that recovered into a restored cluster inherits its origin.
+        if hello.group == self.group && self.origin == 0 {
+            self.origin = hello.notice.origin;
+        }
+        match (self.group, hello.group) {
+            (ours, theirs) if theirs != ours => Admission::Refused(format!(
+                "{their_name} and {our_name} have data from different groups; check their --data"
+            )),
+            _ if hello.replaced.contains(&self.number) => Admission::Mistaken(format!(
+                "{our_name} has outdated data: it has since recovered into another directory. \
+                 Start it with that directory, or with an empty one and --recover {our_name}"
+            )),
+            _ if their_disk_of_us == self.number
+                && (is_forgotten(hello.heard.get(me), &self.lives, self.incarnation)
+                    || hello.notice.recipient_checkpoint > Some(self.checkpoint)) =>
+            {
+                Admission::Mistaken(format!(
+                    "{our_name} has an old copy of its data: {their_name} has seen a newer \
+                     version, so acknowledged writes could be lost. Start it with its latest \
+                     data, or with an empty directory and --recover {our_name}"
+                ))
+            }
+            _ if is_known
+                && (is_forgotten(self.heard.get(from), &hello.lives, hello.incarnation)
+                    || hello.notice.checkpoint.is_some_and(|it| it < self.checkpoint_of(from))) =>
+            {
+                Admission::Refused(format!("{their_name} has an old copy of its data"))
+            }
+            _ if is_known => Admission::Heard,
+            // The peer knows the group ID, so another member has already admitted it.
+            _ if self.disks[from] == 0 => {
+                self.disks[from] = hello.disk;
+                Admission::Heard
+            }
+            _ if hello.recovers && !self.replaced.contains(&hello.disk) => {
+                self.replace(from, hello.disk);
+                Admission::Heard
+            }
+            _ => Admission::Refused(format!(
+                "{their_name} has outdated data: it has since recovered into another directory"
+            )),
+        }
+    }
+
+    /// Handles a hello when at least one side does not belong to a group yet.
+    fn admit_ungrouped(&mut self, hello: &Hello, their_disk_of_us: u64) -> Admission {
+        let (from, me) = (hello.from as usize, self.me);
+        let (their_name, our_name) = (&self.names[from], &self.names[me]);
+        let is_known = hello.disk == self.disks[from];
+        match (self.group, hello.group) {
+            (0, 0) if hello.notice.origin != self.origin => Admission::Refused(format!(
+                "{their_name} and {our_name} were not restored from the same backup"
+            )),
+            (0, 0) => {
+                self.ungrouped_members.insert(from);
+                // A peer that tries to recover in a new group will stop and restart, so do not
+                // record its directory.
+                self.disks[from] = if hello.recovers { 0 } else { hello.disk };
+                self.maybe_found();
+                let why = self.has_nothing_to_recover();
+                // Clear the flag, so that the next start does not try to recover again.
+                self.recovers &= why.is_none();
+                why.map_or(Admission::Waits, Admission::Mistaken)
+            }
+            (0, theirs) if their_disk_of_us == self.number || self.recovers => {
+                (self.group, self.disks) = (theirs, hello.disks.clone());
+                self.disks.resize(self.names.len(), 0);
+                self.replaced.clone_from(&hello.replaced);
+                self.origin = self.origin.max(hello.notice.origin);
+                self.replace(me, self.number);
+                Admission::Heard
+            }
+            // Wait for the first member to admit this one.
+            (0, _) if their_disk_of_us == 0 => Admission::Waits,
+            (0, _) => Admission::Mistaken(format!(
+                "{our_name} has lost its data: {their_name} has a different directory on record \
+                 for it. Check --data first. If the data is gone, start it with --recover \
+                 {our_name}, which restores its data from the other members. (If this is meant \
+                 to be a new group, {their_name} still has data from an old one.)"
+            )),
+            (_, 0) if is_known => Admission::Waits,
+            (_, 0) if hello.notice.origin != 0 => Admission::Refused(format!(
+                "{their_name} holds a restored backup, which cannot join an existing cluster"
+            )),
+            (_, 0) if hello.recovers => Admission::Waits,
+            (_, 0) if self.disks[from] == 0 => {
+                if me == 0 && !self.has_list {
+                    self.disks[from] = hello.disk;
+                }
+                Admission::Waits
+            }
+            _ => Admission::Refused(format!(
+                "{their_name} has lost its data, but was started without --recover"
+            )),
+        }
+    }
+}
+
+/// Returns whether the incarnation `heard` is missing from a directory's recent `lives`, which
+/// reveals a stale copy. Incarnations long before the current `incarnation` cannot be checked.
+fn is_forgotten(heard: Option<&(u64, u32)>, lives: &[u64], incarnation: u32) -> bool {
+    let Some(&(life, then)) = heard.filter(|(life, _)| *life != 0) else { return false };
+    // Leave a margin: an incarnation that crashed before it was counted still occupies a slot.
+    let is_recent = (incarnation.saturating_sub(then) as usize) < LIVES_MAX / 2;
+    !lives.is_empty() && is_recent && !lives.contains(&life)
+}

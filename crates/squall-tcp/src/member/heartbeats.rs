@@ -1,0 +1,113 @@
+//! Heartbeats between members. An open connection does not show that its peer is running, since
+//! the kernel keeps those of a frozen process open.
+
+use std::collections::BTreeMap;
+use std::time::Duration as StdDuration;
+
+use serde_json::Value;
+use squall_node::{Disk, Duration, Instant};
+
+use super::Runtime;
+use crate::frame::{self, Heartbeat};
+use crate::list::Standing;
+use crate::roll_call::{DiskCondition, PeerReport, RollCall};
+use crate::system::wall_ns;
+
+const INTERVAL: Duration = Duration::from_millis(250);
+/// A member that has been silent for this long is unreachable.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
+/// A disk whose sync takes longer than this has stalled.
+const SYNC_TIME_MAX: Duration = Duration::from_secs(5);
+/// The feature level from which members send and accept heartbeats.
+const LEVEL: u32 = 2;
+
+#[derive(Debug, Default)]
+pub(super) struct Heartbeats {
+    pub(super) due: Instant,
+    pub(super) published: Value,
+    /// For each connected member, the time of its last message and its last heartbeat.
+    received: BTreeMap<usize, (Instant, Heartbeat)>,
+}
+
+impl Heartbeats {
+    pub(super) fn record_message(&mut self, member: usize, now: Instant) {
+        self.received.entry(member).or_default().0 = now;
+    }
+
+    pub(super) fn forget(&mut self, member: usize) {
+        self.received.remove(&member);
+    }
+
+    fn is_recent(&self, member: usize, now: Instant) -> bool {
+        self.received.get(&member).is_some_and(|(at, _)| now.since(*at) < SILENCE_MAX)
+    }
+}
+
+impl Runtime<'_> {
+    pub(super) fn send_heartbeats(&mut self, now: Instant) {
+        if now < self.peers.heartbeats.due {
+            return;
+        }
+        self.peers.heartbeats.due = now + INTERVAL;
+        // A later hello must not report a lower checkpoint than this heartbeat.
+        self.introduce();
+        let body = serde_json::to_vec(&self.heartbeat(now)).expect("JSON values always serialize");
+        for (at, link) in self.peers.links.iter_mut().enumerate() {
+            let is_understood = self.peers.levels.reported(at) >= Some(LEVEL);
+            if let Some(link) = link.as_mut().filter(|it| is_understood && it.has_room(now)) {
+                link.tell(frame::HEARTBEAT, &body, self.time.clock.tick(wall_ns()));
+            }
+        }
+    }
+
+    pub(super) fn receive_heartbeat(&mut self, member: usize, body: &[u8]) {
+        // A later version may report conditions that this one cannot read.
+        let Ok(heartbeat) = serde_json::from_slice::<Heartbeat>(body) else { return };
+        self.directory.record_checkpoint(member, heartbeat.checkpoint);
+        self.peers.heartbeats.received.insert(member, (self.now(), heartbeat));
+    }
+
+    fn heartbeat(&mut self, now: Instant) -> Heartbeat {
+        let disk = match self.disk.syncing {
+            Some(_) if now.since(self.disk.sync_began) > SYNC_TIME_MAX => DiskCondition::Stalled,
+            _ if self.disk.store.is_nearly_full() => DiskCondition::Full,
+            _ => DiskCondition::Working,
+        };
+        let published = self.peers.heartbeats.published.clone();
+        Heartbeat { checkpoint: self.directory.checkpoint, disk, published }
+    }
+
+    /// Returns whether a member is reachable. Older followers send nothing to each other, so for
+    /// them the connection must do.
+    pub(super) fn is_responsive(&self, member: usize, now: Instant) -> bool {
+        let is_linked = self.peers.links[member].as_ref().is_some_and(|link| link.is_up(now));
+        let is_older = self.peers.levels.of(member) < LEVEL;
+        member == self.options.me
+            || is_linked && (is_older || self.peers.heartbeats.is_recent(member, now))
+    }
+
+    pub(super) fn has_majority(&self) -> bool {
+        let now = self.now();
+        let members = self.peers.list.members.iter().zip(&self.directory.disks).enumerate();
+        let joined =
+            members.filter(|(_, (it, disk))| it.standing == Standing::Active && **disk != 0);
+        let is_heard = |at| at == self.options.me || self.peers.heartbeats.is_recent(at, now);
+        2 * joined.clone().filter(|(at, _)| is_heard(*at)).count() > joined.count()
+    }
+
+    pub(super) fn roll_call(&mut self) -> RollCall {
+        let now = self.now();
+        let own = (now, self.heartbeat(now));
+        let report = |member| {
+            let received = self.peers.heartbeats.received.get(&member);
+            let received = if member == self.options.me { Some(&own) } else { received };
+            received.map_or_else(PeerReport::default, |(at, heartbeat)| PeerReport {
+                silence: Some(StdDuration::from_nanos(now.since(*at).0)),
+                disk: heartbeat.disk,
+                published: heartbeat.published.clone(),
+            })
+        };
+        let members = (0..self.peers.links.len()).map(report).collect();
+        RollCall { cluster: self.directory.group, members }
+    }
+}

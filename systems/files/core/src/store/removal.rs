@@ -1,0 +1,81 @@
+//! Decides when a leaving member's directory is no longer needed.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+
+use super::{Error, Store};
+use crate::index::{Command, Index};
+use crate::{ExtentId, Layout, Membership, ShardRequest};
+
+/// Number of the remaining extents that each check tries to locate. Readable ones move away, so
+/// those that block the removal end up first.
+const PROBED_MAX: usize = 16;
+
+impl Store {
+    /// Describes the work that remains before a leaving member can be removed, or returns `None`.
+    /// Any further lines of the text are advice.
+    ///
+    /// # Errors
+    /// Fails if the index is unavailable.
+    pub async fn removal_progress(&self, member: u8, name: &str) -> Result<Option<String>, Error> {
+        let Membership { active, retired } = self.membership();
+        if !retired.contains(&member) {
+            return Ok(Some(format!("moving data away from {name}")));
+        }
+        if let Some(progress) = self.moving_progress(member, name).await? {
+            return Ok(Some(progress));
+        }
+        // An upload that began before the member started to leave may have shards on it.
+        self.refresh_reports().await;
+        let reports = self.state().reports.clone();
+        if reports.values().any(|report| report.avoided < retired.len()) {
+            return Ok(Some(format!("waiting for the uploads that may be using {name}")));
+        }
+        // The uploads of a member that cannot report on them must fail instead.
+        for other in active.iter().chain(&retired).filter(|it| !reports.contains_key(it)) {
+            self.change(Command::BeginEpoch(*other)).await?;
+        }
+        self.moving_progress(member, name).await
+    }
+
+    async fn moving_progress(&self, member: u8, name: &str) -> Result<Option<String>, Error> {
+        let Some(index) = self.current_index().await? else {
+            let is_needed = self.depends_on(member).await?;
+            return Ok(is_needed.then(|| format!("moving data away from {name}")));
+        };
+        let remaining = || index.extents().filter(|(_, layout)| layout.homes.contains(&member));
+        let count = remaining().count();
+        let probed: Vec<_> = remaining().take(PROBED_MAX).collect();
+        let advice = self.advice(&index, &probed).await;
+        Ok((count > 0)
+            .then(|| format!("moving data away from {name}: {count} extents left{advice}")))
+    }
+
+    /// Names the files among these extents that cannot be read, if there are any.
+    async fn advice(&self, index: &Index, extents: &[&(ExtentId, Layout)]) -> String {
+        let lost =
+            self.state().reports.values().filter_map(|it| it.inventory.clone()).collect::<Vec<_>>();
+        let mut unreadable = BTreeSet::new();
+        for (extent, layout) in extents {
+            let has = |(member, shard)| self.shard(member, ShardRequest::Has(shard), Bytes::new());
+            let reachable = layout.shards(*extent).filter(|(member, _)| !self.is_down(*member));
+            let found = join_all(reachable.map(has).collect::<Vec<_>>()).await;
+            if found.iter().flatten().count() < layout.data.into()
+                || lost.iter().any(|inventory| inventory.lost_extents.contains(extent))
+            {
+                unreadable.insert(*extent);
+            }
+        }
+        let paths: String =
+            index.paths_of(&unreadable).iter().map(|path| format!("\n  {path:?}")).collect();
+        match paths.is_empty() {
+            true => paths,
+            false => format!(
+                "\nToo few shards of these files can be read. Start the members that are down, or \
+                 delete the files or upload them again:{paths}"
+            ),
+        }
+    }
+}

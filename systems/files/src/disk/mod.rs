@@ -1,0 +1,254 @@
+//! A member's shards: one file each, spread over 256 directories.
+//!
+//! A new shard is written in place, since the index does not name it yet and a torn one fails its
+//! checksum. A shard that exists is replaced atomically.
+
+mod owner;
+mod watchdog;
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::time::{Duration, Instant};
+
+use squall_cluster::lock;
+use squall_node::mix;
+use squall_shards::{Bytes, ExtentId, ShardError, ShardName, ShardRequest};
+
+pub(crate) use self::owner::{Owner, check_index, has_index};
+use self::watchdog::Watchdog;
+
+/// The directory with the shards, within the member's.
+pub(crate) const DIRECTORY: &str = "shards";
+/// The file beside it that exists from the loss of the shards until they are rebuilt.
+const REBUILDING: &str = "REBUILDING";
+/// After a failed write, the other members send no shards here for this long.
+const ERROR_PAUSE: Duration = Duration::from_secs(60);
+const GROUPS: u32 = 256;
+/// The directory for replacements that are being written.
+const STAGING: &str = "new";
+/// Shards leave this much space free, or a quarter of a small disk, so that the index can still
+/// record deletions.
+const RESERVE_BYTES: u64 = 256 << 20;
+
+#[derive(Debug)]
+pub(crate) struct Disk {
+    /// The member's directory, with its device and inode when the member started.
+    home: PathBuf,
+    home_id: (u64, u64),
+    root: PathBuf,
+    /// The number of replacements, of errors and of losses of all shards so far.
+    replacements: AtomicU64,
+    errors: AtomicU64,
+    losses: AtomicU64,
+    is_rebuilding: AtomicBool,
+    /// The results of the last [`Disk::inspect`].
+    is_detached: AtomicBool,
+    free_reserves: AtomicU64,
+    write_failed: Mutex<Option<Instant>>,
+    reads: Watchdog,
+    writes: Watchdog,
+    log: fn(&str),
+}
+
+fn sync_directory(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}
+
+fn identify(directory: &Path) -> io::Result<(u64, u64)> {
+    fs::metadata(directory).map(|it| (it.dev(), it.ino()))
+}
+
+/// Returns the path of a shard within [`DIRECTORY`].
+pub(crate) fn relative_path(name: ShardName) -> PathBuf {
+    let ExtentId(write, number) = name.extent;
+    let group = mix(mix(mix(write.epoch) ^ write.number) ^ u64::from(number)) % u64::from(GROUPS);
+    format!("{group:02x}/{name}").into()
+}
+
+impl Disk {
+    /// Opens the shards in a member's directory. If it `expects_shards` but has none, they must be
+    /// rebuilt.
+    pub(crate) fn open(home: &Path, expects_shards: bool, log: fn(&str)) -> io::Result<Self> {
+        let disk = Self {
+            home: home.to_owned(),
+            home_id: identify(home)?,
+            root: home.join(DIRECTORY),
+            replacements: AtomicU64::new(0),
+            errors: AtomicU64::new(0),
+            losses: AtomicU64::new(0),
+            is_rebuilding: home.join(REBUILDING).exists().into(),
+            is_detached: false.into(),
+            free_reserves: u64::MAX.into(),
+            write_failed: Mutex::default(),
+            reads: Watchdog::default(),
+            writes: Watchdog::default(),
+            log,
+        };
+        if expects_shards && !disk.root.exists() {
+            disk.begin_rebuild()?;
+        }
+        fs::remove_dir_all(disk.root.join(STAGING)).ok();
+        disk.create_directories()?;
+        disk.inspect();
+        Ok(disk)
+    }
+
+    fn create_directories(&self) -> io::Result<()> {
+        fs::create_dir_all(self.root.join(STAGING))?;
+        (0..GROUPS).try_for_each(|group| fs::create_dir_all(self.directory(group.into())))?;
+        sync_directory(&self.root)?;
+        sync_directory(&self.home)
+    }
+
+    /// Records that this member lacks shards which the index names.
+    pub(crate) fn begin_rebuild(&self) -> io::Result<()> {
+        self.losses.fetch_add(1, Relaxed);
+        self.is_rebuilding.store(true, Relaxed);
+        File::create(self.home.join(REBUILDING))?;
+        sync_directory(&self.home)
+    }
+
+    /// Returns the number of the loss that has not been made good yet.
+    pub(crate) fn rebuild(&self) -> Option<u64> {
+        self.is_rebuilding.load(Relaxed).then(|| self.losses.load(Relaxed))
+    }
+
+    pub(crate) fn end_rebuild(&self, rebuild: u64) {
+        if self.rebuild() == Some(rebuild) {
+            self.is_rebuilding.store(false, Relaxed);
+            // If the file remains, the next start only checks the shards once more.
+            fs::remove_file(self.home.join(REBUILDING)).ok();
+            (self.log)("all shards that can be rebuilt are stored");
+        }
+    }
+
+    /// Checks that the member's directory is still mounted, and measures the free space. If only
+    /// the shards are gone, they are rebuilt.
+    pub(crate) fn inspect(&self) {
+        let is_detached = self.reads.watch(|| identify(&self.home)).ok() != Some(self.home_id);
+        if !self.is_detached.swap(is_detached, Relaxed) && is_detached {
+            let home = self.home.display();
+            (self.log)(&format!("{home} was unmounted or replaced; no shards are stored here"));
+        }
+        if is_detached {
+            return;
+        }
+        if !self.root.join(STAGING).exists() {
+            let repair = || self.begin_rebuild().and_then(|()| self.create_directories());
+            self.writes.watch(repair).map_err(|error| self.classify(&error)).ok();
+        }
+        self.measure();
+    }
+
+    /// Returns whether the disk hangs or is gone. This never blocks.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.is_detached.load(Relaxed) || self.reads.has_stalled() || self.writes.has_stalled()
+    }
+
+    pub(crate) fn accepts_shards(&self) -> bool {
+        self.free_reserves.load(Relaxed) > 0
+            && lock(&self.write_failed).is_none_or(|at| at.elapsed() > ERROR_PAUSE)
+    }
+
+    fn directory(&self, group: u64) -> PathBuf {
+        self.root.join(format!("{group:02x}"))
+    }
+
+    pub(crate) fn path(&self, name: ShardName) -> PathBuf {
+        self.root.join(relative_path(name))
+    }
+
+    pub(crate) fn serve(&self, request: ShardRequest, bytes: &[u8]) -> Result<Bytes, ShardError> {
+        let done = |()| Bytes::new();
+        let is_write = matches!(request, ShardRequest::Put(_) | ShardRequest::Remove(_));
+        let watchdog = if is_write { &self.writes } else { &self.reads };
+        let result = watchdog.watch(|| match request {
+            ShardRequest::Put(_) if self.measure() == 0 => Err(ErrorKind::StorageFull.into()),
+            ShardRequest::Put(name) => self.put(name, bytes).map(done),
+            ShardRequest::Get(name) => fs::read(self.path(name)).map(Bytes::from),
+            ShardRequest::Has(name) => fs::metadata(self.path(name)).map(drop).map(done),
+            ShardRequest::Remove(name) => fs::remove_file(self.path(name)).map(done),
+            ShardRequest::Ping => Ok(Bytes::new()),
+        });
+        match (result.map_err(|error| self.classify(&error)), request) {
+            // The shards of an unmounted disk are out of reach, but not lost.
+            (Err(ShardError::Missing), _) if identify(&self.home).ok() != Some(self.home_id) => {
+                Err(ShardError::Unreachable)
+            }
+            (Err(ShardError::Missing), ShardRequest::Put(name)) => {
+                let retry = || {
+                    self.begin_rebuild()?;
+                    self.create_directories()?;
+                    self.put(name, bytes).map(done)
+                };
+                self.writes.watch(retry).map_err(|error| self.classify(&error))
+            }
+            (Err(ShardError::Failed), ShardRequest::Put(_)) => {
+                *lock(&self.write_failed) = Some(Instant::now());
+                Err(ShardError::Failed)
+            }
+            (result, _) => result,
+        }
+    }
+
+    fn classify(&self, error: &io::Error) -> ShardError {
+        match error.kind() {
+            ErrorKind::NotFound => ShardError::Missing,
+            ErrorKind::StorageFull | ErrorKind::QuotaExceeded => ShardError::Full,
+            _ => {
+                // A failing disk must not flood the log.
+                if (self.errors.fetch_add(1, Relaxed) + 1).is_power_of_two() {
+                    (self.log)(&format!("{}: {error}", self.root.display()));
+                }
+                ShardError::Failed
+            }
+        }
+    }
+
+    fn put(&self, name: ShardName, bytes: &[u8]) -> io::Result<()> {
+        let path = self.path(name);
+        match write_new(&path, bytes) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                let number = self.replacements.fetch_add(1, Relaxed);
+                let staged = self.root.join(STAGING).join(number.to_string());
+                write_new(&staged, bytes)?;
+                fs::rename(staged, &path)?;
+            }
+            result => result?,
+        }
+        path.parent().map_or(Ok(()), sync_directory)
+    }
+
+    /// Returns the shards of one directory, or `None` after the last one. Other files are ignored.
+    pub(crate) fn list(&self, group: u32) -> Option<Vec<ShardName>> {
+        let files = fs::read_dir(self.directory(group.into())).into_iter().flatten().flatten();
+        let names = files.filter_map(|file| ShardName::parse(file.file_name().to_str()?));
+        (group < GROUPS).then(|| names.collect())
+    }
+
+    pub(crate) fn is_nearly_full(&self) -> bool {
+        self.free_reserves.load(Relaxed) < 2
+    }
+
+    /// Returns the free space as a multiple of the reserve.
+    fn measure(&self) -> u64 {
+        let reserves = rustix::fs::statvfs(&self.root).map_or(u64::MAX, |disk| {
+            let reserve = RESERVE_BYTES.min(disk.f_blocks * disk.f_frsize / 4);
+            (disk.f_bavail * disk.f_frsize).checked_div(reserve).unwrap_or(u64::MAX)
+        });
+        self.free_reserves.store(reserves, Relaxed);
+        reserves
+    }
+}
+
+fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut file = File::create_new(path)?;
+    file.write_all(bytes).and_then(|()| file.sync_data()).inspect_err(|_| {
+        fs::remove_file(path).ok();
+    })
+}

@@ -1,0 +1,158 @@
+//! The thread that follows the member list, inspects the disk, and checks that the shards belong to
+//! the index before anything relies on that.
+
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::thread;
+use std::time::Duration;
+
+use squall_cluster::{lock, stop};
+use squall_node::{FEATURE_LEVEL, Field};
+use squall_shards::index::Query;
+use squall_shards::{Membership, Store};
+use squall_tcp::{Handle, Listed, MemberList, Standing};
+use tokio::runtime;
+
+use crate::disk::{Disk, Owner};
+use crate::node::snapshot;
+
+const INTERVAL: Duration = Duration::from_millis(250);
+/// The interval until the member has joined its cluster.
+const STARTING_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The facts that the supervisor keeps current.
+#[derive(Debug)]
+pub(crate) struct Facts {
+    pub(crate) membership: Mutex<Membership>,
+    pub(crate) is_removal_pending: AtomicBool,
+    /// Whether all members run this version.
+    pub(crate) is_upgraded: AtomicBool,
+    /// Whether the shards may belong to another cluster, in which case they must not be served.
+    pub(crate) may_be_foreign: AtomicBool,
+    /// Whether the index is known to be at least as new as the shards.
+    pub(crate) may_collect: AtomicBool,
+    /// The reason why the member must stop.
+    pub(crate) failure: OnceLock<String>,
+}
+
+/// Returns the members that store shards. A new member counts once it has joined.
+pub(crate) fn membership(list: &MemberList) -> Membership {
+    let positions = |is_meant: fn(&Listed) -> bool| {
+        let members = (0..=u8::MAX).zip(&list.members);
+        members.filter(|(_, member)| is_meant(member)).map(|(at, _)| at).collect()
+    };
+    Membership {
+        active: positions(|member| member.standing == Standing::Active && member.disk != 0),
+        retired: positions(|member| member.standing != Standing::Active),
+    }
+}
+
+impl Facts {
+    pub(crate) fn new(membership: Membership, disk: &Disk) -> Self {
+        Self {
+            membership: Mutex::new(membership),
+            is_removal_pending: false.into(),
+            is_upgraded: false.into(),
+            may_be_foreign: disk.owner().is_some().into(),
+            may_collect: false.into(),
+            failure: OnceLock::new(),
+        }
+    }
+}
+
+pub(crate) struct Supervisor {
+    pub(crate) handle: Handle,
+    pub(crate) facts: Arc<Facts>,
+    pub(crate) disk: Arc<Disk>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) runtime: runtime::Handle,
+    pub(crate) data: PathBuf,
+}
+
+impl Supervisor {
+    /// Runs until the member stops. The disk has its own thread, because it may hang.
+    pub(crate) fn start(self) {
+        let (handle, facts) = (self.handle.clone(), Arc::clone(&self.facts));
+        thread::spawn(move || follow_members(&handle, &facts));
+        thread::spawn(move || self.watch_disk());
+    }
+
+    fn watch_disk(&self) -> Option<()> {
+        let mut owner = self.verify_owner()?;
+        self.disk.set_owner(owner);
+        self.facts.may_collect.store(true, Relaxed);
+        loop {
+            thread::sleep(INTERVAL);
+            self.disk.inspect();
+            let applied = snapshot(&self.handle)?.map_or(0, |index| index.applied());
+            if applied > owner.applied && !self.disk.has_failed() {
+                owner.applied = applied;
+                self.disk.set_owner(owner);
+            }
+        }
+    }
+
+    /// Waits until the index is known to match the shards. Stops the member if it does not.
+    fn verify_owner(&self) -> Option<Owner> {
+        let recorded = self.disk.owner();
+        let cluster = loop {
+            match self.handle.roll_call()?.cluster {
+                0 => thread::sleep(STARTING_INTERVAL),
+                cluster => break cluster,
+            }
+        };
+        if recorded.is_some_and(|owner| owner.cluster != cluster) {
+            return self.fail("belong to another cluster than its index");
+        }
+        self.facts.may_be_foreign.store(false, Relaxed);
+        let applied = loop {
+            // A follower's replica may trail the leader that answers its query, and so proves
+            // nothing.
+            let leads = self.leads()?;
+            let response = self.runtime.block_on(self.store.query(Query::Layouts(Vec::new())));
+            match snapshot(&self.handle)?.filter(|_| response.is_ok()).map(|it| it.applied()) {
+                Some(applied) if recorded.is_none_or(|it| it.applied <= applied) => break applied,
+                Some(_) if leads && self.leads()? => {
+                    return self.fail("are newer than its index, which must be an old copy");
+                }
+                _ => thread::sleep(INTERVAL),
+            }
+        };
+        Some(Owner { cluster, applied })
+    }
+
+    fn leads(&self) -> Option<bool> {
+        let fields = self.handle.status()?.node.fields;
+        let leader = Field::Text("leader".to_owned());
+        Some(fields.iter().any(|(name, field)| name == "role" && *field == leader))
+    }
+
+    fn fail(&self, problem: &str) -> Option<Owner> {
+        self.facts.failure.get_or_init(|| {
+            format!(
+                "the shards in {} {problem}. None were deleted. Put the matching index back, or \
+                 move the directory shards aside",
+                self.data.display()
+            )
+        });
+        stop::flag().store(true, Relaxed);
+        None
+    }
+}
+
+fn follow_members(handle: &Handle, facts: &Facts) {
+    while let Some(overview) = handle.overview() {
+        if overview.list.version > 0 {
+            *lock(&facts.membership) = membership(&overview.list);
+        }
+        let mut members = overview.list.members.iter().zip(&overview.levels);
+        let is_leaving = members.clone().any(|(it, _)| it.standing == Standing::Leaving);
+        facts.is_removal_pending.store(is_leaving, Relaxed);
+        let is_upgraded =
+            members.all(|(it, level)| it.standing == Standing::Removed || *level >= FEATURE_LEVEL);
+        facts.is_upgraded.store(is_upgraded, Relaxed);
+        thread::sleep(INTERVAL);
+    }
+}

@@ -1,0 +1,47 @@
+//! The form in which replicas compare their states. Unlike a snapshot, it omits the elements of
+//! deleted collections, which different versions free at different times.
+
+use squall_node::binary::{put_bytes, put_u64};
+
+use super::{Store, pair};
+
+/// A cursor has the number of its table above this bit, and that table's own cursor below.
+const TABLE_SHIFT: u32 = 60;
+
+/// Writes the entry at `cursor`, and returns the next cursor unless that was the last entry.
+pub(super) fn write(view: &Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
+    let (table, at) = (cursor >> TABLE_SHIFT, cursor & ((1 << TABLE_SHIFT) - 1));
+    let mut row = |name: &[u8], numbers: &[u64]| {
+        let mut out = Vec::new();
+        put_bytes(&mut out, name);
+        numbers.iter().for_each(|number| put_u64(&mut out, *number));
+        sink(&out);
+    };
+    let next = match table {
+        0 => view.pairs.at(at).map(|(entry, next)| {
+            pair::write(entry, sink);
+            next
+        }),
+        1 => view.deadlines.at(at).map(|((key, deadline), next)| {
+            row(key, &[deadline.due_ms, deadline.unix_ms]);
+            next
+        }),
+        2 => view.versions.at(at).map(|((key, version), next)| {
+            row(key, &[version.time_us, version.tie]);
+            next
+        }),
+        3 => view.collections.heads.at(at).map(|((key, head), next)| {
+            row(key, &[head.number, head.kind as u64, head.count]);
+            next
+        }),
+        4 => view.collections.parts.at(at).map(|((name, value), next)| {
+            if !view.collections.is_dropped(name) {
+                sink(name);
+                sink(value);
+            }
+            next
+        }),
+        _ => return None,
+    };
+    Some(next.map_or((table + 1) << TABLE_SHIFT, |next| table << TABLE_SHIFT | next))
+}

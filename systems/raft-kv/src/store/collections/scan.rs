@@ -1,0 +1,131 @@
+//! `HSCAN`, `SSCAN` and `ZSCAN`. The cursor is a prefix of a name's hash, so an element that exists
+//! throughout a scan is always returned.
+
+use std::sync::Arc;
+
+use squall_node::{Refusal, hash_bytes};
+use squall_replica::Table;
+
+use super::super::glob::Pattern;
+use super::parts::{Collections, Head, Part, name};
+use super::sorted::BY_MEMBER;
+use crate::words::Kind;
+
+/// A collection is indexed from this size on. Each page of a smaller one visits all its elements.
+const INDEXED_MIN: u64 = 256;
+/// Maximum size of a page in bytes, unless it has only one element.
+const PAGE_BYTES_MAX: usize = 8 << 20;
+/// Bounds the work for a page whose pattern matches few elements.
+const VISITS_PER_RESULT_MAX: usize = 10;
+/// Number of hash bits in a cursor, limited because some clients store cursors as floats.
+const CURSOR_BITS: u32 = 53;
+
+/// A collection's id, an element's cursor, and that element's key in [`Collections::parts`].
+type Entry = (u64, u64, Arc<[u8]>);
+
+/// The elements of large collections in the order of their cursors. It is derived from the data,
+/// and is not stored in snapshots.
+#[derive(Clone, Debug, Default)]
+pub(in crate::store) struct ScanIndex(Table<Entry, ()>);
+
+impl PartialEq for ScanIndex {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for ScanIndex {}
+
+/// Returns the name under which a scan returns the element with this key, if it does.
+fn scanned_name(head: Head, key: &[u8]) -> Option<&[u8]> {
+    match head.kind {
+        Kind::SortedSet => name(key).strip_prefix(&[BY_MEMBER]),
+        Kind::List => None,
+        _ => Some(name(key)),
+    }
+}
+
+fn entry(head: Head, key: &Arc<[u8]>) -> Option<Entry> {
+    let cursor = hash_bytes(scanned_name(head, key)?) >> (u64::BITS - CURSOR_BITS);
+    Some((head.number, cursor, Arc::clone(key)))
+}
+
+impl ScanIndex {
+    fn from(&self, number: u64, cursor: u64) -> impl Iterator<Item = &Entry> {
+        let entries = self.0.range_from(&(number, cursor, Arc::default())).map(|(entry, ())| entry);
+        entries.take_while(move |entry| entry.0 == number)
+    }
+
+    fn covers(&self, head: Head) -> bool {
+        head.kind != Kind::List && !self.0.is_empty() && self.from(head.number, 0).next().is_some()
+    }
+
+    pub(super) fn remove(&mut self, head: Head, key: &Arc<[u8]>) {
+        if !self.0.is_empty() {
+            entry(head, key).inspect(|entry| drop(self.0.remove(entry)));
+        }
+    }
+
+    /// Frees up to `count` entries of a deleted collection.
+    pub(super) fn sweep(&mut self, number: u64, count: usize) {
+        let gone: Vec<Entry> = self.from(number, 0).take(count).cloned().collect();
+        gone.iter().for_each(|entry| drop(self.0.remove(entry)));
+    }
+}
+
+impl Collections {
+    /// Records a new element.
+    pub(super) fn index_element(&mut self, head: Head, key: &Arc<[u8]>) {
+        match entry(head, key) {
+            Some(entry) if self.scan_index.covers(head) => {
+                self.scan_index.0.insert(entry, ());
+            }
+            Some(_) => self.index_if_large(head),
+            None => {}
+        }
+    }
+
+    pub(super) fn index_if_large(&mut self, head: Head) {
+        if head.count >= INDEXED_MIN && head.kind != Kind::List {
+            for entry in self.sorted_entries(head) {
+                self.scan_index.0.insert(entry, ());
+            }
+        }
+    }
+
+    fn sorted_entries(&self, head: Head) -> Vec<Entry> {
+        let mut entries: Vec<_> = self.rows(head).filter_map(|(key, _)| entry(head, key)).collect();
+        entries.sort_unstable();
+        entries
+    }
+
+    /// Returns the next cursor and a page of the elements that match a pattern.
+    pub(super) fn page(
+        &self,
+        head: Head,
+        (cursor, pattern, count): (u64, Option<Vec<u8>>, usize),
+    ) -> Result<(u64, Vec<Part<'_>>), Refusal> {
+        let pattern = Pattern::new(pattern.as_deref())?;
+        let small =
+            if self.scan_index.covers(head) { Vec::new() } else { self.sorted_entries(head) };
+        let small = small.iter().filter(|entry| entry.1 >= cursor);
+        let (mut parts, mut bytes, mut last, mut next) = (Vec::new(), 0, None, 0);
+        let entries = self.scan_index.from(head.number, cursor).chain(small);
+        for (visited, (_, at, key)) in entries.enumerate() {
+            let Some((key, value)) = self.parts.get(key) else { continue };
+            bytes += key.len() + value.len();
+            let is_full = parts.len() >= count
+                || visited / VISITS_PER_RESULT_MAX >= count
+                || bytes > PAGE_BYTES_MAX;
+            // Elements with the same cursor value must be on the same page.
+            if is_full && last.is_some_and(|it| it < *at) {
+                next = *at;
+                break;
+            }
+            last = Some(*at);
+            let name = scanned_name(head, key).filter(|name| pattern.matches(name));
+            parts.extend(name.map(|name| (name, &**value)));
+        }
+        pattern.finish((next, parts))
+    }
+}
