@@ -130,7 +130,7 @@ def _remove_while_impaired(operator, member, at, impaired, repair):
 
 
 def _restart_removed(operator, member):
-    """Offers writes to a removed member. It need not exit, but must not acknowledge and lose any."""
+    """Offers writes to a removed member. It need not exit, but must lose none that it accepts."""
 
     def has_started():
         return member.process.poll() is not None or signals.passes(member, "/healthz")

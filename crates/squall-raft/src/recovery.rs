@@ -10,14 +10,16 @@
 //! Several members can recover at once if the rest form a majority, because the quorum of every
 //! past election and commit then includes at least one intact member.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
+use alloc::vec::Vec;
 
 use squall_node::binary::{Reader, put_u64};
 use squall_node::{ActorId as NodeId, DiskError};
 
 use crate::cx::Cx;
 use crate::entry::{EntryId, Term};
+use crate::members::Members;
 use crate::message::Body;
 use crate::raft::Raft;
 use crate::rules::Rule;
@@ -34,6 +36,8 @@ pub(crate) struct Recovery {
     nonce: u64,
     /// The other members' terms, with `None` for those that have also lost their disks.
     heard: BTreeMap<NodeId, Option<Term>>,
+    /// The members that have been removed since the recovery began.
+    removed: BTreeSet<NodeId>,
 }
 
 impl Recovery {
@@ -72,6 +76,14 @@ impl Raft {
         self.ask_terms(cx);
     }
 
+    /// Makes a recovery stop waiting for members that an operator has removed. A recovering member
+    /// accepts no entries at first, so it cannot learn of their removal from the log.
+    pub fn recover_without(&mut self, removed: &[NodeId]) {
+        if let Some(recovery) = &mut self.recovery {
+            recovery.removed.extend(removed.iter().filter(|node| **node != self.me));
+        }
+    }
+
     /// Asks all other members for their terms.
     pub(crate) fn ask_terms(&self, cx: &mut dyn Cx) {
         let Some(recovery) = self.recovery.as_ref().filter(|it| it.is_asking()) else { return };
@@ -103,11 +115,17 @@ impl Raft {
         }
         recovery.heard.insert(from, term);
         let heard = recovery.heard.clone();
-        let others = self.log.members().everybody().len() - 1;
+        let mut remaining = self.log.members().everybody();
+        remaining.retain(|node| !recovery.removed.contains(node));
+        let electorate = match recovery.removed.is_empty() {
+            true => self.electorate().into_owned(),
+            false => Members::voting(&remaining),
+        };
         let knows = |node: NodeId| heard.get(&node).is_some_and(Option::is_some);
         let is_alone = heard.values().all(Option::is_some);
-        let is_enough = is_alone || self.electorate().reached(knows) == Some(true);
-        if heard.len() < others || !is_enough {
+        let is_enough = is_alone || electorate.reached(knows) == Some(true);
+        let is_complete = remaining.iter().all(|node| *node == self.me || heard.contains_key(node));
+        if !is_complete || !is_enough {
             return;
         }
         cx.mark("raft: a member that lost its disk starts in a new term");
@@ -132,7 +150,7 @@ impl Raft {
     }
 
     fn keep_recovery(&mut self, cx: &mut dyn Cx) {
-        let mut cell = alloc::vec::Vec::new();
+        let mut cell = Vec::new();
         self.recovery.iter().for_each(|recovery| put_u64(&mut cell, recovery.begun.0));
         if let Err(error) = cx.disk().put(CELL, &cell) {
             cx.halt(format!("cannot persist the recovery state: {error}"));

@@ -13,7 +13,7 @@ use crate::starters::succeeds;
 const DRILL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/operations/drill.py");
 
 #[test]
-#[ignore = "needs boto3 and redis-py"]
+#[ignore = "slow: five clusters, each with a dozen steps"]
 fn every_system_is_resized_and_restored_under_load() {
     each(&["raft-kv chat queue", "store", "files"].map(str::to_owned), |systems| {
         let line = format!("python3 '{DRILL}' --bin '{SQUALL}' {systems}");
@@ -79,4 +79,21 @@ fn waiting_tasks_are_listed_in_pages() {
         curl("/metrics") && !cluster.shell.read("body").contains("oldest_ready_age_seconds 0\n")
     });
     assert!(cluster.shell.read("body").contains("\nsquall_queue_oldest_ready_age_seconds "));
+}
+
+#[test]
+fn a_recovery_stops_waiting_for_a_member_that_is_removed() {
+    let mut cluster = Cluster::started(5);
+    // A member that has answered has joined the cluster.
+    (0..5).for_each(|at| drop(cluster.ask(at, &[b"SET", b"key", b"value"])));
+    cluster.kill(3);
+    cluster.kill(4);
+    fs::remove_dir_all(cluster.data(4)).unwrap();
+    cluster.start(4, "--recover n4");
+    let at = cluster.members[0].peers;
+    let list = || cluster.shell.run(&format!("member list --at {at}")).out;
+    until("n4 waits for n3", || list().contains("recovering"));
+    cluster.shell.run(&format!("member remove n3 --at {at}")).assert_code(0);
+    assert_eq!(cluster.ask(4, &[b"GET", b"key"]), cluster.ask(0, &[b"GET", b"key"]));
+    until("n4 has recovered", || !list().contains("recovering"));
 }

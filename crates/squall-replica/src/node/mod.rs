@@ -239,6 +239,7 @@ impl<S: Service> Replicated<S> {
         if let Some(every) = self.options.shuffle {
             group.shuffle(ctx, every);
         }
+        group.raft.recover_without(&ctx.cluster().retired);
         let is_replaying = group.applied < group.replay_end;
         group.make_progress(ctx, &self.options);
         if is_replaying {
