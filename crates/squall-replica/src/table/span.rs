@@ -1,12 +1,13 @@
-//! A range of a table that can be counted, skipped and reversed one leaf at a time.
+//! A range of a table that can be counted, skipped and reversed without visiting its entries.
 
 use core::borrow::Borrow;
 use core::ops::Range;
 
+use super::spine::GROUP;
 use super::{Leaf, Spine, Table, search};
 
 /// Consecutive entries of a [`Table`]. [`Iterator::count`], [`Iterator::nth`] and
-/// [`DoubleEndedIterator::nth_back`] take one step per leaf instead of one per entry.
+/// [`DoubleEndedIterator::nth_back`] step over whole leaves and groups of leaves.
 #[derive(Debug)]
 pub struct Span<'t, K, V> {
     leaves: &'t Spine<(K, Leaf<K, V>)>,
@@ -37,6 +38,30 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     }
 }
 
+impl<K, V> Span<'_, K, V> {
+    /// Drops whole leaves from one end of `middle`, as long as they have at most `count` entries in
+    /// total. Returns that total.
+    fn drop_leaves(&mut self, count: usize, from_back: bool) -> usize {
+        let mut dropped = 0;
+        while self.middle.start < self.middle.end && dropped < count {
+            let Range { start, end } = self.middle;
+            let (edge, at) = if from_back { (end, end - 1) } else { (start, start) };
+            let is_whole_group = edge % GROUP == 0 && end - start >= GROUP;
+            let group = is_whole_group.then(|| self.leaves.group_size(at, |(_, leaf)| leaf.len()));
+            let (leaves, entries) = match group {
+                Some(entries) if entries <= count - dropped => (GROUP, entries),
+                _ => (1, self.leaves[at].1.len()),
+            };
+            if entries > count - dropped {
+                break;
+            }
+            dropped += entries;
+            self.middle = if from_back { start..end - leaves } else { start + leaves..end };
+        }
+        dropped
+    }
+}
+
 impl<'t, K, V> Iterator for Span<'t, K, V> {
     type Item = &'t (K, V);
 
@@ -47,6 +72,7 @@ impl<'t, K, V> Iterator for Span<'t, K, V> {
     fn nth(&mut self, mut skipped: usize) -> Option<Self::Item> {
         while skipped >= self.front.len() {
             skipped -= core::mem::take(&mut self.front).len();
+            skipped -= self.drop_leaves(skipped, false);
             self.front = match self.middle.next() {
                 Some(at) => &self.leaves[at].1,
                 None if self.back.is_empty() => return None,
@@ -57,9 +83,8 @@ impl<'t, K, V> Iterator for Span<'t, K, V> {
         self.front.split_off_first()
     }
 
-    fn count(self) -> usize {
-        let middle: usize = self.middle.map(|at| self.leaves[at].1.len()).sum();
-        self.front.len() + middle + self.back.len()
+    fn count(mut self) -> usize {
+        self.front.len() + self.drop_leaves(usize::MAX, false) + self.back.len()
     }
 }
 
@@ -71,6 +96,7 @@ impl<K, V> DoubleEndedIterator for Span<'_, K, V> {
     fn nth_back(&mut self, mut skipped: usize) -> Option<Self::Item> {
         while skipped >= self.back.len() {
             skipped -= core::mem::take(&mut self.back).len();
+            skipped -= self.drop_leaves(skipped, true);
             self.back = match self.middle.next_back() {
                 Some(at) => &self.leaves[at].1,
                 None if self.front.is_empty() => return None,

@@ -3,31 +3,60 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::{Index, IndexMut};
+use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// The number of items in every group but the last.
-const GROUP: usize = 64;
+pub(super) const GROUP: usize = 64;
 
 /// A copy-on-write vector in two levels. The first change after a clone copies the list of groups
 /// and one group, so that a transaction or a script does not pay for the size of the whole table.
 #[derive(Debug)]
-pub(super) struct Spine<T>(Arc<Vec<Arc<Vec<T>>>>);
+pub(super) struct Spine<T>(Arc<Vec<Arc<Group<T>>>>);
+
+#[derive(Debug)]
+struct Group<T> {
+    items: Vec<T>,
+    /// The total size of the items, or 0 if they have changed since it was computed.
+    size: AtomicUsize,
+}
+
+impl<T: Clone> Clone for Group<T> {
+    fn clone(&self) -> Self {
+        Self { items: self.items.clone(), size: AtomicUsize::new(0) }
+    }
+}
+
+fn items_mut<T: Clone>(group: &mut Arc<Group<T>>) -> &mut Vec<T> {
+    let group = Arc::make_mut(group);
+    *group.size.get_mut() = 0;
+    &mut group.items
+}
 
 impl<T> Spine<T> {
     pub(super) fn len(&self) -> usize {
-        self.0.last().map_or(0, |last| (self.0.len() - 1) * GROUP + last.len())
+        self.0.last().map_or(0, |last| (self.0.len() - 1) * GROUP + last.items.len())
     }
 
     pub(super) fn get(&self, at: usize) -> Option<&T> {
-        self.0.get(at / GROUP)?.get(at % GROUP)
+        self.0.get(at / GROUP)?.items.get(at % GROUP)
     }
 
     pub(super) fn iter_from(&self, at: usize) -> impl Iterator<Item = &T> {
-        self.0[at / GROUP..].iter().flat_map(|group| group.iter()).skip(at % GROUP)
+        self.0[at / GROUP..].iter().flat_map(|group| &group.items).skip(at % GROUP)
     }
 
     pub(super) fn partition_point(&self, is_before: impl Fn(&T) -> bool) -> usize {
-        let group = self.0.partition_point(|group| is_before(&group[0])).saturating_sub(1);
-        group * GROUP + self.0.get(group).map_or(0, |items| items.partition_point(is_before))
+        let group = self.0.partition_point(|group| is_before(&group.items[0])).saturating_sub(1);
+        group * GROUP + self.0.get(group).map_or(0, |it| it.items.partition_point(is_before))
+    }
+
+    /// Returns the total size of the group that contains `at`. `size_of` must always be the same.
+    pub(super) fn group_size(&self, at: usize, size_of: impl Fn(&T) -> usize) -> usize {
+        let Group { items, size } = &*self.0[at / GROUP];
+        if size.load(Relaxed) == 0 {
+            size.store(items.iter().map(size_of).sum(), Relaxed);
+        }
+        size.load(Relaxed)
     }
 }
 
@@ -36,23 +65,23 @@ impl<T: Clone> Spine<T> {
         let groups = Arc::make_mut(&mut self.0);
         let (mut place, mut carried) = (at % GROUP, item);
         for group in &mut groups[at / GROUP..] {
-            let group = Arc::make_mut(group);
+            let group = items_mut(group);
             let overflow = if group.len() == GROUP { group.pop() } else { None };
             group.insert(place, carried);
             let Some(overflow) = overflow else { return };
             (place, carried) = (0, overflow);
         }
-        groups.push(Arc::new([carried].into()));
+        groups.push(Arc::new(Group { items: [carried].into(), size: AtomicUsize::new(0) }));
     }
 
     pub(super) fn remove(&mut self, at: usize) -> T {
         let groups = Arc::make_mut(&mut self.0);
-        let item = Arc::make_mut(&mut groups[at / GROUP]).remove(at % GROUP);
+        let item = items_mut(&mut groups[at / GROUP]).remove(at % GROUP);
         for next in at / GROUP + 1..groups.len() {
-            let moved = Arc::make_mut(&mut groups[next]).remove(0);
-            Arc::make_mut(&mut groups[next - 1]).push(moved);
+            let moved = items_mut(&mut groups[next]).remove(0);
+            items_mut(&mut groups[next - 1]).push(moved);
         }
-        groups.pop_if(|last| last.is_empty());
+        groups.pop_if(|last| last.items.is_empty());
         item
     }
 }
@@ -61,13 +90,13 @@ impl<T> Index<usize> for Spine<T> {
     type Output = T;
 
     fn index(&self, at: usize) -> &T {
-        &self.0[at / GROUP][at % GROUP]
+        &self.0[at / GROUP].items[at % GROUP]
     }
 }
 
 impl<T: Clone> IndexMut<usize> for Spine<T> {
     fn index_mut(&mut self, at: usize) -> &mut T {
-        &mut Arc::make_mut(&mut Arc::make_mut(&mut self.0)[at / GROUP])[at % GROUP]
+        &mut items_mut(&mut Arc::make_mut(&mut self.0)[at / GROUP])[at % GROUP]
     }
 }
 

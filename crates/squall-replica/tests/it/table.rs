@@ -78,9 +78,11 @@ fn lookup_by_hash_works_for_any_hash_distribution() {
 
 #[test]
 fn a_span_counts_and_skips_from_either_end() {
-    let (table, map) = grown(20_000, 3_000);
-    for n in 0..300 {
-        let (start, end, skip) = (mix(n) % 3_100, mix(!n) % 3_100, usize::try_from(n).unwrap());
+    let (mut table, mut map) = grown(60_000, 100_000);
+    for n in 0..40 {
+        let (start, end) = (mix(n) % 60_000, 40_000 + mix(!n) % 70_000);
+        let skip = usize::try_from(mix(n + 99) % 20_000).unwrap();
+        assert_eq!(table.insert(start, n).map(|it| it.1), map.insert(start, n));
         let expected = || map.keys().filter(|key| (start..end).contains(*key));
         let span = || table.span(&start, &end);
         assert_eq!(span().count(), expected().count());

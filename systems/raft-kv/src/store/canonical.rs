@@ -1,15 +1,16 @@
-//! The form in which replicas compare their states. Unlike a snapshot, it omits the elements of
-//! deleted collections, which different versions free at different times.
+//! The form in which replicas compare their states. Unlike a snapshot, it omits what differs
+//! between versions: the elements of deleted collections, and the positions of list elements.
 
 use squall_node::binary::{put_bytes, put_u64};
 
 use super::{Store, pair};
+use crate::words::Kind;
 
 /// A cursor has the number of its table above this bit, and that table's own cursor below.
 const TABLE_SHIFT: u32 = 60;
 
 /// Writes the entry at `cursor`, and returns the next cursor unless that was the last entry.
-pub(super) fn write(view: &Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
+pub(super) fn write(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
     let (table, at) = (cursor >> TABLE_SHIFT, cursor & ((1 << TABLE_SHIFT) - 1));
     let mut row = |name: &[u8], numbers: &[u64]| {
         let mut out = Vec::new();
@@ -32,11 +33,14 @@ pub(super) fn write(view: &Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> O
         }),
         3 => view.collections.heads.at(at).map(|((key, head), next)| {
             row(key, &[head.number, head.kind as u64, head.count]);
+            view.compared_lists
+                .extend((head.kind == Kind::List).then(|| head.number.to_be_bytes()));
             next
         }),
         4 => view.collections.parts.at(at).map(|((name, value), next)| {
             if !view.collections.is_dropped(name) {
-                sink(name);
+                let list = name.first_chunk().filter(|id| view.compared_lists.contains(*id));
+                sink(list.map_or(name, |id| id));
                 sink(value);
             }
             next

@@ -20,6 +20,7 @@ mod scripts;
 mod canonical;
 mod snapshot;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use squall_node::{Refusal, WireError, code, hash_bytes, mix};
@@ -60,6 +61,8 @@ pub struct Store {
     events: Events,
     /// Keys of lists and sorted sets that have changed since this list was last drained.
     pub(crate) touched: Vec<Box<[u8]>>,
+    /// Only in a view that is being compared: the ids of the lists that it has visited.
+    compared_lists: BTreeSet<[u8; 8]>,
 }
 
 pub(crate) fn no_request() -> Refusal {

@@ -1,6 +1,7 @@
 //! Lists. Each element is keyed by its position, which may be negative.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use squall_node::Refusal;
@@ -119,9 +120,7 @@ impl Store {
             return Ok(Reply::Number(-1));
         };
         let at = at + usize::from(!is_before);
-        let later = self.collections.rows(head).skip(at).map(|(_, it)| Arc::clone(it));
-        let values = [Arc::from(value)].into_iter().chain(later).collect();
-        Ok(length(Some(self.replace_from(key, head, at, values))))
+        Ok(length(Some(self.splice(key, head, at..at, vec![Arc::from(value)]))))
     }
 
     fn push(&mut self, head: &mut Head, at_left: bool, value: &[u8]) {
@@ -176,19 +175,23 @@ impl Store {
         Ok(Reply::Value(value))
     }
 
-    /// Replaces the elements from index `at` on. The earlier ones keep their positions.
-    fn replace_from(
+    /// Replaces a range of indexes. Only the elements on its shorter side are moved.
+    fn splice(
         &mut self,
         key: &[u8],
         mut head: Head,
-        at: usize,
-        values: Vec<Arc<[u8]>>,
+        range: Range<usize>,
+        mut values: Vec<Arc<[u8]>>,
     ) -> Head {
-        while head.len() > at + values.len() {
-            self.pop(&mut head, false);
+        let at_left = range.start < head.len() - range.end;
+        let outer = if at_left { range.start } else { head.len() - range.end };
+        let moved: Vec<_> = (0..outer).map(|_| self.pop(&mut head, at_left)).collect();
+        range.for_each(|_| drop(self.pop(&mut head, at_left)));
+        if at_left {
+            values.reverse();
         }
-        head.count = at as u64;
-        values.iter().for_each(|value| self.push(&mut head, false, value));
+        values.iter().for_each(|value| self.push(&mut head, at_left, value));
+        moved.iter().rev().for_each(|value| self.push(&mut head, at_left, value));
         self.keep(key, head);
         head
     }
@@ -216,11 +219,11 @@ impl Store {
         let count_max = usize::try_from(count.unsigned_abs()).ok().filter(|count| *count > 0);
         let found = self.matches(head, value, count < 0, usize::MAX);
         let gone: BTreeSet<usize> = found.take(count_max.unwrap_or(usize::MAX)).collect();
-        if let Some(&first) = gone.first() {
-            let later = (first..).zip(self.collections.rows(head).skip(first));
+        if let Some((&first, &last)) = gone.first().zip(gone.last()) {
+            let between = (first..last).zip(self.collections.rows(head).skip(first));
             let kept =
-                later.filter(|(at, _)| !gone.contains(at)).map(|(_, row)| Arc::clone(&row.1));
-            self.replace_from(key, head, first, kept.collect());
+                between.filter(|(at, _)| !gone.contains(at)).map(|(_, row)| Arc::clone(&row.1));
+            self.splice(key, head, first..last + 1, kept.collect());
         }
         Ok(super::number(gone.len()))
     }
