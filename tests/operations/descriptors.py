@@ -10,7 +10,7 @@ from protocols import ChatClient, FilesClient, QueueClient, RedisClient, restore
 class System:
     client: type
     # Whether commit e95267b has the system.
-    is_in_old_version: bool = True
+    is_in_e95267b: bool = True
     # The number of failures that five members tolerate.
     tolerated_failures: int = 2
     # The largest cluster in which every member has all the data, or `None` for any size.
@@ -41,7 +41,7 @@ SYSTEMS = {
     "chat": System(ChatClient),
     "files": System(
         FilesClient,
-        is_in_old_version=False,
+        is_in_e95267b=False,
         full_copy_members_max=0,
         await_redundancy=restore_redundancy,
         has_shards=True,

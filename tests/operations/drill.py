@@ -28,13 +28,17 @@ class Drill:
         self.step_began = time.monotonic()
 
     def run(self):
-        old = self.options.old if self.system.is_in_old_version else None
+        old = self.options.old
+        # Membership changes, snapshot backups and `files` came after e95267b.
+        has_operations = old and execute(old, "member", "--help").status == 0
+        if not (has_operations or self.system.is_in_e95267b):
+            old = None
         with self.cluster, self.load:
             self.cluster.start_all(old)
             self.load.start()
             self.continues("start (old version)" if old else "start")
             if old:
-                self.upgrade()
+                self.upgrade(has_operations)
             self.grow()
             self.replace_first()
             self.replace_leader()
@@ -43,16 +47,27 @@ class Drill:
             self.fail_members()
             self.recover_from_survivor()
 
-    def upgrade(self):
-        members = self.cluster.running()
-        for member in members:
-            if member is members[-1]:
+    def upgrade(self, has_operations):
+        members, backups = self.cluster.running(), []
+        for count, member in enumerate(members):
+            if has_operations:
+                backups.append(self.back_up_with_old_binary(count))
+            elif member is members[-1]:
                 addition = f"early={HOST}:{free_port()}"
                 self.cluster.operate("member", "add", addition).refused("upgrade it first")
             member.stop()
             self.cluster.start(member)
             self.continues(f"upgrade {member.name}")
         self.cluster.settle()
+        for count, (file, receipts) in enumerate(backups):
+            with self.restored(f"restore old backup {count}", file, ["a", "b", "c"], receipts):
+                pass
+
+    def back_up_with_old_binary(self, upgraded):
+        receipts, file = self.load.receipts(), self.directory / f"old-{upgraded}.backup"
+        at = self.cluster.running()[0].address
+        execute(self.options.old, "backup", file, "--at", at).succeeded()
+        return file, receipts
 
     def grow(self):
         self.cluster.add("n4")

@@ -133,8 +133,9 @@ fn latest<'m, 's>(
         let names: Vec<_> = members.iter().map(|it| it.directory.display().to_string()).collect();
         return Err(failure.unwrap_or_else(|| {
             Failure::data(format!(
-                "{}: some or all of the cluster's data is not here. Pass the directory of each \
-                 surviving member with its own --data, or back up the running cluster with --at",
+                "{}: this is only a part of the cluster's data, or none of it. Pass the directory \
+                 of each surviving member with its own --data, or back up the running cluster with \
+                 --at",
                 names.join(", ")
             ))
         }));
@@ -175,8 +176,8 @@ fn report_lost(lost: &[String], are_skipped: bool) -> Result<(), Failure> {
     }
     let names: String = lost.iter().take(NAMED_MAX).map(|name| format!("\n  {name:?}")).collect();
     Err(Failure::data(format!(
-        "these directories hold too few shards of {} of the files, including:{names}\nAdd --data \
-         for every other survivor, or pass --skip-lost to back up the rest",
+        "these directories hold only a part of {} of the files, including:{names}\nAdd \
+         --data for every other survivor, or pass --skip-lost to back up the rest",
         lost.len()
     )))
 }
