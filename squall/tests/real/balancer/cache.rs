@@ -112,7 +112,7 @@ fn a_stranger_gets_a_users_page_only_if_the_origin_made_it_public() {
     });
     let balancer = balancer(&[&origin], "--cache");
     for (kind, response) in RESPONSES.iter().enumerate() {
-        for credential in ["Cookie", "Authorization", "X-Api-Key", "X-Auth-Token"] {
+        for credential in ["Cookie", "Authorization", "X-Api-Key", "X-Forwarded-User"] {
             for (at, directive) in
                 ["max-stale", "max-age=9999", "only-if-cached"].iter().enumerate()
             {
@@ -160,4 +160,21 @@ fn a_truncated_body_is_not_stored() {
         assert!(get(&balancer, "/").len() < 100_000);
         assert_eq!(origin.heads().len(), requests);
     }
+}
+
+#[test]
+fn one_client_cannot_choose_the_host_in_anothers_page() {
+    let origin = Origin::new(|head| ok(FRESH, &head.contains("other").to_string()));
+    let balancer = balancer(&[&origin], "--cache");
+    let headers = ["X-Forwarded-Host: other", "X_Forwarded_Host: other", "Forwarded: host=other"];
+    for (at, header) in headers.iter().enumerate() {
+        receive(send(&balancer, &format!("GET /{at}"), &format!("{header}\r\n")));
+        assert_eq!(get(&balancer, &format!("/{at}")), "false", "{header}");
+    }
+    receive(send(
+        &balancer,
+        "GET /0",
+        "Forwarded: for=a\r\nX-Forwarded-For: a\r\nUser-Agent: a\r\n",
+    ));
+    assert_eq!(origin.heads().len(), 2 * headers.len());
 }

@@ -14,7 +14,7 @@ use hyper::{Request, Response, StatusCode};
 
 use super::budget::{Budget, CHUNK_OVERHEAD, Charge};
 use super::content::Content;
-use super::rules::{self, IMPLICIT_VARY, date};
+use super::rules::{self, date};
 use crate::body::Body;
 use crate::headers::elements;
 
@@ -124,8 +124,9 @@ impl Entry {
 
     /// Returns whether a request selects this variant.
     pub(super) fn matches(&self, request: &Parts) -> bool {
-        let mut names = elements(&self.headers, &VARY).chain(IMPLICIT_VARY);
+        let mut names = elements(&self.headers, &VARY);
         names.all(|name| request.headers.get_all(name) == self.asked.get_all(name))
+            && rules::routing(&request.headers) == rules::routing(&self.asked)
             && rules::allows_credentials(&self.headers, &request.headers)
     }
 

@@ -4,29 +4,42 @@
 use std::time::{Duration, SystemTime};
 
 use hyper::header::{
-    AGE, AUTHORIZATION, CACHE_CONTROL, DATE, EXPIRES, HeaderMap, HeaderName, HeaderValue,
-    SET_COOKIE, VARY,
+    AGE, AUTHORIZATION, CACHE_CONTROL, DATE, EXPIRES, FORWARDED, HeaderMap, HeaderName,
+    HeaderValue, SET_COOKIE, VARY,
 };
 use hyper::http::request::Parts;
 
 use crate::headers::{elements, is_event_stream};
 
-/// A request header whose name contains one of these is taken for a credential.
-const CREDENTIAL_WORDS: [&str; 9] =
-    ["auth", "cookie", "credential", "jwt", "key", "password", "secret", "session", "token"];
-
-/// Request headers that frameworks act on without listing them in `Vary`. If they did not select a
-/// variant, one client could choose what the others get.
-pub(super) const IMPLICIT_VARY: [&str; 8] = [
-    "x-forwarded-host",
-    "x-forwarded-port",
-    "x-forwarded-prefix",
-    "x-forwarded-proto",
-    "x-forwarded-scheme",
-    "x-http-method-override",
-    "x-original-url",
-    "x-rewrite-url",
+/// A request header whose name contains one of these is taken for a credential, or for an identity
+/// that an authenticating proxy has added.
+const CREDENTIAL_WORDS: &[&str] = &[
+    "account",
+    "auth",
+    "cert",
+    "cookie",
+    "credential",
+    "email",
+    "identity",
+    "jwt",
+    "key",
+    "oidc",
+    "password",
+    "principal",
+    "secret",
+    "session",
+    "signature",
+    "tenant",
+    "token",
+    "user",
 ];
+/// Headers that every browser sends, although their names contain one of those words.
+const NOT_CREDENTIALS: [&str; 2] = ["user-agent", "sec-fetch-user"];
+
+/// Beginnings of the names of request headers that frameworks act on without listing them in
+/// `Vary`.
+const ROUTING_PREFIXES: [&str; 6] =
+    ["forwarded", "x-forwarded-", "x-host", "x-http-method", "x-original-", "x-rewrite-"];
 
 /// Response headers with directives for a shared cache.
 const DIRECTIVES: [HeaderName; 3] = [
@@ -45,7 +58,27 @@ pub(super) fn has_directive(headers: &HeaderMap, names: &[&str]) -> bool {
 }
 
 fn credentials(request: &HeaderMap) -> impl Iterator<Item = &HeaderName> {
-    request.keys().filter(|name| CREDENTIAL_WORDS.iter().any(|word| name.as_str().contains(word)))
+    let names = request.keys().filter(|name| !NOT_CREDENTIALS.contains(&name.as_str()));
+    names.filter(|name| CREDENTIAL_WORDS.iter().any(|word| name.as_str().contains(word)))
+}
+
+/// Returns what a request says about the URL that its client used, apart from who that client is.
+/// It selects a variant, or else one client could choose what the others get.
+pub(super) fn routing(request: &HeaderMap) -> Vec<(&str, &[u8])> {
+    let is_routing = |name: &str| {
+        // CGI and its descendants do not tell an underscore from a hyphen.
+        let name = name.replace('_', "-");
+        !name.ends_with("forwarded-for") && ROUTING_PREFIXES.iter().any(|it| name.starts_with(it))
+    };
+    let is_client = |part: &[u8]| part.get(..4).is_some_and(|it| it.eq_ignore_ascii_case(b"for="));
+    let mut found = Vec::new();
+    for (name, value) in request.iter().filter(|(name, _)| is_routing(name.as_str())) {
+        let parts = value.as_bytes().split_inclusive(|byte| b",;".contains(byte));
+        let parts = parts.filter(|part| name != FORWARDED || !is_client(part.trim_ascii()));
+        found.extend(parts.map(|part| (name.as_str(), part)));
+    }
+    found.sort_by_key(|(name, _)| *name);
+    found
 }
 
 pub(super) fn has_credentials(request: &HeaderMap) -> bool {
@@ -75,6 +108,8 @@ pub(super) fn is_shareable(response: &HeaderMap) -> bool {
     let mut lines = DIRECTIVES.into_iter().chain([VARY]).flat_map(|name| response.get_all(name));
     (response.contains_key(EXPIRES) || has_directive(response, &["max-age", "s-maxage"]))
         && lines.all(|line| line.to_str().is_ok())
+        // A comma within quotes could make part of a string look like a directive.
+        && elements(response, &CACHE_CONTROL).all(|it| it.matches('"').count() % 2 == 0)
         && !DIRECTIVES.iter().any(|it| has_directive_in(response, it, &["private", "no-store"]))
         && !response.contains_key(SET_COOKIE)
         && elements(response, &VARY).all(|it| it.is_empty() || is_header_name(it))
