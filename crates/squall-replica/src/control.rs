@@ -86,6 +86,8 @@ pub struct Inspection {
     pub is_running: bool,
     /// Whether a replica is recovering from a lost disk, and so cannot vote.
     pub is_recovering: bool,
+    /// The groups of those replicas, if the member hosts several.
+    pub recovering_groups: Vec<u16>,
     /// The approximate memory of all states.
     pub state_bytes: usize,
     /// The latest digests of each replica.

@@ -76,6 +76,16 @@ impl Stored {
         stored.ok_or_else(|| ServeError::Damaged(data.to_owned(), format!("{FILE} is invalid")))
     }
 
+    /// Stores the addresses that flags have changed, so that later starts do not need those flags.
+    pub(crate) fn keep_addresses(&mut self, peers: &[Peer], data: &Path) {
+        let listed = self.list.iter_mut().flat_map(|list| &mut list.members).zip(peers);
+        let moved = listed.filter(|(member, peer)| member.address != peer.address);
+        if moved.map(|(member, peer)| member.address.clone_from(&peer.address)).count() > 0 {
+            // A member with a full disk must still start.
+            self.write(data).ok();
+        }
+    }
+
     /// Replaces the file atomically and durably.
     pub(crate) fn write(&self, data: &Path) -> io::Result<()> {
         let staged = data.join(format!(".{FILE}"));

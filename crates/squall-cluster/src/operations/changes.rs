@@ -131,11 +131,34 @@ impl Report {
         } else if rest.len() < members_min {
             refuse(format!("{} needs {members_min} or more members; add one first", self.system))
         } else if 2 * absent.len() < rest.len() {
-            Ok(())
+            self.check_groups_of(leaving)
         } else {
             let text = format!("without {name} there would be no majority: {}", absent.join(", "));
             Err(if is_settling { Error::Unavailable(text) } else { Error::Refused(text) })
         }
+    }
+
+    /// Checks that each of a member's groups has the majority that is needed to replace it there.
+    fn check_groups_of(&self, leaving: usize) -> Result<(), Error> {
+        let groups = self.groups.iter().filter_map(|group| group.members.as_ref());
+        for (voters, _) in groups.filter(|(voters, _)| voters.contains(&leaving)) {
+            let absent = voters.iter().filter_map(|&at| {
+                let name = &self.list.members.get(at)?.name;
+                Some(format!("{name} is {}", self.reason_not_to_vote(at)?))
+            });
+            let absent: Vec<_> = absent.collect();
+            if self.groups.len() > 1 && 2 * absent.len() >= voters.len() {
+                let text = format!("a group of slots has no majority: {}", absent.join(", "));
+                let is_settling =
+                    voters.iter().any(|at| self.problem(*at) == Some(Problem::Starting));
+                return Err(if is_settling {
+                    Error::Unavailable(text)
+                } else {
+                    Error::Refused(text)
+                });
+            }
+        }
+        Ok(())
     }
 
     /// Returns the reason why a member cannot vote now, if there is one.
@@ -198,6 +221,14 @@ mod tests {
         assert!(report.changed(&leave, 1).is_ok());
         report.groups[0].members = Some((vec![0, 1], vec![2]));
         assert!(refusal(&report, &leave, 1).ends_with("n3 is not a voter yet"));
+    }
+
+    #[test]
+    fn a_removal_needs_a_majority_in_each_group_of_the_member() {
+        let mut report = report([true, true, false]);
+        report.groups.push(Group { leader: None, members: Some((vec![1, 2], Vec::new())) });
+        let text = refusal(&report, &Change::Leave { name: "n3".into() }, 1);
+        assert_eq!(text, "a group of slots has no majority: n3 is unreachable");
     }
 
     #[test]

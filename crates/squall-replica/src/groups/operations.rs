@@ -43,6 +43,7 @@ impl<S: Spread> Groups<S> {
             let known = inspection.digests.len();
             ctx.control_inner(kept, inspection);
             inspection.digests[known..].iter_mut().for_each(|digest| digest.group = group);
+            inspection.recovering_groups.extend(kept.node().is_recovering().then_some(group));
         }
     }
 

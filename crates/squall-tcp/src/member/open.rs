@@ -177,7 +177,7 @@ impl Resources {
         has_door: bool,
     ) -> Result<Self, ServeError> {
         let lock = take(&options.data)?;
-        let stored = Stored::read(&options.data)?;
+        let mut stored = Stored::read(&options.data)?;
         let list = match &stored.list {
             Some(list) => follow(list, &mut options).map(|()| list.clone())?,
             None => MemberList::initial(&options.members, founders),
@@ -185,6 +185,7 @@ impl Resources {
         let poll = Poll::new()?;
         let names = names(&options);
         let (store, directory, levels) = begin_life(&options, system, (list.founders, &stored))?;
+        stored.keep_addresses(&options.members, &options.data);
         let recorder = |at| Recorder::create(at, &names, options.me, directory.incarnation);
         let recorder = options.trace.as_deref().map(recorder).transpose()?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKER)?);

@@ -78,7 +78,14 @@ impl Vitals {
         let (me, roll_call) = (handle.overview()?.me, handle.roll_call()?);
         let own = roll_call.members.get(me)?;
         let replicas = Published::of(own).unwrap_or_default();
-        Some(Self { status: handle.status()?, disk: own.disk, replicas })
+        let mut status = handle.status()?;
+        // The node counts only the members that it cannot reach.
+        for (name, field) in &mut status.node.fields {
+            if let ("groups_without_majority", Field::Count(count)) = (&**name, field) {
+                *count = replicas.groups_without_majority.max(*count);
+            }
+        }
+        Some(Self { status, disk: own.disk, replicas })
     }
 
     /// Returns the reason why the member is not ready, if there is one. The text is public, so it

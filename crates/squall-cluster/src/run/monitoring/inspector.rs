@@ -1,24 +1,32 @@
 //! The thread that inspects a member's replicas, and publishes their condition to the others.
 
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use squall_node::FEATURE_LEVEL;
 use squall_replica::control::Inspection;
-use squall_tcp::{Handle, PeerReport};
+use squall_tcp::{Handle, Overview, PeerReport};
 
 use super::divergence::{Comparisons, Digest, Mismatch};
+use super::recovery::Recovery;
+use crate::operations::status;
 
 const INTERVAL: Duration = Duration::from_millis(200);
 /// The pause between two steps of a digest, in which the member serves its clients.
 const HASHING_PAUSE: Duration = Duration::from_millis(2);
+/// How long a recovery must be held up before the log says why.
+const ADVICE_DELAY: Duration = Duration::from_secs(5);
 
 /// The condition of a member's replicas.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Published {
     pub(crate) is_recovering: bool,
+    /// The groups whose replicas are recovering, if the member has several and knows them.
+    pub(super) recovering_groups: Vec<u16>,
+    /// The number of groups that lack a majority, if any member is recovering.
+    pub(super) groups_without_majority: u64,
     /// Whether its state differs from that of any peer, and from that of a majority.
     pub(crate) has_mismatch: bool,
     pub(crate) is_outvoted: bool,
@@ -41,12 +49,14 @@ struct Inspector {
     memory_limit: Option<usize>,
     log: fn(&str),
     comparisons: Comparisons,
+    /// What holds up this member's recovery, and since when unless it has been logged.
+    advice: Option<(String, Option<Instant>)>,
 }
 
 /// Inspects a member until it stops.
 pub(crate) fn start(handle: Handle, memory_limit: Option<usize>, log: fn(&str)) {
     let mut inspector =
-        Inspector { handle, memory_limit, log, comparisons: Comparisons::default() };
+        Inspector { handle, memory_limit, log, comparisons: Comparisons::default(), advice: None };
     thread::spawn(move || while inspector.inspect().is_some() {});
 }
 
@@ -91,8 +101,11 @@ impl Inspector {
                  see \"Diverged replicas\" in docs/operations.md"
             ));
         }
+        let groups_without_majority = self.watch_recoveries(inspection, &overview, &published);
         self.handle.publish(json!(Published {
             is_recovering: inspection.is_recovering,
+            recovering_groups: inspection.recovering_groups.clone(),
+            groups_without_majority,
             has_mismatch: self.comparisons.has_mismatch(),
             is_outvoted: self.comparisons.is_outvoted(),
             matches: self.comparisons.matches,
@@ -100,5 +113,28 @@ impl Inspector {
             digests,
         }));
         Some(())
+    }
+
+    /// Logs why this member's recovery is stuck, and returns the number of groups that lack a
+    /// majority.
+    fn watch_recoveries(
+        &mut self,
+        inspection: &Inspection,
+        overview: &Overview,
+        published: &[Option<Published>],
+    ) -> u64 {
+        let is_any = published.iter().flatten().any(|member| member.is_recovering);
+        let status = is_any.then(|| status(&self.handle)).flatten().unwrap_or_default();
+        let recovery = Recovery { overview, published, groups: &status.groups };
+        let advice = inspection.is_recovering.then(|| recovery.advice()).flatten();
+        match &mut self.advice {
+            Some((text, since)) if Some(&*text) == advice.as_ref() => {
+                if since.take_if(|since| since.elapsed() >= ADVICE_DELAY).is_some() {
+                    (self.log)(text);
+                }
+            }
+            known => *known = advice.map(|text| (text, Some(Instant::now()))),
+        }
+        recovery.groups_without_majority()
     }
 }

@@ -4,6 +4,7 @@ mod divergence;
 mod health;
 pub(crate) mod inspector;
 mod metrics;
+mod recovery;
 
 use std::net::TcpListener;
 use std::path::PathBuf;

@@ -49,8 +49,9 @@ impl Store {
         let count = remaining().count();
         let probed: Vec<_> = remaining().take(PROBED_MAX).collect();
         let advice = self.advice(&index, &probed).await;
+        let extents = if count == 1 { "extent" } else { "extents" };
         Ok((count > 0)
-            .then(|| format!("moving data away from {name}: {count} extents left{advice}")))
+            .then(|| format!("moving data away from {name}: {count} {extents} left{advice}")))
     }
 
     /// Names the files among these extents that cannot be read, if there are any.
@@ -74,7 +75,7 @@ impl Store {
             true => paths,
             false => format!(
                 "\nToo few shards of these files can be read. Start the members that are down, or \
-                 delete the files or upload them again:{paths}"
+                 delete the files and abort the unfinished uploads:{paths}"
             ),
         }
     }

@@ -1,0 +1,61 @@
+//! What members that are recovering from a lost disk mean for the cluster's majorities.
+
+use squall_replica::control::GroupStatus;
+use squall_tcp::{Overview, Standing};
+
+use super::inspector::Published;
+
+/// One member's view of a cluster in which some member is recovering.
+pub(super) struct Recovery<'a> {
+    pub(super) overview: &'a Overview,
+    pub(super) published: &'a [Option<Published>],
+    pub(super) groups: &'a [GroupStatus],
+}
+
+impl Recovery<'_> {
+    fn can_vote(&self, member: usize, group: u16) -> bool {
+        let is_recovering = |it: &Published| {
+            it.is_recovering
+                && (it.recovering_groups.is_empty() || it.recovering_groups.contains(&group))
+        };
+        self.overview.is_connected.get(member) == Some(&true)
+            && !self.published.get(member).and_then(Option::as_ref).is_some_and(is_recovering)
+    }
+
+    /// Returns the number of groups without a majority of replicas that can vote. It is 0 for a
+    /// system with only one group, whose missing leader already shows that.
+    pub(super) fn groups_without_majority(&self) -> u64 {
+        let groups = if self.groups.len() > 1 { self.groups } else { &[] };
+        let voters =
+            (0..).zip(groups).filter_map(|(at, it)| Some((at, &it.members.as_ref()?.voters)));
+        let stranded = voters.filter(|(group, voters)| {
+            2 * voters.iter().filter(|it| self.can_vote(it.index(), *group)).count() <= voters.len()
+        });
+        stranded.count() as u64
+    }
+
+    /// Returns what holds up this member's own recovery, if that needs the operator.
+    pub(super) fn advice(&self) -> Option<String> {
+        let Overview { list, me, is_connected, .. } = self.overview;
+        let members = list.members.iter().enumerate();
+        let others = members.filter(|(at, it)| at != me && it.standing == Standing::Active);
+        let absent = others.clone().filter(|(at, _)| is_connected.get(*at) != Some(&true));
+        let absent: Vec<_> = absent.map(|(_, member)| member.name.as_str()).collect();
+        if !absent.is_empty() {
+            return Some(format!(
+                "the recovery needs a response from {}; start or remove every member that is down",
+                absent.join(" and ")
+            ));
+        }
+        let intact = others.clone().filter(|(at, _)| self.can_vote(*at, 0)).count();
+        let is_stuck = match self.groups {
+            [only] => only.leader.is_none() && 2 * intact <= others.count() + 1,
+            _ => self.groups_without_majority() > 0,
+        };
+        is_stuck.then(|| {
+            "the recovery cannot finish, because the members that have their data are not a \
+             majority; see \"Recover from surviving members\" in docs/operations.md"
+                .to_owned()
+        })
+    }
+}
