@@ -43,6 +43,7 @@ SWEEP = (
 # Stands in for squall, to record every attempt independently of the driver.
 RECORDER = """#!/bin/sh
 [ "$1" = test ] && echo "$$ $PPID $*" >>"$(dirname "$0")/attempts"
+while [ -e "$(dirname "$0")/hold" ]; do sleep 0.05; done
 exec squall "$@"
 """
 
@@ -163,6 +164,9 @@ def test_unsafe_archives_are_rejected(home: Path) -> None:
 
 
 def test_lost_node(cluster: Cluster, node: Any, home: Path) -> None:
+    # Without this, the first node can finish every shard before the second one starts a worker.
+    home.mkdir()
+    (home / "hold").touch()
     driver = Driver(cluster, home, f"--shards {SHARDS} -- {SWEEP}")
     whole = squall("test", "--store", str(home / "whole"), "--jobs", "1", *SWEEP.split())
 
@@ -180,6 +184,7 @@ def test_lost_node(cluster: Cluster, node: Any, home: Path) -> None:
         return None
 
     lost = wait_for("a shard to run on the second node", freeze_attempt)
+    (home / "hold").unlink()
     wait_for("another shard to finish", lambda: any(driver.out.glob("shards/*/*/*/shard.jsonl")))
     cluster.remove_node(node, allow_graceful=False)
     wait_for("squall to die with its node", lambda: not is_alive(lost.pid))
