@@ -16,6 +16,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from http.client import HTTPResponse
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from harness import await_port, isolate, running
@@ -96,7 +97,9 @@ def cold_fetches() -> int:
             client.sendall(b"GET /cold HTTP/1.1\r\nHost: site\r\nConnection: close\r\n\r\n")
         time.sleep(0.5)
         all_sent.set()
-        assert all(client.makefile("rb").read().endswith(b"value") for client in clients)
+        for response in map(HTTPResponse, clients):
+            response.begin()
+            assert response.read() == b"value"
     return len(fetches)
 
 
