@@ -20,7 +20,7 @@ const EJECTION_TIME_MAX: Duration = Duration::from_secs(30);
 /// The minimum time between two messages about failed requests of the same kind.
 const LOG_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What identifies a back end.
+/// A back end's identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Endpoint {
     pub(crate) target: Target,
@@ -69,7 +69,7 @@ impl Backend {
         }
     }
 
-    /// Returns whether an operator's word for a back end refers to this one.
+    /// Returns whether a name or address from an operator refers to this back end.
     pub(crate) fn is_called(&self, name: &str) -> bool {
         let Endpoint { target, label, addresses } = &self.endpoint;
         [&target.name, &target.address, label].into_iter().any(|own| own == name)

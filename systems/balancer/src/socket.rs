@@ -18,7 +18,7 @@ const WRITE_TIMEOUT_MIN: Duration = Duration::from_secs(10);
 /// Up to this size, copying the parts of a message is cheaper than a vectored write.
 const COPIED_BYTES_MAX: usize = 2_048;
 
-/// What a connection is carrying to its client.
+/// The kind of traffic on a connection, which decides whether it can time out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Traffic {
     #[default]

@@ -1,5 +1,5 @@
-//! What may be stored and shared. These rules are stricter than RFC 9111, which permits guessing a
-//! lifetime and ignoring cookies.
+//! The rules for storing and sharing responses. They are stricter than RFC 9111, which permits
+//! guessing a lifetime and ignoring cookies.
 
 use std::time::{Duration, SystemTime};
 

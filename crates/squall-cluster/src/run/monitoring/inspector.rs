@@ -49,7 +49,7 @@ struct Inspector {
     memory_limit: Option<usize>,
     log: fn(&str),
     comparisons: Comparisons,
-    /// What holds up this member's recovery, and since when unless it has been logged.
+    /// The reason why this member's recovery is stuck. Its start time is cleared once it is logged.
     advice: Option<(String, Option<Instant>)>,
 }
 

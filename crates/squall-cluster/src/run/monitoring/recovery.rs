@@ -1,4 +1,4 @@
-//! What members that are recovering from a lost disk mean for the cluster's majorities.
+//! Detects groups that lack a majority because members are recovering from a lost disk.
 
 use squall_replica::control::GroupStatus;
 use squall_tcp::{Overview, Standing};
@@ -34,7 +34,7 @@ impl Recovery<'_> {
         stranded.count() as u64
     }
 
-    /// Returns what holds up this member's own recovery, if that needs the operator.
+    /// Explains why this member's own recovery is stuck, if the operator needs to act.
     pub(super) fn advice(&self) -> Option<String> {
         let Overview { list, me, is_connected, .. } = self.overview;
         let members = list.members.iter().enumerate();
