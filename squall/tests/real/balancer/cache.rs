@@ -112,7 +112,7 @@ fn a_stranger_gets_a_users_page_only_if_the_origin_made_it_public() {
     });
     let balancer = balancer(&[&origin], "--cache");
     for (kind, response) in RESPONSES.iter().enumerate() {
-        for credential in ["Cookie", "Authorization", "X-Api-Key", "X-Forwarded-User"] {
+        for credential in ["Cookie", "Authorization", "X-Api-Key", "Remote-User"] {
             for (at, directive) in
                 ["max-stale", "max-age=9999", "only-if-cached"].iter().enumerate()
             {
