@@ -102,7 +102,7 @@ step_servers() {
   python3 tests/servers/matrix.py "$squall"
 }
 
-# Runs unmodified Redis applications on raft-kv, each through a leader kill.
+# Runs unmodified Redis applications on raft-kv, each through leader kills.
 step_applications() {
   local requirements
   use_release_build

@@ -12,10 +12,11 @@ import time
 from pathlib import Path
 
 from celery import Celery, chord, group
-from failover import during_failover, report, tolerate, urls
+from failover import assert_only_database_has_keys, during_failover, report, tolerate, urls
 from kombu.exceptions import OperationalError
 from redis import RedisError
 
+DATABASE = 1
 TIMEOUT_S = 60
 CHORD_SIZE = 4
 # Containers often run as root, and the warning would obscure the errors in the log.
@@ -67,11 +68,12 @@ def produce(worker):
         assert result.get(TIMEOUT_S) == expected
     wait_for_worker(worker)
     assert group(square.s(number) for number in range(4))().get(TIMEOUT_S) == [0, 1, 4, 9]
+    assert_only_database_has_keys(DATABASE)
     report(f"{len(accepted)} chords of {CHORD_SIZE} tasks completed")
 
 
 def main():
-    producer_url, worker_url = urls()
+    producer_url, worker_url = urls(DATABASE)
     os.environ.update(environment(producer_url))
     command = [sys.executable, "-m", "celery", "--quiet", "--app", "celery_app", "worker"]
     with tempfile.TemporaryFile("w+") as log:

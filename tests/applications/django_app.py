@@ -6,10 +6,11 @@ from django.core.cache import cache, caches
 from django.http import JsonResponse
 from django.test import Client
 from django.urls import path
-from failover import during_failover, report, tolerate, urls
-from redis import RedisError
+from failover import assert_only_database_has_keys, during_failover, report, tolerate, urls
+from redis import Redis, RedisError
 
 BACKEND = "django.core.cache.backends.redis.RedisCache"
+DATABASE = 1
 
 
 def login(request, user):
@@ -87,7 +88,7 @@ def main():
         ALLOWED_HOSTS=["testserver"],
         CACHES={
             alias: {"BACKEND": BACKEND, "LOCATION": url}
-            for alias, url in zip(["default", "other"], urls())
+            for alias, url in zip(["default", "other"], urls(DATABASE))
         },
         MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware"],
         ROOT_URLCONF=__name__,
@@ -110,7 +111,11 @@ def main():
         browser.client.get("/logout")
         browser.client.cookies["sessionid"] = cookie
         assert browser.client.get("/visit/0").json()["user"] is None
+    assert_only_database_has_keys(DATABASE)
+    # Clearing the cache must leave other databases alone.
+    Redis.from_url(urls(DATABASE + 1)[0]).set("unrelated", 1)
     cache.clear()
+    assert_only_database_has_keys(DATABASE + 1)
     assert caches["other"].get("kept") is None
     report(f"both sessions kept, {counter.value} increments")
 

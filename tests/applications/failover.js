@@ -43,6 +43,30 @@ async function duringFailover(steps) {
   isKilling = false;
 }
 
+// Splits `count` steps into equal stages, and passes the bounds of each to `runStage`. Each stage
+// but the first starts with a leader kill.
+async function inStages(count, runStage) {
+  const stages = Number(process.env.KILLS) + 1;
+  const bound = (stage) => Math.floor((stage * count) / stages);
+  await runStage(0, bound(1));
+  isKilling = true;
+  for (let stage = 1; stage < stages; stage++) {
+    console.log("kill");
+    await Promise.all([once(process.stdin, "data"), runStage(bound(stage), bound(stage + 1))]);
+  }
+}
+
+// Only for idempotent commands, since a failed one may have taken effect.
+async function retry(command) {
+  for (;;) {
+    try {
+      return await command();
+    } catch (error) {
+      tolerate(error);
+    }
+  }
+}
+
 function report(summary) {
   console.log(`${summary}; errors: ${errors.length}`);
   for (const error of new Set(errors)) {
@@ -50,4 +74,14 @@ function report(summary) {
   }
 }
 
-module.exports = { connect, duringFailover, errors, fail, ports, report, tolerate };
+module.exports = {
+  connect,
+  duringFailover,
+  errors,
+  fail,
+  inStages,
+  ports,
+  report,
+  retry,
+  tolerate,
+};

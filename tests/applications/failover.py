@@ -1,23 +1,31 @@
 """The Python programs' side of the protocol that run.py describes."""
 
 import itertools
+import os
 import sys
 import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
+from redis import Redis
 from redis.exceptions import ClusterDownError
 
 # Each worker completes this many steps before the kill, and again after the election.
 STEPS = 5
+DATABASES = 16
 
 errors = []
 _killing = threading.Event()
 _elected = threading.Event()
 
 
-def urls():
-    return [f"redis://127.0.0.1:{port}/0" for port in sys.argv[1:]]
+def urls(database=0):
+    return [f"redis://127.0.0.1:{port}/{database}" for port in sys.argv[1:]]
+
+
+def assert_only_database_has_keys(database):
+    sizes = {number: Redis.from_url(urls(number)[0]).dbsize() for number in range(DATABASES)}
+    assert [number for number, size in sizes.items() if size] == [database], sizes
 
 
 def tolerate(error):
@@ -48,13 +56,29 @@ def during_failover(*steps):
         workers = [pool.submit(work, step) for step in steps]
         for _ in steps:
             warm.acquire()
-        _killing.set()
-        print("kill", flush=True)
-        sys.stdin.readline()
+        _kill_leader()
         _elected.set()
         for worker in workers:
             worker.result()
     _killing.clear()
+
+
+def in_stages(count, step):
+    """Runs `count` steps in equal stages. Each stage but the first starts with a leader kill."""
+    stages = int(os.environ["KILLS"]) + 1
+    with ThreadPoolExecutor(1) as pool:
+        for stage in range(stages):
+            failover = pool.submit(_kill_leader) if stage else None
+            for number in range(stage * count // stages, (stage + 1) * count // stages):
+                step(number)
+            if failover:
+                failover.result()
+
+
+def _kill_leader():
+    _killing.set()
+    print("kill", flush=True)
+    sys.stdin.readline()
 
 
 def report(summary):

@@ -2,7 +2,7 @@
 
 const assert = require("node:assert");
 const Redlock = require("redlock");
-const { connect, duringFailover, fail, ports, report, tolerate } = require("./failover");
+const { connect, duringFailover, fail, ports, report, retry, tolerate } = require("./failover");
 
 // A lock whose release fails blocks the contenders for this long.
 const TTL_MS = 10_000;
@@ -14,17 +14,6 @@ let sections = 0;
 function createRedlock(redis, retryCount) {
   const options = { retryCount, retryDelay: 20, retryJitter: 10 };
   return new Redlock([redis], options).on("clientError", tolerate);
-}
-
-// Only for idempotent commands, since a failed one may have taken effect.
-async function retry(command) {
-  for (;;) {
-    try {
-      return await command();
-    } catch (error) {
-      tolerate(error);
-    }
-  }
 }
 
 function contender(port) {

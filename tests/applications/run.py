@@ -1,4 +1,4 @@
-"""Runs unmodified Redis applications on a three-member raft-kv, each through a leader kill.
+"""Runs unmodified Redis applications on a three-member raft-kv, each through leader kills.
 
 Install the packages outside the repository, then run all applications or the named ones:
 
@@ -13,6 +13,9 @@ With --redis in place of --bin, the same programs run against redis-server, whic
 Each program gets a new cluster, and the ports of its two followers as arguments. It prints the line
 "kill" when it is under load, and keeps working until a line on its standard input announces the new
 leader. Its other output is passed through, and its exit status is the result.
+
+The job queues go through several kills, so the killed member is restarted each time. They get the
+ports of all three members, and so also lose connections. JOBS in the environment sets their size.
 """
 
 import argparse
@@ -26,15 +29,25 @@ import tempfile
 import threading
 import time
 from contextlib import ExitStack, suppress
+from dataclasses import dataclass
 from pathlib import Path
+
+
+@dataclass(frozen=True)
+class Application:
+    command: list
+    kills: int = 1
+
 
 HERE = Path(__file__).resolve().parent
 APPLICATIONS = {
-    "celery": [sys.executable, HERE / "celery_app.py"],
-    "django": [sys.executable, HERE / "django_app.py"],
-    "flask-limiter": [sys.executable, HERE / "flask_limiter_app.py"],
-    "redlock": ["node", HERE / "redlock-app.js"],
-    "socket.io": ["node", HERE / "socket-io-app.js"],
+    "bullmq": Application(["node", HERE / "bullmq-app.js"], kills=5),
+    "celery": Application([sys.executable, HERE / "celery_app.py"]),
+    "django": Application([sys.executable, HERE / "django_app.py"]),
+    "flask-limiter": Application([sys.executable, HERE / "flask_limiter_app.py"]),
+    "redlock": Application(["node", HERE / "redlock-app.js"]),
+    "rq": Application([sys.executable, HERE / "rq_app.py"], kills=5),
+    "socket.io": Application(["node", HERE / "socket-io-app.js"]),
 }
 ELECTION_TIMEOUT_S = 60
 APPLICATION_TIMEOUT_S = 300
@@ -85,35 +98,47 @@ def start(stack, command, **options):
 
 
 def start_server(stack, command, log_path):
-    with log_path.open("w") as log:
+    with log_path.open("a") as log:
         return start(stack, command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
 
 class Cluster:
-    def __init__(self, stack, directory, squall):
+    def __init__(self, stack, directory, squall, restarts):
+        self.stack, self.directory, self.squall, self.restarts = stack, directory, squall, restarts
         names, ports = ["n1", "n2", "n3"], free_ports(6)
-        members = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip(names, ports[3:]))
-        self.ports, self.processes = dict(zip(names, ports)), {}
-        for name, port in self.ports.items():
-            command = [squall, "run", "raft-kv", "--me", name, "--members", members]
-            command += ["--listen", f"127.0.0.1:{port}", "--data", directory / name]
-            self.processes[name] = start_server(stack, command, directory / f"{name}.log")
+        self.members = ",".join(f"{name}=127.0.0.1:{port}" for name, port in zip(names, ports[3:]))
+        self.ports, self.processes = {}, {}
+        for name, port in zip(names, ports):
+            self.start_member(name, port)
         self.leader = until("a leader", self.agreed_leader)
-        self.client_ports = [port for name, port in self.ports.items() if name != self.leader]
+        self.client_ports = [
+            port for name, port in self.ports.items() if restarts or name != self.leader
+        ]
+
+    def start_member(self, name, port):
+        command = [self.squall, "run", "raft-kv", "--me", name, "--members", self.members]
+        command += ["--listen", f"127.0.0.1:{port}", "--data", self.directory / name]
+        self.processes[name] = start_server(self.stack, command, self.directory / f"{name}.log")
+        self.ports[name] = port
 
     def agreed_leader(self):
         leaders = {info(port).get("raft_leader") for port in self.ports.values()}
         return leaders.pop() if len(leaders) == 1 and leaders <= self.ports.keys() else None
 
     def fail_over(self):
-        if until("a leader", self.agreed_leader) != self.leader:
+        leader = until("a leader", self.agreed_leader)
+        if leader != self.leader and not self.restarts:
             raise RuntimeError("the leader changed before the kill")
         began = time.monotonic()
-        self.processes[self.leader].kill()
-        del self.ports[self.leader]
+        self.processes[leader].kill()
+        self.processes[leader].wait()
+        port = self.ports.pop(leader)
         successor = until("a new leader", self.agreed_leader)
         elapsed = time.monotonic() - began
-        print(f"  killed {self.leader}; {successor} was the leader after {elapsed:.2f} s")
+        print(f"  killed {leader}; {successor} was the leader after {elapsed:.2f} s")
+        if self.restarts:
+            self.start_member(leader, port)
+            until(f"{leader} to rejoin", self.agreed_leader)
 
 
 class Redis:
@@ -128,39 +153,43 @@ class Redis:
         """Does nothing, because a single server has no successor."""
 
 
-def supervise(stack, command, servers):
-    application = start(
+def supervise(stack, application, servers):
+    program = start(
         stack,
-        [*command, *map(str, servers.client_ports)],
+        [*application.command, *map(str, servers.client_ports)],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         text=True,
-        env={**os.environ, "PYTHONDONTWRITEBYTECODE": "1"},
+        env={**os.environ, "PYTHONDONTWRITEBYTECODE": "1", "KILLS": str(application.kills)},
     )
-    watchdog = threading.Timer(APPLICATION_TIMEOUT_S, kill_group, [application])
+    watchdog = threading.Timer(APPLICATION_TIMEOUT_S, kill_group, [program])
     watchdog.start()
     stack.callback(watchdog.cancel)
-    has_failed_over = False
-    for line in application.stdout:
+    kills = 0
+    for line in program.stdout:
         if line == "kill\n":
             servers.fail_over()
-            has_failed_over = True
-            os.write(application.stdin.fileno(), b"elected\n")
+            kills += 1
+            os.write(program.stdin.fileno(), b"elected\n")
         else:
             print(f"  {line}", end="")
-    if application.wait() != 0:
-        raise RuntimeError(f"the program exited with status {application.returncode}")
-    if not has_failed_over:
-        raise RuntimeError("the program did not request a failover")
+    if program.wait() != 0:
+        raise RuntimeError(f"the program exited with status {program.returncode}")
+    if kills != application.kills:
+        raise RuntimeError(f"the program requested {kills} kills, not {application.kills}")
 
 
 def run(name, squall):
     print(name)
+    application = APPLICATIONS[name]
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="squall-apps-")))
         try:
-            servers = Cluster(stack, directory, squall) if squall else Redis(stack, directory)
-            supervise(stack, APPLICATIONS[name], servers)
+            if squall:
+                servers = Cluster(stack, directory, squall, restarts=application.kills > 1)
+            else:
+                servers = Redis(stack, directory)
+            supervise(stack, application, servers)
         except (OSError, RuntimeError) as error:
             for log in sorted(directory.glob("*.log")):
                 for line in log.read_text().splitlines()[-LOG_LINES:]:
