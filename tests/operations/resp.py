@@ -1,4 +1,4 @@
-"""A minimal client for the Redis protocol, without arrays in replies."""
+"""A minimal client for the Redis protocol."""
 
 import socket
 
@@ -13,6 +13,18 @@ def pipeline(address, commands, timeout):
         connection.sendall(b"".join(map(_encode, commands)))
         with connection.makefile("rb") as stream:
             return [_read_reply(stream) for _ in commands]
+
+
+def replies(address, commands, timeout):
+    """Like `pipeline`, but yields each reply as it arrives, and continues after an `ErrorReply`."""
+    with socket.create_connection(address, timeout) as connection:
+        connection.sendall(b"".join(map(_encode, commands)))
+        with connection.makefile("rb") as stream:
+            for _ in commands:
+                try:
+                    yield _read_reply(stream)
+                except ErrorReply as error:
+                    yield error
 
 
 def _encode(command):
@@ -37,4 +49,6 @@ def _read_reply(stream):
     if kind == "$":
         # The tests' values contain no line breaks.
         return None if rest == "-1" else _read_line(stream)
+    if kind == "*":
+        return [_read_reply(stream) for _ in range(int(rest))]
     return rest
