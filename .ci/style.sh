@@ -25,7 +25,7 @@ step_python_style() {
   sources+=(crates/squall-workbench/src/shim/python/{sitecustomize.py,squall_shim})
   sources+=(benches/services/*.py deploy/sweep/ray_sweep.py)
   local tests=(tests/nodes/{beginner,gossip,quorum,unanswered}.py tests/lazy)
-  tests+=(tests/clients/s3*.py deploy/sweep/test_ray_sweep.py)
+  tests+=(tests/clients/*.py deploy/sweep/test_ray_sweep.py)
   tests+=(tests/{applications,limits,operations,proxy,servers,shims,course})
   tests+=(squall/tests/real/servers)
   local older='broadcast|echo|g-set|kafka|lin-kv|lock|pn-counter|txn-list-append|unique-ids'

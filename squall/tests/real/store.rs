@@ -100,6 +100,13 @@ pub(crate) fn leaders(cluster: &Cluster, at: usize) -> Vec<u32> {
     ranges.map(|ranges| ranges.split(' ').map(slots).sum::<u32>() / SLOTS_PER_GROUP).collect()
 }
 
+/// Returns whether the member `at` sees leadership spread evenly over five members.
+fn is_balanced(cluster: &Cluster, at: usize) -> bool {
+    let mut led = leaders(cluster, at);
+    led.sort_unstable();
+    led == [2, 2, 2, 3, 3]
+}
+
 /// Three members found the cluster. While clients write, two more join and the first one leaves.
 #[test]
 fn members_join_and_leave_while_clients_write() {
@@ -139,12 +146,7 @@ fn cluster_clients_find_their_keys() {
     (0..5).for_each(|at| cluster.start(at, ""));
     let ports: Vec<_> = cluster.addresses().iter().map(|it| it.port().to_string()).collect();
     // Key counts and keyspace events come from leaders, so wait until leadership is balanced.
-    let is_even = |at: usize| {
-        let mut led = leaders(&cluster, at);
-        led.sort_unstable();
-        led == [2, 2, 2, 3, 3]
-    };
-    until("all members lead about as many groups", || (0..5).all(is_even));
+    until("all members lead about as many groups", || (0..5).all(|at| is_balanced(&cluster, at)));
     let output = Command::new("python3").args(["-c", REDIS_PY, &ports[0]]).output();
     Ended::of("redis-py", output.unwrap()).assert_code(0).assert_says("done");
     let output = Command::new("node").args(["-e", JAVASCRIPT, &ports[0]]).output();
@@ -161,6 +163,19 @@ fn cluster_clients_find_their_keys() {
             try_ask(&cluster, asked, &[b"GET", &[b'a', key]]).is_ok_and(|answer| answer == value)
         });
     }
+}
+
+#[test]
+#[ignore = "needs redis-py"]
+fn subscribers_on_all_members_get_each_message_once_and_in_order() {
+    let mut cluster = Cluster::of("store", 5);
+    (0..5).for_each(|at| cluster.start(at, ""));
+    // Delivery is at most once, so wait until leadership has stopped moving.
+    until("all members lead about as many groups", || (0..5).all(|at| is_balanced(&cluster, at)));
+    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/clients/store_pubsub.py");
+    let ports = cluster.addresses().into_iter().map(|it| it.port().to_string());
+    let output = Command::new("python3").arg(program).args(ports).output();
+    Ended::of("redis-py", output.unwrap()).assert_code(0).assert_says("done");
 }
 
 /// With two of three members down, the survivor refuses reads unless the client accepts stale ones.
