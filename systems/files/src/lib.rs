@@ -12,6 +12,7 @@
 
 mod contents;
 mod disk;
+mod expiry;
 mod host;
 mod node;
 mod page;
@@ -104,8 +105,14 @@ fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let runtime = start_store(Arc::clone(&store), host, incoming)?;
     contents.get_or_init(|| Box::new(contents::Files(Arc::clone(&store), runtime.clone())));
 
-    let server =
-        Server::new(Arc::clone(&store), Arc::clone(&disk), Arc::clone(&facts), credentials, names);
+    let server = Server::new(
+        Arc::clone(&store),
+        Arc::clone(&disk),
+        Arc::clone(&facts),
+        handle.clone(),
+        credentials,
+        names,
+    );
     let router = s3::router(server, health_routes(handle.clone()));
     let web = squall_web::start_raw(listen(address).map_err(serve_failure)?, router, entry.tls)?;
     ready(member.handle());

@@ -1,34 +1,39 @@
 //! The thread that follows the member list, inspects the disk, and checks that the shards belong to
-//! the index before anything relies on that.
+//! the index before anything relies on that. It also schedules the expiry of multipart uploads.
 
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use squall_cluster::{lock, stop};
-use squall_node::{FEATURE_LEVEL, Field};
+use squall_node::Field;
 use squall_shards::index::Query;
 use squall_shards::{Membership, Store};
-use squall_tcp::{Handle, Listed, MemberList, Standing};
+use squall_tcp::{Handle, Listed, MemberList, Overview, Standing};
 use tokio::runtime;
 
 use crate::disk::{Disk, Owner};
+use crate::expiry::abort_expired_uploads;
 use crate::node::snapshot;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// The interval until the member has joined its cluster.
 const STARTING_INTERVAL: Duration = Duration::from_millis(20);
+/// The time between two searches for expired multipart uploads.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
+/// The feature level at which members accept upload IDs with a prefix.
+const PREFIXED_IDS_LEVEL: u32 = 2;
 
 /// The facts that the supervisor keeps current.
 #[derive(Debug)]
 pub(crate) struct Facts {
     pub(crate) membership: Mutex<Membership>,
     pub(crate) is_removal_pending: AtomicBool,
-    /// Whether all members run this version.
-    pub(crate) is_upgraded: AtomicBool,
+    /// Whether all members accept upload IDs with a prefix.
+    pub(crate) has_prefixed_ids: AtomicBool,
     /// Whether the shards may belong to another cluster, in which case they must not be served.
     pub(crate) may_be_foreign: AtomicBool,
     /// Whether the index is known to be at least as new as the shards.
@@ -49,12 +54,18 @@ pub(crate) fn membership(list: &MemberList) -> Membership {
     }
 }
 
+/// Returns whether every member, running or not, has at least this feature level.
+pub(crate) fn all_have_level(overview: &Overview, level: u32) -> bool {
+    let mut members = overview.list.members.iter().zip(&overview.levels);
+    members.all(|(member, own)| member.standing == Standing::Removed || *own >= level)
+}
+
 impl Facts {
     pub(crate) fn new(membership: Membership, disk: &Disk) -> Self {
         Self {
             membership: Mutex::new(membership),
             is_removal_pending: false.into(),
-            is_upgraded: false.into(),
+            has_prefixed_ids: false.into(),
             may_be_foreign: disk.owner().is_some().into(),
             may_collect: false.into(),
             failure: OnceLock::new(),
@@ -76,7 +87,22 @@ impl Supervisor {
     pub(crate) fn start(self) {
         let (handle, facts) = (self.handle.clone(), Arc::clone(&self.facts));
         thread::spawn(move || follow_members(&handle, &facts));
-        thread::spawn(move || self.watch_disk());
+        let supervisor = Arc::new(self);
+        let for_expiry = Arc::clone(&supervisor);
+        thread::spawn(move || for_expiry.expire_uploads());
+        thread::spawn(move || supervisor.watch_disk());
+    }
+
+    /// Only the leader aborts uploads. A pass that fails is repeated at the next interval.
+    fn expire_uploads(&self) -> Option<()> {
+        let mut due = Instant::now();
+        loop {
+            thread::sleep(INTERVAL);
+            if Instant::now() >= due && self.leads()? {
+                self.runtime.block_on(abort_expired_uploads(&self.store)).ok();
+                due = Instant::now() + EXPIRY_INTERVAL;
+            }
+        }
     }
 
     fn watch_disk(&self) -> Option<()> {
@@ -147,12 +173,9 @@ fn follow_members(handle: &Handle, facts: &Facts) {
         if overview.list.version > 0 {
             *lock(&facts.membership) = membership(&overview.list);
         }
-        let mut members = overview.list.members.iter().zip(&overview.levels);
-        let is_leaving = members.clone().any(|(it, _)| it.standing == Standing::Leaving);
+        let is_leaving = overview.list.members.iter().any(|it| it.standing == Standing::Leaving);
         facts.is_removal_pending.store(is_leaving, Relaxed);
-        let is_upgraded =
-            members.all(|(it, level)| it.standing == Standing::Removed || *level >= FEATURE_LEVEL);
-        facts.is_upgraded.store(is_upgraded, Relaxed);
+        facts.has_prefixed_ids.store(all_have_level(&overview, PREFIXED_IDS_LEVEL), Relaxed);
         thread::sleep(INTERVAL);
     }
 }

@@ -13,7 +13,7 @@ use squall_replica::{Applied, State};
 
 use crate::index::{
     Command, Condition, Content, Entry, Exchange, Index, Listing, Object, PAGE_MAX, Query,
-    Rejection, Response,
+    Rejection, Response, Setting, settings,
 };
 use crate::{
     Blob, Config, Error, ExtentId, Layout, ShardName, Store, WriteId, code, decode, encode,
@@ -30,6 +30,8 @@ enum Record {
     Begin,
     Bytes,
     Commit(String, Object),
+    /// The path and the document of a bucket's setting.
+    Setting(String, String),
 }
 
 type Sink<'s> = &'s mut dyn FnMut(&[u8]) -> io::Result<()>;
@@ -62,6 +64,9 @@ pub fn rescue(
 ) -> io::Result<Vec<String>> {
     for (bucket, time_ms) in index.buckets() {
         out(&encode(&Record::Bucket(bucket.clone(), *time_ms)))?;
+    }
+    for (path, document) in index.settings() {
+        out(&encode(&Record::Setting(path.to_owned(), document.to_owned())))?;
     }
     let mut lost = Vec::new();
     'files: for (path, object) in index.objects() {
@@ -107,6 +112,7 @@ impl Store {
         let index = index.as_ref();
         for Entry { key: bucket, time_ms, .. } in self.page(index, Query::Buckets).await? {
             out(&encode(&Record::Bucket(bucket.clone(), time_ms)))?;
+            self.export_settings(index, &bucket, out).await?;
             let mut listing =
                 Listing { bucket: bucket.clone(), limit: PAGE_MAX, ..Listing::default() };
             loop {
@@ -135,6 +141,26 @@ impl Store {
             Err(Error::Rejected(Rejection::NoSuchBucket)) => Ok(Vec::new()),
             other => Err(failed("the index", &other.err().unwrap_or_else(Error::unexpected))),
         }
+    }
+
+    async fn export_settings(
+        &self,
+        snapshot: Option<&Index>,
+        bucket: &str,
+        out: Sink<'_>,
+    ) -> io::Result<()> {
+        for setting in Setting::ALL {
+            let document = match snapshot {
+                Some(index) => index.setting(bucket, setting).map(str::to_owned),
+                None => {
+                    self.setting(bucket, setting).await.map_err(|it| failed("the index", &it))?
+                }
+            };
+            if let Some(document) = document {
+                out(&encode(&Record::Setting(setting.path(bucket), document)))?;
+            }
+        }
+        Ok(())
     }
 
     async fn export_file(
@@ -223,6 +249,7 @@ impl Restore {
         let extent_bytes = self.config.extent_bytes;
         match decode(&mut record).map_err(|error| io::Error::other(error.to_string()))? {
             Record::Bucket(name, time_ms) => self.apply(&Command::CreateBucket(name, time_ms))?,
+            Record::Setting(path, text) => self.apply(&settings::put_command(path, text))?,
             Record::Begin => {
                 (self.layouts, self.rest) = (Vec::new(), Vec::new());
                 self.write.number += 1;

@@ -15,7 +15,9 @@ use squall_node::Random;
 use squall_shards::index::{Command, Condition, Entry, Listing, Object, Query};
 use squall_shards::{Bytes, ShardError, ShardName, ShardRequest, unseal};
 
+use super::access::{Caller, FULL_ACCESS};
 use super::error::Error;
+use super::operation::Operation;
 use super::request::{Call, now_ms};
 use super::{Reply, Server, buckets, get};
 
@@ -26,29 +28,49 @@ const SAMPLE_BYTES: usize = 300_000;
 /// Maximum number of files on the page.
 const SHOWN_MAX: usize = 6;
 
-pub(super) async fn serve(server: &Server, call: &Call<'_>) -> Reply {
+/// Returns the caller and the operation. With the default credentials, no signature is needed.
+pub(super) fn identify<'s>(
+    server: &'s Server,
+    call: &Call<'_>,
+) -> Result<(Caller<'s>, Operation), Error> {
     let is_open = server.credentials.are_default;
-    if !is_open {
-        server.credentials.verify(call)?;
-    } else if call.header("origin").is_some() {
+    if is_open && call.header("origin").is_some() {
         return Err(Error::denied("Web pages may not use this route"));
     }
     server.credentials.check_host(call)?;
+    let caller =
+        if is_open { Caller::Key(&FULL_ACCESS) } else { server.credentials.verify(call)?.0 };
+    let operation = match (call.head.method.as_str(), call.key.as_str(), caller) {
+        ("GET", "status", _) => Operation::Status,
+        ("POST", "scrub", _) => Operation::Scrub,
+        _ if is_open => Operation::Demo,
+        (.., Caller::Anonymous) => return Err(Error::unsigned()),
+        (.., Caller::Key(_)) => return Err(Error::not_implemented("This operation")),
+    };
+    Ok((caller, operation))
+}
+
+pub(super) async fn report(server: &Server) -> Reply {
+    Ok(Json(status(server).await).into_response())
+}
+
+pub(super) async fn scrub(server: &Server) -> Reply {
+    // The caller compares later counts of passes with this one.
+    let before = report(server).await;
+    server.store.scrub();
+    before
+}
+
+/// Serves the routes of the cluster page.
+pub(super) async fn demo(server: &Server, call: &Call<'_>) -> Reply {
     let name = call.parameter("name").unwrap_or_default();
     let path = if name.contains('/') { name.to_owned() } else { format!("{DEMO_BUCKET}/{name}") };
     let result = match (call.head.method.as_str(), call.key.as_str()) {
-        ("GET", "status") => status(server).await,
-        ("POST", "scrub") => {
-            // The caller compares later counts of passes with this one.
-            let before = status(server).await;
-            server.store.scrub();
-            before
-        }
-        ("GET", "shards") if is_open => shards(server).await?,
-        ("POST", "upload") if is_open && !name.is_empty() => upload(server, path).await?,
-        ("POST", "download") if is_open => download(server, path).await?,
-        ("POST", "flip") if is_open => flip(server, path).await?,
-        ("POST", "wipe") if is_open => wipe(server).await,
+        ("GET", "shards") => shards(server).await?,
+        ("POST", "upload") if !name.is_empty() => upload(server, path).await?,
+        ("POST", "download") => download(server, path).await?,
+        ("POST", "flip") => flip(server, path).await?,
+        ("POST", "wipe") => wipe(server).await,
         _ => return Err(Error::not_implemented("This operation")),
     };
     Ok(Json(result).into_response())

@@ -1,5 +1,5 @@
-//! Authentication: Signature Version 4, in a header or in a presigned URL. Version 2 is accepted in
-//! presigned URLs only, because boto3 still generates those by default.
+//! Authentication: Signature Version 4, in a header, a presigned URL or a form. Version 2 is
+//! accepted in presigned URLs and forms only, because boto3 still generates those by default.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -13,29 +13,32 @@ use ring::hmac;
 use squall_cluster::Failure;
 use subtle::ConstantTimeEq;
 
+use super::access::{Caller, FULL_ACCESS};
 use super::error::Error;
+use super::form::Fields;
+use super::keys::{self, AccessKey};
 use super::request::{Call, SUBRESOURCES, now_ms};
 
 /// The access key and the secret of a member that listens only on loopback and has no others.
 pub(crate) const DEFAULT_CREDENTIALS: (&str, &str) = ("squall", "squall-secret");
-const SECRET_BYTES_MIN: usize = 16;
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 const SKEW_SECONDS_MAX: i64 = 15 * 60;
 const EXPIRES_SECONDS_MAX: i64 = 7 * 86_400;
 pub(super) const UNSIGNED: &str = "UNSIGNED-PAYLOAD";
 
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+pub(super) const RESERVED: &AsciiSet =
+    &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 pub(super) const RESERVED_IN_PATH: &AsciiSet = &RESERVED.remove(b'/');
 
-/// The secret of each access key.
+/// The access keys, by name.
 pub(crate) struct Credentials {
-    secrets: BTreeMap<String, String>,
+    keys: BTreeMap<String, AccessKey>,
     pub(super) are_default: bool,
 }
 
 impl std::fmt::Debug for Credentials {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_list().entries(self.secrets.keys()).finish()
+        f.debug_list().entries(self.keys.keys()).finish()
     }
 }
 
@@ -54,6 +57,11 @@ pub(super) struct Signed<'h> {
     /// The body's SHA-256, or the name of another mode.
     pub(super) payload: &'h str,
     pub(super) signer: Option<Signer>,
+}
+
+impl Signed<'_> {
+    /// The signature, if there is one, does not cover the body.
+    pub(super) const NOTHING: Self = Self { payload: UNSIGNED, signer: None };
 }
 
 pub(super) fn sha256(bytes: &[u8]) -> String {
@@ -99,24 +107,17 @@ impl Credentials {
                  credentials: pass --passwords with a file of ACCESS_KEY:SECRET lines"
             )));
         }
-        let default = lines.is_empty().then_some(Some(DEFAULT_CREDENTIALS));
-        let own = lines.iter().map(|line| {
-            let (key, secret) =
-                line.split_once(':').map(|(key, secret)| (key.trim(), secret.trim()))?;
-            (!key.is_empty() && secret.len() >= SECRET_BYTES_MIN).then_some((key, secret))
-        });
-        let secrets =
-            own.chain(default).map(|pair| pair.map(|(key, secret)| (key.into(), secret.into())));
-        let secrets = secrets.collect::<Option<_>>().ok_or_else(|| {
-            Failure::configuration(format!(
-                "--passwords: each line must be ACCESS_KEY:SECRET, with a secret of at least \
-                 {SECRET_BYTES_MIN} characters"
-            ))
-        })?;
-        Ok(Self { secrets, are_default: lines.is_empty() })
+        let (name, secret) = DEFAULT_CREDENTIALS;
+        let mut keys = keys::parse(lines)?;
+        if lines.is_empty() {
+            let key = AccessKey { secret: secret.to_owned(), grant: FULL_ACCESS.clone() };
+            keys.insert(name.to_owned(), key);
+        }
+        Ok(Self { keys, are_default: lines.is_empty() })
     }
 
-    pub(super) fn verify<'h>(&self, call: &Call<'h>) -> Result<Signed<'h>, Error> {
+    /// Returns the sender of a request. A wrong signature is an error, even for a public file.
+    pub(super) fn verify<'h>(&self, call: &Call<'h>) -> Result<(Caller<'_>, Signed<'h>), Error> {
         self.check_host(call)?;
         if let Some(header) = call.header("authorization") {
             let fields = header.strip_prefix(ALGORITHM);
@@ -142,13 +143,11 @@ impl Credentials {
                 call.header("x-amz-content-sha256").or((!has_body).then_some(EMPTY_SHA256));
             let payload =
                 payload.ok_or_else(|| Error::request("x-amz-content-sha256 is missing"))?;
-            return Ok(Signed {
-                payload,
-                signer: Some(self.verify_v4(call, fields, time, payload)?),
-            });
+            let (caller, signer) = self.verify_v4(call, fields, time, payload)?;
+            return Ok((caller, Signed { payload, signer: Some(signer) }));
         }
         let parameter = |name| call.parameter(name).unwrap_or_default();
-        if parameter("X-Amz-Algorithm") == ALGORITHM {
+        let caller = if parameter("X-Amz-Algorithm") == ALGORITHM {
             let (time, expires) =
                 (parameter("X-Amz-Date"), call.number("X-Amz-Expires")?.unwrap_or(0));
             if !(1..=EXPIRES_SECONDS_MAX).contains(&expires) {
@@ -162,13 +161,34 @@ impl Credentials {
             }
             let fields =
                 ["X-Amz-Credential", "X-Amz-SignedHeaders", "X-Amz-Signature"].map(parameter);
-            self.verify_v4(call, fields, time, UNSIGNED)?;
+            self.verify_v4(call, fields, time, UNSIGNED)?.0
         } else if call.parameter("AWSAccessKeyId").is_some() {
-            self.verify_v2(call)?;
+            self.verify_v2(call)?
         } else {
-            return Err(Error::denied("The request is not signed"));
+            Caller::Anonymous
+        };
+        Ok((caller, Signed::NOTHING))
+    }
+
+    /// Returns the signer of a form's policy.
+    pub(super) fn verify_form(&self, fields: &Fields) -> Result<Caller<'_>, Error> {
+        let field = |name: &str| {
+            let value = fields.get(name).map(String::as_str);
+            value.ok_or_else(|| Error::argument(format!("The form lacks the field {name}")))
+        };
+        if fields.contains_key("awsaccesskeyid") {
+            return self.check_v2(field("awsaccesskeyid")?, field("policy")?, field("signature")?);
+        } else if !fields.contains_key("policy") && !fields.contains_key("x-amz-signature") {
+            return Err(Error::unsigned());
+        } else if field("x-amz-algorithm")? != ALGORITHM {
+            return Err(Error::argument(format!("x-amz-algorithm must be {ALGORITHM}")));
         }
-        Ok(Signed { payload: UNSIGNED, signer: None })
+        let (credential, time) = (field("x-amz-credential")?, field("x-amz-date")?);
+        // Only the date's format matters, since the policy has its own expiration.
+        age_seconds(time)?;
+        let (caller, mut signer) = self.signer(credential, time, |why| Error::argument(why))?;
+        signer.check(field("policy")?, field("x-amz-signature")?)?;
+        Ok(caller)
     }
 
     /// With the default credentials, any web page could sign requests after rebinding its name.
@@ -181,10 +201,34 @@ impl Credentials {
         }
     }
 
-    fn secret(&self, access_key: &str) -> Result<&String, Error> {
-        self.secrets
+    fn key(&self, access_key: &str) -> Result<&AccessKey, Error> {
+        self.keys
             .get(access_key)
             .ok_or_else(|| Error::new(403, "InvalidAccessKeyId", "The access key is unknown"))
+    }
+
+    /// Derives the signing key of a credential. `malformed` creates the error for an invalid one.
+    fn signer(
+        &self,
+        credential: &str,
+        time: &str,
+        malformed: fn(&str) -> Error,
+    ) -> Result<(Caller<'_>, Signer), Error> {
+        let (access_key, scope) = credential.split_once('/').unwrap_or_default();
+        let [date, _region, "s3", "aws4_request"] = scope.split('/').collect::<Vec<_>>()[..] else {
+            return Err(malformed("The credential must be ACCESS_KEY/DATE/REGION/s3/aws4_request"));
+        };
+        if time.get(..8) != Some(date) {
+            return Err(malformed("The credential's date is not that of the request"));
+        }
+        let AccessKey { secret, grant } = self.key(access_key)?;
+        let key = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
+        let first = key(format!("AWS4{secret}").as_bytes());
+        let key = scope
+            .split('/')
+            .fold(first, |last, part| key(hmac::sign(&last, part.as_bytes()).as_ref()));
+        let signer = Signer { key, context: format!("{time}\n{scope}"), previous: String::new() };
+        Ok((Caller::Key(grant), signer))
     }
 
     fn verify_v4(
@@ -193,33 +237,21 @@ impl Credentials {
         [credential, names, signature]: [&str; 3],
         time: &str,
         payload: &str,
-    ) -> Result<Signer, Error> {
-        let (access_key, scope) = credential.split_once('/').unwrap_or_default();
-        let [date, _region, "s3", "aws4_request"] = scope.split('/').collect::<Vec<_>>()[..] else {
-            return Err(malformed("The credential must be ACCESS_KEY/DATE/REGION/s3/aws4_request"));
-        };
+    ) -> Result<(Caller<'_>, Signer), Error> {
+        let (caller, mut signer) = self.signer(credential, time, malformed)?;
         let is_signed = |name: &str| names.split(';').any(|signed| signed == name);
         let headers = call.head.headers.keys().map(|name| name.as_str());
         let mut needed =
             headers.filter(|name| name.starts_with("x-amz-") && *name != "x-amz-content-sha256");
-        if time.get(..8) != Some(date) {
-            return Err(malformed("The credential's date is not that of the request"));
-        } else if !is_signed("host") || !needed.all(is_signed) {
+        if !is_signed("host") || !needed.all(is_signed) {
             return Err(Error::denied("Host and all x-amz- headers must be signed"));
         }
-        let key = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
-        let first = key(format!("AWS4{}", self.secret(access_key)?).as_bytes());
-        let key = scope
-            .split('/')
-            .fold(first, |last, part| key(hmac::sign(&last, part.as_bytes()).as_ref()));
-        let mut signer =
-            Signer { key, context: format!("{time}\n{scope}"), previous: String::new() };
         let hash = sha256(&canonical_request(call, names, payload));
         signer.check(&format!("{ALGORITHM}\n{}\n{hash}", signer.context), signature)?;
-        Ok(signer)
+        Ok((caller, signer))
     }
 
-    fn verify_v2(&self, call: &Call<'_>) -> Result<(), Error> {
+    fn verify_v2(&self, call: &Call<'_>) -> Result<Caller<'_>, Error> {
         let parameter = |name| call.parameter(name).unwrap_or_default();
         if call.number("Expires")?.unwrap_or(0) < now_ms() / 1_000 {
             return Err(Error::denied("The URL has expired"));
@@ -253,14 +285,14 @@ impl Credentials {
                 value,
             ]);
         }
-        let key = hmac::Key::new(
-            hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
-            self.secret(parameter("AWSAccessKeyId"))?.as_bytes(),
-        );
-        check_equal(
-            &BASE64.encode(hmac::sign(&key, text.as_bytes()).as_ref()),
-            parameter("Signature"),
-        )
+        self.check_v2(parameter("AWSAccessKeyId"), &text, parameter("Signature"))
+    }
+
+    fn check_v2(&self, access_key: &str, text: &str, signature: &str) -> Result<Caller<'_>, Error> {
+        let AccessKey { secret, grant } = self.key(access_key)?;
+        let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret.as_bytes());
+        check_equal(&BASE64.encode(hmac::sign(&key, text.as_bytes()).as_ref()), signature)?;
+        Ok(Caller::Key(grant))
     }
 }
 

@@ -4,6 +4,7 @@ use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use squall_shards::index::{BUCKETS_MAX, Command, Entry, Listing, Query, Response};
 
+use super::access::Caller;
 use super::error::Error;
 use super::payload::Payload;
 use super::request::{Call, now_ms};
@@ -24,13 +25,14 @@ pub(super) async fn check(server: &Server, bucket: &str) -> Result<(), Error> {
 }
 
 /// Every bucket counts as being in any region, so `bucket-region` selects them all.
-pub(super) async fn list(server: &Server, call: &Call<'_>) -> Reply {
+pub(super) async fn list(server: &Server, call: &Call<'_>, caller: Caller<'_>) -> Reply {
     let [prefix, after] = ["prefix", "continuation-token"].map(|name| call.parameter(name));
     let limit = call.number("max-buckets")?.unwrap_or(BUCKETS_MAX);
     if !(1..=BUCKETS_MAX).contains(&limit) {
         return Err(Error::argument("max-buckets must be 1 to 10,000"));
     }
     let (mut found, _) = page(server, Query::Buckets).await?;
+    found.retain(|bucket| caller.may_read(&bucket.key));
     found.retain(|it| it.key.starts_with(prefix.unwrap_or_default()) && Some(&*it.key) > after);
     let next = (found.len() > limit).then(|| element("ContinuationToken", &found[limit - 1].key));
     let bucket = |it: Entry| {
@@ -43,13 +45,15 @@ pub(super) async fn list(server: &Server, call: &Call<'_>) -> Reply {
     Ok(fields.collect::<Xml>().response("ListAllMyBucketsResult"))
 }
 
-pub(super) async fn create(server: &Server, call: &Call<'_>, payload: Payload<'_>) -> Reply {
-    let (name, is_plain) =
-        (call.bucket.as_bytes(), |b: &u8| b.is_ascii_lowercase() || b.is_ascii_digit());
-    let is_valid = (3..=63).contains(&name.len())
+pub(super) fn is_valid_name(name: &str) -> bool {
+    let (name, is_plain) = (name.as_bytes(), |b: &u8| b.is_ascii_lowercase() || b.is_ascii_digit());
+    (3..=63).contains(&name.len())
         && name.iter().all(|b| is_plain(b) || b".-".contains(b))
-        && name.first().into_iter().chain(name.last()).all(is_plain);
-    if !is_valid {
+        && name.first().into_iter().chain(name.last()).all(is_plain)
+}
+
+pub(super) async fn create(server: &Server, call: &Call<'_>, payload: Payload<'_>) -> Reply {
+    if !is_valid_name(&call.bucket) {
         let rule = "A bucket's name has 3 to 63 lower-case letters, digits, dots and hyphens, and \
                     starts and ends with a letter or a digit";
         return Err(Error::new(400, "InvalidBucketName", rule));

@@ -1,5 +1,7 @@
 //! S3's errors.
 
+use std::fmt;
+
 use axum::http::StatusCode;
 use axum::response::Response;
 use squall_shards::index::Rejection;
@@ -30,6 +32,18 @@ impl Error {
         Self::new(403, "AccessDenied", message)
     }
 
+    pub(super) fn unsigned() -> Self {
+        Self::denied("The request is not signed")
+    }
+
+    pub(super) fn key_too_long() -> Self {
+        Self::new(400, "KeyTooLongError", "A key can have at most 1,024 bytes")
+    }
+
+    pub(super) fn timeout() -> Self {
+        Self::new(400, "RequestTimeout", "The body did not arrive in time")
+    }
+
     pub(super) fn not_implemented(what: &str) -> Self {
         Self::new(501, "NotImplemented", format!("{what} is not implemented"))
     }
@@ -53,6 +67,23 @@ impl Error {
         *response.status_mut() =
             StatusCode::from_u16(self.status).unwrap_or(StatusCode::BAD_REQUEST);
         response
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.code, self.message)
+    }
+}
+
+impl std::error::Error for Error {}
+
+/// Converts the error of a body. That of a form's file wraps an S3 error.
+impl From<axum::Error> for Error {
+    fn from(error: axum::Error) -> Self {
+        let first: &(dyn std::error::Error + 'static) = &error;
+        let mut causes = std::iter::successors(Some(first), |cause| cause.source());
+        causes.find_map(|cause| cause.downcast_ref().cloned()).unwrap_or_else(Self::incomplete)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Listings of a bucket's files, in both versions, and of its multipart uploads.
+//! Listings of a bucket's files, of their versions, and of its multipart uploads.
 
 use data_encoding::BASE64URL_NOPAD;
 use percent_encoding::utf8_percent_encode;
@@ -56,6 +56,16 @@ fn common(
     parts
 }
 
+fn file_fields(call: &Call<'_>, file: &Entry) -> [Xml; 5] {
+    [
+        key(call, "Key", &file.key),
+        xml::time("LastModified", file.time_ms),
+        xml::etag(&file.etag),
+        element("Size", file.number),
+        element("StorageClass", "STANDARD"),
+    ]
+}
+
 pub(super) async fn objects(server: &Server, call: &Call<'_>) -> Reply {
     let (is_v2, token) =
         (call.parameter("list-type") == Some("2"), call.parameter("continuation-token"));
@@ -91,20 +101,42 @@ pub(super) async fn objects(server: &Server, call: &Call<'_>) -> Reply {
     }
     let has_owner = !is_v2 || call.parameter("fetch-owner") == Some("true");
     parts.extend(common(call, &page, &|file| {
-        let fields = [
-            key(call, "Key", &file.key),
-            xml::time("LastModified", file.time_ms),
-            xml::etag(&file.etag),
-            element("Size", file.number),
-            element("StorageClass", "STANDARD"),
-        ];
-        fields
+        file_fields(call, file)
             .into_iter()
             .chain(has_owner.then(|| xml::owner("Owner")))
             .collect::<Xml>()
             .within("Contents")
     }));
     Ok(Xml::from_iter(parts).response("ListBucketResult"))
+}
+
+/// No bucket has versioning, so every file has one version, whose ID is `null`.
+pub(super) async fn versions(server: &Server, call: &Call<'_>) -> Reply {
+    let [after, version] =
+        ["key-marker", "version-id-marker"].map(|name| call.parameter(name).unwrap_or_default());
+    if !version.is_empty() && (version != "null" || after.is_empty()) {
+        return Err(Error::argument("version-id-marker must be null, and needs a key-marker"));
+    }
+    let listing = listing(call, after.to_owned(), "max-keys")?;
+    let mut parts = vec![
+        element("Name", &call.bucket),
+        element("MaxKeys", listing.limit),
+        key(call, "KeyMarker", after),
+        element("VersionIdMarker", version),
+    ];
+    let page = page(server, Query::List(listing)).await?;
+    if let Some(last) = page.0.last().filter(|_| page.1) {
+        parts.extend([
+            key(call, "NextKeyMarker", &last.key),
+            element("NextVersionIdMarker", "null"),
+        ]);
+    }
+    parts.extend(common(call, &page, &|file| {
+        let version =
+            [element("VersionId", "null"), element("IsLatest", true), xml::owner("Owner")];
+        file_fields(call, file).into_iter().chain(version).collect::<Xml>().within("Version")
+    }));
+    Ok(Xml::from_iter(parts).response("ListVersionsResult"))
 }
 
 pub(super) async fn uploads(server: &Server, call: &Call<'_>) -> Reply {

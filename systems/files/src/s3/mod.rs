@@ -1,17 +1,26 @@
-//! The S3 API: authenticates each request, and dispatches it by its method, path and query.
+//! The S3 API: authenticates each request, identifies its operation, authorizes it and runs it.
 
+mod access;
 mod admin;
 mod auth;
+mod bucket_policy;
 mod buckets;
 mod checksum;
 mod chunked;
+mod cors;
 mod error;
+mod form;
 mod get;
+mod json;
+mod keys;
+mod lifecycle;
 mod listing;
 mod multipart;
+mod operation;
 mod payload;
 mod put;
 mod request;
+mod settings;
 mod streaming;
 mod verification;
 mod xml;
@@ -21,17 +30,26 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::http::header::AUTHORIZATION;
+use axum::http::Method;
+use axum::http::header::{AUTHORIZATION, VARY};
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, join};
 use squall_shards::Store;
+use squall_tcp::Handle;
 use tokio::sync::Semaphore;
 use tower_service::Service;
 
+use self::access::Caller;
+use self::auth::Signed;
 pub(crate) use self::auth::{Credentials, DEFAULT_CREDENTIALS};
 use self::error::Error;
+pub(crate) use self::lifecycle::Lifecycle;
+use self::operation::Operation;
 use self::payload::Payload;
 use self::request::Call;
+pub(crate) use self::request::now_ms;
 use crate::disk::Disk;
 use crate::supervisor::Facts;
 
@@ -46,6 +64,7 @@ pub(crate) struct Server {
     store: Arc<Store>,
     disk: Arc<Disk>,
     facts: Arc<Facts>,
+    handle: Handle,
     credentials: Credentials,
     /// The names of all members.
     members: Vec<String>,
@@ -61,20 +80,23 @@ impl Server {
         store: Arc<Store>,
         disk: Arc<Disk>,
         facts: Arc<Facts>,
+        handle: Handle,
         credentials: Credentials,
         members: Vec<String>,
     ) -> Self {
         let (uploads, downloads) =
             (Semaphore::new(TRANSFERS_MAX), Arc::new(Semaphore::new(TRANSFERS_MAX)));
         let open_uploads = Semaphore::new(OPEN_UPLOADS_MAX);
-        Self { store, disk, facts, credentials, members, uploads, open_uploads, downloads }
+        Self { store, disk, facts, handle, credentials, members, uploads, open_uploads, downloads }
     }
 }
 
-/// Returns whether a request is for a health check. One for a bucket of the same name is signed.
+/// Returns whether a request is for a health check. One for a bucket of the same name is signed,
+/// or is a form or a preflight.
 fn is_health_check(request: &Request) -> bool {
     let query = request.uri().query().unwrap_or_default();
     matches!(request.uri().path(), "/healthz" | "/readyz")
+        && !matches!(*request.method(), Method::POST | Method::OPTIONS)
         && !request.headers().contains_key(AUTHORIZATION)
         && !query.contains("Signature=")
 }
@@ -85,7 +107,14 @@ pub(crate) fn router(server: Server, health: Router) -> Router {
             return health.clone().call(request).await.into_response();
         }
         let (head, body) = request.into_parts();
-        serve(&server, &head, body).await.unwrap_or_else(|error| error.response(head.uri.path()))
+        let (reply, cors_headers) = match head.method {
+            Method::OPTIONS => (cors::preflight(&server, &head).await, None),
+            _ => join(serve(&server, &head, body), cors::response_headers(&server, &head)).await,
+        };
+        let mut response = reply.unwrap_or_else(|error| error.response(head.uri.path()));
+        response.headers_mut().extend(cors_headers.unwrap_or_default());
+        response.headers_mut().insert(VARY, cors::VARY);
+        response
     };
     Router::new().fallback(handle).with_state(Arc::new(server))
 }
@@ -93,49 +122,56 @@ pub(crate) fn router(server: Server, health: Router) -> Router {
 async fn serve(server: &Server, head: &Parts, body: Body) -> Reply {
     let call = &Call::parse(head)?;
     if call.bucket == admin::BUCKET {
-        return admin::serve(server, call).await;
+        let (caller, operation) = admin::identify(server, call)?;
+        let payload = Payload::new(call, Signed::NOTHING, body)?;
+        return execute(server, caller, operation, call, payload).await;
+    } else if form::is_form(call) {
+        return form::upload(server, call, body).await;
     }
-    let payload = Payload::new(call, server.credentials.verify(call)?, body)?;
-    let is_copy = call.option("x-amz-copy-source").is_some();
-    let resource = call.subresource()?;
-    if call.key.is_empty() {
-        return serve_bucket(server, call, (head.method.as_str(), resource), payload).await;
-    }
-    match (head.method.as_str(), resource) {
-        ("GET" | "HEAD", "") => get::object(server, call).await,
-        ("GET", "tagging") => get::tags(server, call).await,
-        ("PUT", "") if call.parameter("partNumber").is_some() => {
-            Err(Error::argument("partNumber needs an uploadId"))
-        }
-        ("PUT", "") if is_copy => put::copy(server, call).await,
-        ("PUT", "") => put::object(server, call, payload).await,
-        ("DELETE", "") => put::delete(server, call).await,
-        ("POST", "uploads") => multipart::begin(server, call).await,
-        ("PUT", "uploadId") => multipart::put_part(server, call, payload).await,
-        ("GET", "uploadId") => multipart::list_parts(server, call).await,
-        ("POST", "uploadId") => multipart::complete(server, call, payload).await,
-        ("DELETE", "uploadId") => multipart::abort(server, call).await,
-        _ => Err(Error::not_implemented("This operation")),
-    }
+    let (caller, signed) = server.credentials.verify(call)?;
+    let operation = match caller {
+        Caller::Anonymous => Operation::of_anonymous(call)?,
+        Caller::Key(_) => Operation::of(call)?,
+    };
+    execute(server, caller, operation, call, Payload::new(call, signed, body)?).await
 }
 
-/// Serves a request that names no key.
-async fn serve_bucket(
+/// Runs an operation if the caller may. No other function calls the operations' handlers.
+async fn execute(
     server: &Server,
+    caller: Caller<'_>,
+    operation: Operation,
     call: &Call<'_>,
-    (method, resource): (&str, &str),
     payload: Payload<'_>,
 ) -> Reply {
-    match (method, call.bucket.is_empty(), resource) {
-        ("GET", true, "") => buckets::list(server, call).await,
-        ("PUT", false, "") => buckets::create(server, call, payload).await,
-        ("DELETE", false, "") => buckets::delete(server, call).await,
-        ("HEAD", false, "") | ("GET", false, "location" | "versioning") => {
-            buckets::describe(server, call, resource).await
-        }
-        ("GET", false, "") => listing::objects(server, call).await,
-        ("GET", false, "uploads") => listing::uploads(server, call).await,
-        ("POST", false, "delete") => put::delete_many(server, call, payload).await,
-        _ => Err(Error::not_implemented("This operation")),
-    }
+    access::authorize(server, caller, operation, call).await?;
+    // Boxing keeps the state of all the handlers out of this function's future.
+    let reply: BoxFuture<'_, Reply> = match operation {
+        Operation::ListBuckets => buckets::list(server, call, caller).boxed(),
+        Operation::CreateBucket => buckets::create(server, call, payload).boxed(),
+        Operation::DeleteBucket => buckets::delete(server, call).boxed(),
+        Operation::DescribeBucket(resource) => buckets::describe(server, call, resource).boxed(),
+        Operation::GetSetting(setting) => setting.get(server, call).boxed(),
+        Operation::PutSetting(setting) => setting.put(server, call, payload).boxed(),
+        Operation::DeleteSetting(setting) => setting.delete(server, call).boxed(),
+        Operation::ListObjects => listing::objects(server, call).boxed(),
+        Operation::ListObjectVersions => listing::versions(server, call).boxed(),
+        Operation::ListMultipartUploads => listing::uploads(server, call).boxed(),
+        Operation::DeleteObjects => put::delete_many(server, call, payload).boxed(),
+        Operation::GetObject => get::object(server, call).boxed(),
+        Operation::GetObjectTagging => get::tags(server, call).boxed(),
+        Operation::PutObject => put::object(server, call, payload).boxed(),
+        Operation::CopyObject => put::copy(server, call).boxed(),
+        Operation::DeleteObject => put::delete(server, call).boxed(),
+        Operation::CreateMultipartUpload => multipart::begin(server, call).boxed(),
+        Operation::UploadPart => multipart::put_part(server, call, Some(payload)).boxed(),
+        Operation::UploadPartCopy => multipart::put_part(server, call, None).boxed(),
+        Operation::ListParts => multipart::list_parts(server, call).boxed(),
+        Operation::CompleteMultipartUpload => multipart::complete(server, call, payload).boxed(),
+        Operation::AbortMultipartUpload => multipart::abort(server, call).boxed(),
+        Operation::Status => admin::report(server).boxed(),
+        Operation::Scrub => admin::scrub(server).boxed(),
+        Operation::Demo => admin::demo(server, call).boxed(),
+    };
+    reply.await
 }

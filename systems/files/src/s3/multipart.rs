@@ -22,7 +22,7 @@ const ID_PREFIX: &str = "upload-";
 
 /// Returns an upload's id. Older members accept only the number itself.
 pub(super) fn format_id(server: &Server, number: u64) -> String {
-    let prefix = if server.facts.is_upgraded.load(Relaxed) { ID_PREFIX } else { "" };
+    let prefix = if server.facts.has_prefixed_ids.load(Relaxed) { ID_PREFIX } else { "" };
     format!("{prefix}{number}")
 }
 
@@ -59,10 +59,18 @@ pub(super) async fn begin(server: &Server, call: &Call<'_>) -> Reply {
         .response("InitiateMultipartUploadResult"))
 }
 
-pub(super) async fn put_part(server: &Server, call: &Call<'_>, payload: Payload<'_>) -> Reply {
+/// Stores a part. Without a payload, it is copied from the request's source.
+pub(super) async fn put_part(
+    server: &Server,
+    call: &Call<'_>,
+    payload: Option<Payload<'_>>,
+) -> Reply {
     let (upload, number, modified_ms) =
         (upload(call)?, part_number(call.parameter("partNumber"))?, now_ms());
-    let (written, etag, response) = if call.option("x-amz-copy-source").is_some() {
+    let (written, etag, response) = if let Some(payload) = payload {
+        let (written, verified) = put::receive(server, call, payload).await?;
+        (written, verified.etag.clone(), verified.response())
+    } else {
         let source = put::source(server, call).await?;
         let range = match call.option("x-amz-copy-source-range") {
             None => 0..source.0.size(),
@@ -77,9 +85,6 @@ pub(super) async fn put_part(server: &Server, call: &Call<'_>, payload: Payload<
         let (written, etag) = put::duplicate(server, source, range).await?;
         let result = Xml::from_iter([xml::etag(&etag), xml::time("LastModified", modified_ms)]);
         (written, etag, result.response("CopyPartResult"))
-    } else {
-        let (written, verified) = put::receive(server, call, payload).await?;
-        (written, verified.etag.clone(), verified.response())
     };
     let content = written.content(Object { etag, modified_ms, ..Object::default() });
     server.store.change(Command::PutPart(upload, number, content)).await?;

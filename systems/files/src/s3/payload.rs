@@ -139,11 +139,8 @@ impl<'h> Payload<'h> {
         while self.buffer.len() < size
             && let Some(body) = &mut self.body
         {
-            let frame = timeout(PAUSE_MAX, body.frame()).await;
-            let frame = frame.map_err(|_| {
-                Error::new(400, "RequestTimeout", "The body did not arrive in time")
-            })?;
-            match (frame.transpose().map_err(|_| Error::incomplete())?, &mut self.decoder) {
+            let frame = timeout(PAUSE_MAX, body.frame()).await.map_err(|_| Error::timeout())?;
+            match (frame.transpose()?, &mut self.decoder) {
                 (None, _) => self.body = None,
                 (Some(frame), None) => {
                     self.buffer.extend_from_slice(&frame.into_data().unwrap_or_default());
@@ -195,13 +192,21 @@ impl<'h> Payload<'h> {
     }
 
     /// Returns a whole, verified body of XML.
-    pub(super) async fn text(mut self) -> Result<String, Error> {
-        let too_long = || Error::new(400, "MaxMessageLengthExceeded", "XML can have at most 2 MiB");
-        if self.length.is_some_and(|length| length > XML_BYTES_MAX as u64) {
+    pub(super) async fn text(self) -> Result<String, Error> {
+        self.text_up_to(XML_BYTES_MAX).await
+    }
+
+    /// Returns a whole, verified body of text that has at most `bytes_max` bytes.
+    pub(super) async fn text_up_to(mut self, bytes_max: usize) -> Result<String, Error> {
+        let too_long = || {
+            let text = format!("The body can have at most {} KiB", bytes_max >> 10);
+            Error::new(400, "MaxMessageLengthExceeded", text)
+        };
+        if self.length.is_some_and(|length| length > bytes_max as u64) {
             return Err(too_long());
         }
-        let bytes = self.next(XML_BYTES_MAX + 1).await?.unwrap_or_default();
-        if bytes.len() > XML_BYTES_MAX {
+        let bytes = self.next(bytes_max + 1).await?.unwrap_or_default();
+        if bytes.len() > bytes_max {
             return Err(too_long());
         }
         self.finish()?;

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::error::Error;
 use super::get::{self, Found};
 use super::payload::{Payload, Verified};
-use super::request::{Call, decode, now_ms};
+use super::request::{Call, now_ms};
 use super::xml::{self, Xml, element};
 use super::{Reply, Server, buckets};
 
@@ -113,13 +113,8 @@ pub(super) async fn object(server: &Server, call: &Call<'_>, payload: Payload<'_
 
 /// Returns the source of a copy, if it meets the request's conditions.
 pub(super) async fn source(server: &Server, call: &Call<'_>) -> Result<Found, Error> {
-    let source = call.option("x-amz-copy-source").unwrap_or_default();
-    let source = source.strip_suffix("?versionId=null").unwrap_or(source);
-    if source.contains("?versionId=") {
-        return Err(Error::not_implemented("Versioning"));
-    }
-    let source = decode(source)?;
-    let found = get::find(server, source.strip_prefix('/').unwrap_or(&source).to_owned()).await?;
+    let (bucket, key) = call.copy_source()?;
+    let found = get::find(server, format!("{bucket}/{key}")).await?;
     match get::is_unmodified(call, "x-amz-copy-source-", &found.0)? {
         true => Err(Rejection::PreconditionFailed.into()),
         false => Ok(found),

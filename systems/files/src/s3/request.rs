@@ -26,13 +26,23 @@ pub(super) const STORED_HEADERS: [&str; 6] = [
     "expires",
 ];
 /// The parameters that select an operation.
-pub(super) const SUBRESOURCES: [&str; 6] =
-    ["delete", "location", "tagging", "uploadId", "uploads", "versioning"];
+pub(super) const SUBRESOURCES: [&str; 10] = [
+    "cors",
+    "delete",
+    "lifecycle",
+    "location",
+    "policy",
+    "tagging",
+    "uploadId",
+    "uploads",
+    "versioning",
+    "versions",
+];
 /// The other known parameters. An unknown one may select an operation that is not implemented.
 const PARAMETERS: &str = "AWSAccessKeyId Expires Signature bucket-region continuation-token \
     delimiter encoding-type fetch-owner key-marker list-type marker max-buckets max-keys \
     max-parts max-uploads part-number-marker partNumber prefix start-after upload-id-marker x-id \
-    content-type content-md5";
+    version-id-marker content-type content-md5";
 /// Prefixes of headers whose features are not implemented, and must not be ignored silently.
 const UNSUPPORTED_HEADERS: [&str; 7] = [
     "x-amz-server-side-encryption",
@@ -54,7 +64,7 @@ pub(super) struct Call<'h> {
     pub(super) query: Vec<(String, String)>,
 }
 
-pub(super) fn now_ms() -> u64 {
+pub(crate) fn now_ms() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
 }
@@ -74,7 +84,7 @@ impl<'h> Call<'h> {
         let rest = decoded.strip_prefix('/').unwrap_or_default();
         let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
         if key.len() > KEY_BYTES_MAX {
-            return Err(Error::new(400, "KeyTooLongError", "A key can have at most 1,024 bytes"));
+            return Err(Error::key_too_long());
         }
         let query = form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
         let query: Vec<(String, String)> = query.into_owned().collect();
@@ -113,9 +123,27 @@ impl<'h> Call<'h> {
         number.map_err(|_| Error::argument(format!("{name} is not a valid number")))
     }
 
-    /// Returns the parameter that selects the operation, or an empty string. Fails if the request
-    /// asks for a feature that is not implemented.
-    pub(super) fn subresource(&self) -> Result<&'static str, Error> {
+    /// Returns the bucket and the key of a copy's source.
+    pub(super) fn copy_source(&self) -> Result<(String, String), Error> {
+        let source = self.option("x-amz-copy-source").unwrap_or_default();
+        let source = source.strip_suffix("?versionId=null").unwrap_or(source);
+        if source.contains("?versionId=") {
+            return Err(Error::not_implemented("Versioning"));
+        }
+        let source = decode(source)?;
+        let parts = source.strip_prefix('/').unwrap_or(&source).split_once('/');
+        let (bucket, key) =
+            parts.ok_or_else(|| Error::argument("x-amz-copy-source must be BUCKET/KEY"))?;
+        Ok((bucket.to_owned(), key.to_owned()))
+    }
+
+    /// Returns the parameter that selects the operation, or an empty string.
+    pub(super) fn subresource(&self) -> &'static str {
+        SUBRESOURCES.into_iter().find(|name| self.parameter(name).is_some()).unwrap_or_default()
+    }
+
+    /// Fails if the request asks for a feature that is not implemented.
+    pub(super) fn check_supported(&self) -> Result<(), Error> {
         for (name, value) in &self.query {
             let lower = name.to_ascii_lowercase();
             let is_known =
@@ -141,7 +169,7 @@ impl<'h> Call<'h> {
                 return Err(Error::not_implemented(&format!("The header {name}")));
             }
         }
-        Ok(SUBRESOURCES.into_iter().find(|name| self.parameter(name).is_some()).unwrap_or_default())
+        Ok(())
     }
 
     pub(super) fn condition(&self) -> Result<Condition, Error> {

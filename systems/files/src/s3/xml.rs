@@ -82,7 +82,11 @@ pub(super) fn parse<'t>(text: &'t str, root: &str) -> Result<Document<'t>, Error
     // The parser is recursive, and no S3 document is deeper than this.
     const DEPTH_MAX: usize = 16;
     let mut depth = 0_usize;
-    for tag in text.split('<').skip(1) {
+    for (at, tag) in text.split('<').skip(1).enumerate() {
+        // End tags inside a processing instruction would hide the real depth.
+        if at > 0 && tag.starts_with('?') {
+            return Err(malformed("it has a processing instruction"));
+        }
         let is_empty = tag
             .split('>')
             .next()
@@ -108,6 +112,41 @@ pub(super) fn children<'a, 't>(
     name: &'a str,
 ) -> impl Iterator<Item = Node<'a, 't>> {
     node.children().filter(move |child| child.has_tag_name(name))
+}
+
+/// Fails unless `node` contains only the named elements, and those in `single` at most once.
+pub(super) fn check_children(
+    node: Node<'_, '_>,
+    single: &[&str],
+    repeated: &[&str],
+) -> Result<(), Error> {
+    let parent = node.tag_name().name();
+    for child in node.children() {
+        let name = child.tag_name().name();
+        if child.is_text() {
+            if child.text().is_some_and(|text| !text.trim().is_empty()) {
+                return Err(malformed(format_args!("unexpected text in {parent}")));
+            }
+        } else if !repeated.contains(&name)
+            && (!single.contains(&name) || children(node, name).count() > 1)
+        {
+            return Err(malformed(format_args!("unexpected {name} in {parent}")));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the text of an element that must not contain others.
+pub(super) fn leaf<'a>(node: Node<'a, '_>) -> Result<&'a str, Error> {
+    match node.children().all(|child| child.is_text()) {
+        true => Ok(node.text().unwrap_or_default()),
+        false => Err(malformed(format_args!("{} must be text", node.tag_name().name()))),
+    }
+}
+
+/// Returns the [`leaf`] text of a child, if it exists.
+pub(super) fn value<'a>(node: Node<'a, '_>, name: &'a str) -> Result<Option<&'a str>, Error> {
+    children(node, name).next().map(leaf).transpose()
 }
 
 pub(super) fn text<'a>(node: Node<'a, '_>, name: &'a str) -> Option<&'a str> {

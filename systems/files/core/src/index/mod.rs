@@ -5,6 +5,7 @@
 
 mod commands;
 mod queries;
+pub(crate) mod settings;
 mod snapshot;
 mod types;
 
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use squall_node::{Form, Refusal, View, Wire, WireError, code, mix};
 use squall_replica::{Applied, Ask, Service, Source, State, Table};
 
+pub use self::settings::{SETTINGS_LEVEL, Setting};
 pub use self::types::{
     Command, Condition, Content, Entry, Listing, MultipartUpload, Object, Query, Rejection,
     Request, Response, Writer,
@@ -35,13 +37,15 @@ const ROW_BYTES: usize = 200;
 pub struct Index {
     /// When each bucket was created.
     buckets: Table<String, u64>,
+    /// The documents of the buckets' settings, by their paths.
+    settings: Table<String, Arc<str>>,
     objects: Table<Arc<str>, Arc<Object>>,
     /// Multipart uploads by path and id, and their parts by that id and their number.
     uploads: Table<(String, u64), Arc<MultipartUpload>>,
     parts: Table<(u64, u16), Arc<Object>>,
     extents: Table<ExtentId, Layout>,
     writers: Table<u8, Writer>,
-    /// The size of all paths and headers.
+    /// The size of all paths, headers and settings.
     text_bytes: usize,
     /// The log index of the last command.
     applied: u64,

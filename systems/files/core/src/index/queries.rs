@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::commands::extents_of;
+use super::settings::is_setting;
 use super::{Entry, Index, Listing, Object, PAGE_MAX, Query, Rejection, Response};
 use crate::{ExtentId, Layout, ShardName};
 
@@ -29,6 +30,7 @@ impl Index {
                 };
                 Response::Page(self.buckets.iter().map(entry).collect(), false)
             }
+            Query::Object(path) if is_setting(path) => self.answer_setting(path)?,
             Query::Object(path) => {
                 self.check_bucket(path)?;
                 let (_, object) = self.objects.get(path.as_str()).ok_or(Rejection::NoSuchKey)?;

@@ -23,6 +23,7 @@ enum Row {
     Extent(ExtentId, Layout),
     Writer(u8, Writer),
     End(u64),
+    Setting(String, String),
 }
 
 fn row<K, V>(table: &Table<K, V>, at: u64, make: fn(&K, &V) -> Row) -> Option<(Row, u64)> {
@@ -44,6 +45,7 @@ impl Index {
             3 => row(&self.parts, at, |key, part| Row::Part(*key, Object::clone(part))),
             4 => row(&self.extents, at, |id, layout| Row::Extent(*id, layout.clone())),
             5 => row(&self.writers, at, |member, writer| Row::Writer(*member, writer.clone())),
+            6 => row(&self.settings, at, |path, it| Row::Setting(path.clone(), (**it).into())),
             _ => Some((Row::End(self.applied), 0)),
         };
         let Some((row, next)) = found else { return Some((table + 1) << TABLE_SHIFT) };
@@ -65,6 +67,7 @@ impl Index {
             Row::Part(key, part) => drop(self.parts.insert(key, Arc::new(part))),
             Row::Extent(id, layout) => drop(self.extents.insert(id, layout)),
             Row::Writer(member, writer) => drop(self.writers.insert(member, writer)),
+            Row::Setting(path, document) => self.set_setting(&path, Some(&document)),
             Row::End(applied) => {
                 self.applied = applied;
                 return Ok(false);

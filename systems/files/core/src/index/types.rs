@@ -87,9 +87,9 @@ pub enum Command {
     CreateBucket(String, u64),
     /// Deletes an empty bucket.
     DeleteBucket(String),
-    /// Sets the file at a path.
+    /// Sets the file, or the [`Setting`](super::Setting), at a path.
     Put(String, Content, Condition),
-    /// Deletes these keys of a bucket.
+    /// Deletes these keys of a bucket. Without keys, deletes the setting at a path.
     Delete(String, Vec<String>, Condition),
     /// Begins a multipart upload, and returns its id as a [`Response::Number`].
     BeginUpload(String, MultipartUpload),
@@ -113,7 +113,7 @@ pub enum Command {
 pub enum Query {
     /// All buckets, as the entries of a [`Response::Page`].
     Buckets,
-    /// The file at a path, as a [`Response::Object`].
+    /// The file or the setting at a path, as a [`Response::Object`].
     Object(String),
     /// A page of a bucket's keys.
     List(Listing),

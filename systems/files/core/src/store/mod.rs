@@ -6,6 +6,7 @@ mod garbage;
 mod redundancy;
 mod removal;
 mod reports;
+mod settings;
 mod upkeep;
 mod upload;
 
