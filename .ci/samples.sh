@@ -23,13 +23,14 @@ step_page_sample() {
   cd tests/browser
   SQUALL_BIN=$squall npm run test:sample | tee "$scratch/page.log" | grep -v 'does not match'
   # A pattern that matches no test would otherwise pass.
-  grep -q ' pass 5$' "$scratch/page.log"
+  grep -q ' pass 6$' "$scratch/page.log"
 }
 
 step_client_sample() {
   named_tests \
     chat::third_party_clients_can_chat_through_any_member \
     files::boto3_works_over_http \
+    files::every_operation_respects_every_kind_of_key \
     others::jayson_calls_our_server \
     queue::beanstalkd_clients_see_the_same_tasks \
     queue::redis_clients_authenticate_over_tls \

@@ -55,6 +55,30 @@ fn kills_a_wiped_disk_and_corruption_lose_nothing() {
     run_script("s3_faults.py", &[SQUALL, &rounds(5).to_string()], ("", ""));
 }
 
+#[test]
+#[ignore = "needs boto3"]
+fn every_operation_respects_every_kind_of_key() {
+    run_script("s3_access.py", &[SQUALL], ("", ""));
+}
+
+#[test]
+#[ignore = "needs boto3"]
+fn forms_store_a_file_only_if_they_match_their_policy() {
+    run_script("s3_forms.py", &[SQUALL], ("", ""));
+}
+
+#[test]
+#[ignore = "needs boto3"]
+fn bucket_settings_are_validated_enforced_and_durable() {
+    run_script("s3_settings.py", &[SQUALL], ("", ""));
+}
+
+#[test]
+#[ignore = "needs boto3 and libfaketime"]
+fn abandoned_multipart_uploads_expire() {
+    run_script("s3_expiry.py", &[SQUALL], ("", ""));
+}
+
 /// Uses the routes of the cluster page, which need no S3 client.
 #[test]
 fn a_file_outlives_the_member_that_received_it() {
