@@ -4,16 +4,21 @@
 #![allow(clippy::disallowed_methods, reason = "a test waits, but not for ever")]
 
 mod collections;
+mod comparison;
 mod connection;
+mod grammar;
 mod group;
 mod ports;
 mod redis_server;
 mod scripts;
+mod stream_rules;
 
 mod backup;
 mod blocking;
+mod databases;
 mod differential;
 mod large_collections;
 mod old_formats;
 mod outdated_files;
 mod publishing;
+mod streams;
