@@ -12,7 +12,7 @@ use mlua::{
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
 use super::cache::sha1_hex;
-use super::{Commands, Job, Outcome, json, replies};
+use super::{Commands, Job, Outcome, json, msgpack, replies, structs};
 
 /// A script is stopped after this many instructions, which are counted in steps.
 const INSTRUCTIONS_MAX: u32 = 5_000_000;
@@ -130,6 +130,8 @@ fn host(lua: &Lua, run: &Rc<Run>) -> Result<Table> {
     host.raw_set("describe", lua.create_function(|_, error: Value| Ok(describe(&error)))?)?;
     host.raw_set("sha1hex", lua.create_function(sha1hex)?)?;
     host.raw_set("cjson", json::library(lua)?)?;
+    host.raw_set("cmsgpack", msgpack::library(lua)?)?;
+    host.raw_set("struct", structs::library(lua)?)?;
     host.raw_set("bit", bit(lua)?)?;
     Ok(host)
 }

@@ -4,12 +4,15 @@
 //! and its reply as one entry. Limits on instructions and memory apply inside the interpreter,
 //! which runs in a [separate process](isolate) so that it can be stopped inside a library function.
 
+mod arguments;
 mod background;
 mod cache;
 mod json;
 mod locks;
 mod lua;
+mod msgpack;
 mod replies;
+mod structs;
 mod worker;
 
 pub(crate) use self::background::in_background;

@@ -112,6 +112,7 @@ for name in ([[assert error getmetatable ipairs next pairs rawequal rawget selec
 end
 for name, library in pairs({
   redis = redis, string = string, table = table, math = math, cjson = host.cjson, bit = host.bit,
+  cmsgpack = host.cmsgpack, struct = host.struct,
 }) do
   globals[name] = readonly(library)
 end

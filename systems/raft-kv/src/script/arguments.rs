@@ -1,0 +1,82 @@
+//! Arguments and errors of library functions, with the conversions and messages of Lua's C API.
+
+use mlua::debug::Debug;
+use mlua::{Error, Function, IntoLuaMulti, Lua, LuaString, MultiValue, Result, Value};
+
+/// Maximum size of a packed string. A larger one is an error.
+pub(super) const BYTES_MAX: usize = 32 << 20;
+/// Maximum number of values that one call unpacks, just below the size of Lua's stack. More are an
+/// error.
+pub(super) const RESULTS_MAX: usize = 7_900;
+
+/// 2^63, the first number that does not fit in an `i64`.
+pub(super) const INTEGER_END: f64 = -(i64::MIN as f64);
+
+/// Converts a number as C does on x86-64, where one that is out of range becomes `i64::MIN`.
+#[expect(clippy::cast_possible_truncation, reason = "the range is checked")]
+pub(super) fn truncate(number: f64) -> i64 {
+    if number < INTEGER_END { number as i64 } else { i64::MIN }
+}
+
+/// One call of a library function. Positions of arguments start at 1.
+pub(super) struct Call<'l> {
+    pub(super) lua: &'l Lua,
+    pub(super) arguments: MultiValue,
+}
+
+/// Makes a Lua function from its implementation.
+pub(super) fn function<R: IntoLuaMulti + 'static>(
+    lua: &Lua,
+    body: fn(&Call<'_>) -> Result<R>,
+) -> Result<Function> {
+    lua.create_function(move |lua, arguments| body(&Call { lua, arguments }))
+}
+
+impl Call<'_> {
+    /// Returns a string argument. A number is converted.
+    pub(super) fn string(&self, position: usize) -> Result<LuaString> {
+        let text = self.lua.coerce_string(self.get(position).cloned().unwrap_or_default())?;
+        text.ok_or_else(|| self.wrong_type(position, "string"))
+    }
+
+    /// Returns a numeric argument. A string is converted.
+    pub(super) fn number(&self, position: usize) -> Result<f64> {
+        let number = self.lua.coerce_number(self.get(position).cloned().unwrap_or_default())?;
+        number.ok_or_else(|| self.wrong_type(position, "number"))
+    }
+
+    pub(super) fn integer_or(&self, position: usize, default: i64) -> Result<i64> {
+        match self.get(position) {
+            None | Some(Value::Nil) => Ok(default),
+            Some(_) => self.number(position).map(truncate),
+        }
+    }
+
+    /// Returns an error that starts with the caller's position in the script.
+    pub(super) fn error(&self, text: &str) -> Error {
+        let position = |frame: &Debug<'_>| {
+            Some(format!("{}:{}: ", frame.source().short_src?, frame.current_line()?))
+        };
+        let position = self.lua.inspect_stack(1, position).flatten().unwrap_or_default();
+        Error::runtime(position + text)
+    }
+
+    pub(super) fn bad_argument(&self, position: usize, why: &str) -> Error {
+        let name = self.lua.inspect_stack(0, |frame| frame.names().name.map(String::from));
+        let name = name.flatten().unwrap_or_else(|| "?".to_owned());
+        self.error(&format!("bad argument #{position} to '{name}' ({why})"))
+    }
+
+    fn get(&self, position: usize) -> Option<&Value> {
+        self.arguments.get(position - 1)
+    }
+
+    fn wrong_type(&self, position: usize, expected: &str) -> Error {
+        let found = match self.get(position) {
+            None => "no value",
+            Some(Value::LightUserData(_)) => "userdata",
+            Some(value) => value.type_name(),
+        };
+        self.bad_argument(position, &format!("{expected} expected, got {found}"))
+    }
+}
