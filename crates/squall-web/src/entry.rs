@@ -4,19 +4,26 @@ use std::fmt;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::http::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::server::TlsStream;
 
 use crate::Error;
+
+/// Timeout for a TLS handshake, after which the connection is closed.
+const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// A function that returns whether a password is valid.
 pub type Knows = dyn Fn(&[u8]) -> bool + Send + Sync;
@@ -44,7 +51,7 @@ impl fmt::Debug for Entry {
 
 /// A TLS certificate and its private key.
 #[derive(Clone)]
-pub struct Tls(pub(crate) TlsAcceptor);
+pub struct Tls(TlsAcceptor);
 
 impl fmt::Debug for Tls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -75,6 +82,14 @@ impl Tls {
             .with_single_cert(chain, secret)
             .map_err(|error| wrong(certificates, &error))?;
         Ok(Self(TlsAcceptor::from(Arc::new(config))))
+    }
+
+    /// Performs the server's side of a handshake.
+    ///
+    /// # Errors
+    /// Fails if the handshake fails or takes more than 30 s.
+    pub async fn accept(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+        timeout(HANDSHAKE_TIME_MAX, self.0.accept(stream)).await?
     }
 }
 

@@ -195,8 +195,8 @@ async fn serve(
             match tls {
                 None => serve_mode.with(stream, ends).await,
                 // Drop clients that stay silent or fail the TLS handshake.
-                Some(Tls(tls)) => {
-                    if let Ok(Ok(stream)) = timeout(HEADER_TIME_MAX, tls.accept(stream)).await {
+                Some(tls) => {
+                    if let Ok(stream) = tls.accept(stream).await {
                         serve_mode.with(stream, ends).await;
                     }
                 }

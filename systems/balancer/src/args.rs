@@ -1,11 +1,13 @@
 //! Arguments of `squall run balancer`.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use hyper::header::HeaderName;
 use hyper::http::uri::{Authority, PathAndQuery};
 use squall_balance::Policy;
 use squall_cluster::{ChildArgs, Failure, PageArgs};
+use squall_web::Tls;
 
 /// The examples in `squall run balancer --help`.
 pub const EXAMPLES: &str = "\
@@ -13,6 +15,7 @@ Examples:
   squall run balancer                     three demo back ends and a web page; port 8080
   squall run balancer --to 127.0.0.1:3000,127.0.0.1:3001,127.0.0.1:3002
   squall run balancer --to 10.0.0.5:80 --cache 1GiB --health /healthz --listen 0.0.0.0:80
+  squall run balancer --to 10.0.0.5:80 --listen 0.0.0.0:443 --tls-cert site.pem --tls-key site.key
   squall run balancer --members-from 127.0.0.1:7301 --policy hash --hash-on x-user";
 
 const CACHE_BYTES_MIN: u64 = 1 << 20;
@@ -35,6 +38,12 @@ pub struct BalancerArgs {
     /// Address (HOST:PORT) for clients.
     #[arg(long, value_name = "ADDR")]
     pub(crate) listen: Option<String>,
+    /// Use TLS for client connections, with the certificate in this PEM file.
+    #[arg(long, value_name = "FILE", requires = "backends", requires = "tls_key")]
+    tls_cert: Option<PathBuf>,
+    /// PEM file with the private key for --tls-cert.
+    #[arg(long, value_name = "FILE", requires = "tls_cert")]
+    tls_key: Option<PathBuf>,
     /// How to choose a back end.
     #[arg(long, value_enum, default_value_t = PolicyName::LeastLoaded)]
     pub(crate) policy: PolicyName,
@@ -75,6 +84,13 @@ pub struct BalancerArgs {
 }
 
 impl BalancerArgs {
+    /// Loads the certificate that the flags name, if any.
+    pub(crate) fn tls(&self) -> Result<Option<Tls>, Failure> {
+        let files = self.tls_cert.as_ref().zip(self.tls_key.as_ref());
+        let tls = files.map(|(certificate, key)| Tls::read(certificate, key)).transpose();
+        tls.map_err(|error| Failure::configuration(error.to_string()))
+    }
+
     /// Returns the hash key, or `None` if the policy needs none.
     pub(crate) fn hash_on(&self) -> Result<Option<HashKey>, Failure> {
         match (self.policy, self.hash_on.clone()) {
@@ -137,7 +153,7 @@ fn target(text: &str) -> Result<Target, String> {
     let (name, url) = text.split_once('=').map_or((None, text), |(name, url)| (Some(name), url));
     let (url, expected) = (url.trim(), "expected HOST:PORT, such as 127.0.0.1:3000");
     if url.starts_with("https://") {
-        return Err("HTTPS is not supported".to_owned());
+        return Err("HTTPS is not supported here; only clients can use TLS".to_owned());
     }
     let address = url.strip_prefix("http://").unwrap_or(url).trim_end_matches('/');
     let authority: Authority = address.parse().map_err(|_| expected)?;

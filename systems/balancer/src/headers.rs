@@ -9,6 +9,8 @@ use hyper::header::{
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode, Uri, Version};
 
+use crate::server::Client;
+
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 const KEEP_ALIVE: HeaderName = HeaderName::from_static("keep-alive");
@@ -70,7 +72,7 @@ pub(crate) fn add_upgrade(headers: &mut HeaderMap) {
 /// WebSocket. No other protocol is tunneled, since its requests would bypass the proxy.
 pub(crate) fn prepare(
     head: &mut Parts,
-    client: &HeaderValue,
+    client: &Client,
 ) -> Result<bool, (StatusCode, &'static str)> {
     let headers = &mut head.headers;
     let hosts = headers.get_all(HOST).iter().count();
@@ -94,13 +96,19 @@ pub(crate) fn prepare(
     if head.version != Version::HTTP_11 {
         headers.remove(EXPECT);
     }
-    // A proxy in front, which may have terminated TLS, knows better.
-    headers.entry(FORWARDED_PROTO).or_insert(HeaderValue::from_static("http"));
+    // The cache varies by this header, so it also keeps the two schemes apart.
+    if client.is_tls {
+        headers.insert(FORWARDED_PROTO, HeaderValue::from_static("https"));
+    } else {
+        // A proxy in front, which may have terminated TLS, knows better.
+        headers.entry(FORWARDED_PROTO).or_insert(HeaderValue::from_static("http"));
+    }
     head.version = Version::HTTP_11;
     match headers.entry(FORWARDED_FOR) {
-        Entry::Vacant(entry) => drop(entry.insert(client.clone())),
+        Entry::Vacant(entry) => drop(entry.insert(client.ip.clone())),
         Entry::Occupied(mut entry) => {
-            let chain: Vec<_> = entry.iter().chain([client]).map(HeaderValue::as_bytes).collect();
+            let chain: Vec<_> =
+                entry.iter().chain([&client.ip]).map(HeaderValue::as_bytes).collect();
             let chain = HeaderValue::from_bytes(&chain.join(&b", "[..])).ok();
             let chain = chain.filter(|chain| chain.len() <= FORWARDED_BYTES_MAX);
             entry.insert(chain.ok_or((StatusCode::LOOP_DETECTED, "X-Forwarded-For is too long"))?);

@@ -19,6 +19,7 @@ mod proxy;
 mod server;
 mod socket;
 mod stall;
+mod transport;
 mod upload;
 mod upstream;
 
@@ -53,6 +54,7 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
     } else if args.to.is_empty() && args.members_from.is_none() {
         return demo::run(args, listen);
     }
+    let tls = args.tls()?;
     let (clients, admin) = (bind(listen)?, bind(admin_address(args, listen)?)?);
     let (listen, admin_at) = (clients.local_addr()?, admin.local_addr()?);
     if args.to.iter().any(|target| address(&target.address).is_ok_and(|to| to == listen)) {
@@ -82,9 +84,10 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
     runtime.spawn(health::check_forever(Arc::clone(&proxy), args.health.clone()));
     args.child.attach(Box::new(demo::Child(Arc::clone(&proxy))));
     if !args.child.with_parent {
-        say(&format!("Balancing http://{listen}; the status is at http://{admin_at}/status"))?;
+        let scheme = if tls.is_some() { "https" } else { "http" };
+        say(&format!("Balancing {scheme}://{listen}; the status is at http://{admin_at}/status"))?;
     }
-    runtime.block_on(server::serve(clients, proxy))?;
+    runtime.block_on(server::serve(clients, tls, proxy))?;
     runtime.shutdown_background();
     Ok(0)
 }

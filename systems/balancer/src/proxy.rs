@@ -86,7 +86,7 @@ impl Proxy {
         client: &Client,
     ) -> Response<Body> {
         let (mut head, body) = request.into_parts();
-        let is_websocket = match headers::prepare(&mut head, &client.ip) {
+        let is_websocket = match headers::prepare(&mut head, client) {
             Ok(is_websocket) => is_websocket,
             Err((status, text)) => return error(status, text, false),
         };

@@ -12,6 +12,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use squall_cluster::{lock, stop};
+use squall_web::Tls;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{sleep, timeout};
@@ -19,6 +20,7 @@ use tokio::time::{sleep, timeout};
 use crate::headers::is_event_stream;
 use crate::proxy::Proxy;
 use crate::socket::{Socket, Traffic};
+use crate::transport::Transport;
 
 /// Maximum size of a connection's buffer, and therefore of a head. A larger request gets a 431.
 pub(crate) const BUFFER_BYTES_MAX: usize = 128 << 10;
@@ -35,12 +37,17 @@ const ACCEPT_DELAY: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub(crate) struct Client {
     pub(crate) ip: HeaderValue,
+    pub(crate) is_tls: bool,
     /// Its share of the connection limit, which a WebSocket keeps after the handshake.
     pub(crate) slot: Arc<OwnedSemaphorePermit>,
 }
 
 /// Serves until a stop is requested and the requests in flight have finished.
-pub(crate) async fn serve(listener: std::net::TcpListener, proxy: Arc<Proxy>) -> io::Result<()> {
+pub(crate) async fn serve(
+    listener: std::net::TcpListener,
+    tls: Option<Tls>,
+    proxy: Arc<Proxy>,
+) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
     let (stopping, mut stopped) = watch::channel(());
@@ -56,8 +63,14 @@ pub(crate) async fn serve(listener: std::net::TcpListener, proxy: Arc<Proxy>) ->
             continue;
         };
         let ip = address.ip().to_canonical().to_string().parse().map_err(io::Error::other)?;
-        let client = Client { ip, slot: Arc::new(slot) };
-        tokio::spawn(connection(stream, client, Arc::clone(&proxy), unchanged.clone()));
+        let client = Client { ip, is_tls: tls.is_some(), slot: Arc::new(slot) };
+        tokio::spawn(connection(
+            stream,
+            tls.clone(),
+            client,
+            Arc::clone(&proxy),
+            unchanged.clone(),
+        ));
     }
     drop(listener);
     timeout(DRAIN_TIME_MAX, slots.acquire_many(CONNECTIONS_MAX)).await.ok();
@@ -66,10 +79,19 @@ pub(crate) async fn serve(listener: std::net::TcpListener, proxy: Arc<Proxy>) ->
 
 async fn connection(
     stream: TcpStream,
+    tls: Option<Tls>,
     client: Client,
     proxy: Arc<Proxy>,
     mut stopped: watch::Receiver<()>,
 ) {
+    // The handshake runs in the connection's own task, so that it delays no other client.
+    let Ok(stream) = (tokio::select! {
+        biased;
+        stream = Transport::accept(stream, tls.as_ref()) => stream,
+        _ = stopped.changed() => return,
+    }) else {
+        return;
+    };
     let traffic = Arc::new(Mutex::default());
     let socket = Socket::new(stream, Arc::clone(&traffic), proxy.timeout);
     let (proxy, client, traffic) = (&proxy, &client, &traffic);

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use squall_cluster::lock;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
 
 use crate::stall::StallTimer;
+use crate::transport::Transport;
 
 /// The kernel reports room for more only after megabytes have been read, so even a client that
 /// reads steadily seems to stall for seconds.
@@ -29,22 +29,21 @@ pub(crate) enum Traffic {
 
 #[derive(Debug)]
 pub(crate) struct Socket {
-    stream: TcpStream,
+    stream: Transport,
     traffic: Arc<Mutex<Traffic>>,
     stall: StallTimer,
 }
 
 impl Socket {
-    pub(crate) fn new(stream: TcpStream, traffic: Arc<Mutex<Traffic>>, timeout: Duration) -> Self {
-        stream.set_nodelay(true).ok();
+    pub(crate) fn new(stream: Transport, traffic: Arc<Mutex<Traffic>>, timeout: Duration) -> Self {
         Self { stream, traffic, stall: StallTimer::new(timeout.max(WRITE_TIMEOUT_MIN)) }
     }
 
-    fn timed(
+    fn timed<T>(
         &mut self,
-        write: Poll<io::Result<usize>>,
+        write: Poll<io::Result<T>>,
         cx: &mut Context<'_>,
-    ) -> Poll<io::Result<usize>> {
+    ) -> Poll<io::Result<T>> {
         if self.stall.has_expired(&write, cx) && *lock(&self.traffic) == Traffic::Response {
             return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
         }
@@ -58,7 +57,7 @@ impl AsyncRead for Socket {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(cx, buffer)
+        self.stream.poll_read(cx, buffer)
     }
 }
 
@@ -68,7 +67,7 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let write = Pin::new(&mut self.stream).poll_write(cx, bytes);
+        let write = self.stream.writer().poll_write(cx, bytes);
         self.timed(write, cx)
     }
 
@@ -78,7 +77,7 @@ impl AsyncWrite for Socket {
         parts: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         if parts.iter().map(|part| part.len()).sum::<usize>() > COPIED_BYTES_MAX {
-            let write = Pin::new(&mut self.stream).poll_write_vectored(cx, parts);
+            let write = self.stream.writer().poll_write_vectored(cx, parts);
             return self.timed(write, cx);
         }
         let mut buffer = io::Cursor::new([0; COPIED_BYTES_MAX]);
@@ -92,16 +91,18 @@ impl AsyncWrite for Socket {
 
     /// A client that closes its sending side still gets its response. An event stream has neither
     /// an end nor a timeout, so there it means that the client has gone.
-    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let has_gone = *lock(&self.traffic) == Traffic::EventStream
-            && matches!(
-                self.stream.poll_peek(cx, &mut ReadBuf::new(&mut [0])),
-                Poll::Ready(Ok(0) | Err(_))
-            );
-        Poll::Ready(if has_gone { Err(io::ErrorKind::ConnectionAborted.into()) } else { Ok(()) })
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let is_event_stream = *lock(&self.traffic) == Traffic::EventStream;
+        if is_event_stream && self.stream.is_closed(cx) {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
+        }
+        // TLS buffers its output, so a flush or a shutdown can stall like a write.
+        let flush = self.stream.writer().poll_flush(cx);
+        self.timed(flush, cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
+        let shutdown = self.stream.writer().poll_shutdown(cx);
+        self.timed(shutdown, cx)
     }
 }

@@ -4,6 +4,7 @@ mod cache;
 mod clients;
 mod failures;
 mod origin;
+mod tls;
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Barrier};
@@ -165,6 +166,9 @@ fn unusable_flags_are_refused() {
         ("--to https://example.invalid:1", 64, "HTTPS"),
         ("--to example.invalid:1 --hash-on client", 64, "--policy hash"),
         ("--to 127.0.0.2:1 --admin 0.0.0.0:0", 78, "--insecure"),
+        ("--to 127.0.0.2:1 --tls-cert site.pem", 64, "--tls-key"),
+        ("--tls-cert site.pem --tls-key site.key", 64, "--to"),
+        ("--to 127.0.0.2:1 --tls-cert absent.pem --tls-key absent.key", 78, "absent.pem"),
         ("--cache 10", 64, "at least 1MiB"),
     ] {
         let ended = shell.run(&format!("run balancer --port 0 {flags}"));
