@@ -2,6 +2,9 @@
 //!
 //! A key is one `SET`, or a `DEL` followed by the commands that fill a collection and set its
 //! expiry. Running the commands of a key again therefore gives the same result.
+//!
+//! The file starts in database 0. If it has other databases, each database starts with a `SELECT`,
+//! in descending order. A store that lacks one of them therefore refuses the very first command.
 
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
@@ -9,6 +12,8 @@ use std::io::{self, Read, Write};
 use sha1::{Digest, Sha1};
 use squall_wire::resp::{Partial, read_request};
 
+use super::databases::DATABASE_MAX;
+use super::stream::Validator;
 use crate::client::write_request;
 
 /// Prefix of the argument of the final `ECHO` command.
@@ -23,17 +28,18 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// A command with its arguments.
 pub(super) type Command = Vec<Vec<u8>>;
 
-/// A set of keys, stored as digests so that memory use does not depend on key length.
+/// A set of keys with their databases. Keys are stored as digests, so that memory use does not
+/// depend on their length.
 #[derive(Debug, Default)]
-pub(super) struct KeySet(BTreeSet<[u8; 20]>);
+pub(super) struct KeySet(BTreeSet<(u8, [u8; 20])>);
 
 impl KeySet {
-    pub(super) fn contains(&self, key: &[u8]) -> bool {
-        self.0.contains(&<[u8; 20]>::from(Sha1::digest(key)))
+    pub(super) fn contains(&self, database: u8, key: &[u8]) -> bool {
+        self.0.contains(&(database, Sha1::digest(key).into()))
     }
 
-    pub(super) fn insert(&mut self, key: &[u8]) {
-        self.0.insert(Sha1::digest(key).into());
+    pub(super) fn insert(&mut self, database: u8, key: &[u8]) {
+        self.0.insert((database, Sha1::digest(key).into()));
     }
 
     pub(super) fn len(&self) -> u64 {
@@ -70,6 +76,10 @@ pub(super) fn write_key(
     if expiry_ms < 0 { Ok(()) } else { write_request(out, &[b"PEXPIREAT", key, expiry.as_bytes()]) }
 }
 
+pub(super) fn write_select(out: &mut impl Write, database: u8) -> io::Result<()> {
+    write_request(out, &[b"SELECT", database.to_string().as_bytes()])
+}
+
 pub(super) fn write_end(out: &mut impl Write, keys: u64) -> io::Result<()> {
     write_request(out, &[b"ECHO", format!("{END} {keys}").as_bytes()])
 }
@@ -84,11 +94,18 @@ pub(super) struct Reader<'f> {
     /// A lookahead command that belongs to the next key.
     ahead: Option<Command>,
     keys: KeySet,
+    database: u8,
 }
 
 impl<'f> Reader<'f> {
     pub(super) fn new(file: &'f mut dyn Read) -> Self {
-        Self { file, buffer: Vec::new(), used: 0, offset: 0, ahead: None, keys: KeySet::default() }
+        let (buffer, keys) = (Vec::new(), KeySet::default());
+        Self { file, buffer, used: 0, offset: 0, ahead: None, keys, database: 0 }
+    }
+
+    /// Returns the database of the latest key.
+    pub(super) const fn database(&self) -> u8 {
+        self.database
     }
 
     /// Returns the number of distinct keys read so far.
@@ -98,7 +115,11 @@ impl<'f> Reader<'f> {
 
     /// Returns the commands of the next key, or `None` after a valid end marker.
     pub(super) fn next_key(&mut self) -> io::Result<Option<Vec<Command>>> {
-        let first = self.command()?;
+        let mut first = self.command()?;
+        if first[0] == b"SELECT" {
+            self.select(&first)?;
+            first = self.command()?;
+        }
         let words: Vec<&[u8]> = first.iter().map(Vec::as_slice).collect();
         let key = match words[..] {
             [b"ECHO", end] if end.starts_with(END.as_bytes()) => {
@@ -108,10 +129,13 @@ impl<'f> Reader<'f> {
             [b"SET", key, _, b"PXAT", time] if is_time(time) => key.to_vec(),
             _ => return Err(self.unexpected(&first)),
         };
-        self.keys.insert(&key);
+        self.keys.insert(self.database, &key);
         let mut commands = vec![first];
         while commands[0][0] == b"DEL" {
             let next = self.command()?;
+            if commands.len() == 1 && next[0] == b"XADD" {
+                return self.stream(commands, next, &key).map(Some);
+            }
             if !continues(&next, &key, commands.get(1).map(|it| &it[0][..])) {
                 if commands.len() == 1 {
                     return Err(self.unexpected(&next));
@@ -122,6 +146,34 @@ impl<'f> Reader<'f> {
             commands.push(next);
         }
         Ok(Some(commands))
+    }
+
+    fn select(&mut self, command: &Command) -> io::Result<()> {
+        let [_, number] = &command[..] else { return Err(self.unexpected(command)) };
+        let end = if self.keys.len() == 0 { DATABASE_MAX + 1 } else { self.database };
+        let database = crate::store::integer(number).and_then(|it| u8::try_from(it).ok());
+        let database = database.filter(|database| *database < end);
+        self.database = database.ok_or_else(|| self.damaged("a database out of range or order"))?;
+        Ok(())
+    }
+
+    /// Appends the commands of the stream at `key`, of which `next` is the first.
+    fn stream(
+        &mut self,
+        mut commands: Vec<Command>,
+        mut next: Command,
+        key: &[u8],
+    ) -> io::Result<Vec<Command>> {
+        let mut validator = Validator::default();
+        while validator.accept(&next, key) {
+            commands.push(next);
+            next = self.command()?;
+        }
+        if !validator.is_complete() {
+            return Err(self.unexpected(&next));
+        }
+        self.ahead = Some(next);
+        Ok(commands)
     }
 
     fn end(&mut self, end: &[u8]) -> io::Result<()> {

@@ -1,12 +1,15 @@
 //! Backs up all keys of a running store to a file, and restores them.
 //!
 //! The file contains the Redis commands that recreate the keys, so any Redis server can load it.
-//! Each key is saved atomically, but different keys may be saved at different times. Both backup
-//! and restore retry across leader changes.
+//! Each key is saved atomically, but different keys may be saved at different times. A stream that
+//! is in use is the exception: after a restore, its groups may deliver some entries again. Both
+//! backup and restore cover databases 0 to 15, and retry across leader changes.
 
+mod databases;
 mod file;
 mod restore;
 mod save;
+mod stream;
 mod target;
 
 use std::io::{self, Read, Seek, SeekFrom, Write};

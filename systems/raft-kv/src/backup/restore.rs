@@ -2,6 +2,7 @@
 
 use std::io::{self, Read};
 
+use super::databases::select;
 use super::file::{Command, Reader};
 use super::target::{Failed, Retries, Target};
 use crate::client::{Answer, Client};
@@ -15,20 +16,26 @@ impl Target {
     /// because this method detects damage only when it reaches it.
     ///
     /// # Errors
-    /// Fails if the file is damaged, or if the store refuses a command or stays unavailable.
+    /// Fails if the file is damaged, or if the store refuses a command or stays unavailable. If the
+    /// store lacks a database of the backup, the error is [`io::ErrorKind::Unsupported`], and
+    /// nothing is written.
     pub fn load(&mut self, file: &mut dyn Read) -> io::Result<u64> {
         self.connect_first()?;
         let (mut reader, mut client) = (Reader::new(file), None);
-        let (mut keys, mut bytes) = (Vec::new(), 0);
+        let (mut keys, mut bytes, mut database) = (Vec::new(), 0, 0);
         while let Some(key) = reader.next_key()? {
+            if reader.database() != database {
+                self.write_keys(&mut client, database, std::mem::take(&mut keys))?;
+                (client, bytes, database) = (None, 0, reader.database());
+            }
             bytes += key.iter().map(size).sum::<usize>();
             keys.push(key);
             if keys.len() >= BATCH || bytes >= BATCH_BYTES {
-                self.write_keys(&mut client, std::mem::take(&mut keys))?;
+                self.write_keys(&mut client, database, std::mem::take(&mut keys))?;
                 bytes = 0;
             }
         }
-        self.write_keys(&mut client, keys)?;
+        self.write_keys(&mut client, database, keys)?;
         Ok(reader.keys_count())
     }
 
@@ -36,12 +43,13 @@ impl Target {
     fn write_keys(
         &mut self,
         client: &mut Option<Client>,
+        database: u8,
         mut keys: Vec<Vec<Command>>,
     ) -> io::Result<()> {
         let mut retries = Retries::new();
         while !keys.is_empty() {
             let before = keys.len();
-            let connected = client.take().map_or_else(|| Ok(self.connect_any()?.0), Ok);
+            let connected = client.take().map_or_else(|| self.connect_to_database(database), Ok);
             let outcome = connected.and_then(|mut connection| {
                 let refusal = attempt(&mut connection, &mut keys)?;
                 // On one connection, a write with an unknown outcome cannot overtake its retry.
@@ -54,6 +62,19 @@ impl Target {
             outcome.or_else(|failed| retries.after(failed))?;
         }
         Ok(())
+    }
+
+    fn connect_to_database(&mut self, database: u8) -> Result<Client, Failed> {
+        let (mut client, shards) = self.connect_any()?;
+        let is_cluster = shards.iter().any(|shard| shard.is_cluster);
+        if database > 0 && (is_cluster || select(&mut client, database)?.is_none()) {
+            let text = format!(
+                "the backup has keys in database {database}, which this store lacks; a cluster, or \
+                 a store with members of older versions, has only database 0"
+            );
+            return Err(Failed::Fatal(io::Error::new(io::ErrorKind::Unsupported, text)));
+        }
+        Ok(client)
     }
 }
 
@@ -76,7 +97,8 @@ fn attempt(client: &mut Client, keys: &mut Vec<Vec<Command>>) -> Result<Option<F
         }
         let answers = client.ask_all(batch.iter().map(|(_, command)| &command[..]))?;
         for ((key, _), answer) in batch.iter().zip(&answers) {
-            if matches!(answer, Answer::Error(_)) {
+            // Later errors may follow from the first, as when `XSETID` finds no stream.
+            if matches!(answer, Answer::Error(_)) && !has_failed[*key] {
                 has_failed[*key] = true;
                 match Failed::by(answer) {
                     fatal @ Failed::Fatal(_) => return Err(fatal),

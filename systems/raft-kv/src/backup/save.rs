@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
+use super::databases::{DATABASE_MAX, select};
 use super::file::{self, KeySet};
+use super::stream;
 use super::target::{Address, Failed, Retries, Shard, Target, shards};
 use crate::client::{Answer, Client};
 use crate::slots::slot;
@@ -17,7 +19,7 @@ const LARGE_TRIES_MAX: usize = 10;
 /// Elements per reply of a large collection. It is halved while replies are too long.
 const PAGE: usize = 8_192;
 /// Part of a member's error for a reply that exceeds its size limit.
-const TOO_LONG: &str = "would be too long";
+pub(super) const TOO_LONG: &str = "would be too long";
 
 /// How to read and restore one type of value.
 struct Type {
@@ -46,6 +48,10 @@ const COLLECTIONS: [Type; 4] = [
 struct Backup<'o> {
     out: &'o mut dyn Write,
     saved: KeySet,
+    /// The database that is being saved. The higher ones are complete.
+    database: u8,
+    /// The database that the commands written so far leave selected.
+    selected: u8,
     /// The first slot of each group that has been fully saved.
     done: BTreeSet<u16>,
     /// Keys per pipeline. It is halved after a failure, which large values may have caused.
@@ -61,7 +67,15 @@ impl Target {
     pub fn save(&mut self, mut out: &mut dyn Write) -> io::Result<u64> {
         self.connect_first()?;
         let (saved, done, retries) = (KeySet::default(), BTreeSet::new(), Retries::new());
-        let mut backup = Backup { out: &mut out, saved, done, batch: BATCH, retries };
+        let mut backup = Backup {
+            out: &mut out,
+            saved,
+            database: DATABASE_MAX,
+            selected: 0,
+            done,
+            batch: BATCH,
+            retries,
+        };
         loop {
             let step = self.shards().and_then(|shards| {
                 let Some(next) = shards.iter().find(|it| !backup.done.contains(&it.first)) else {
@@ -89,24 +103,60 @@ impl Backup<'_> {
         let mut client = target.connect(member)?;
         let mut led = shards(&mut client, member)?;
         led.retain(|shard| shard.leader == *member && !self.done.contains(&shard.first));
+        if led.is_empty() {
+            return Err(leader_changed());
+        }
+        if led.iter().any(|shard| shard.is_cluster) {
+            self.database = 0;
+        }
+        while self.database > 0 {
+            match select(&mut client, self.database)? {
+                // The keys that were written before a retry prove that the database exists.
+                None if self.selected == self.database => {
+                    return Err(Failed::Transient(format!(
+                        "database {} is unavailable",
+                        self.database
+                    )));
+                }
+                None | Some(0) => {}
+                Some(_) => self.save_database(&mut client, member, &mut led)?,
+            }
+            self.database -= 1;
+            if self.database == 0 {
+                select(&mut client, 0)?;
+            }
+        }
+        self.save_database(&mut client, member, &mut led)?;
+        self.done.extend(led.iter().map(|shard| shard.first));
+        Ok(())
+    }
+
+    /// Saves the selected database, and removes the groups that the member ceases to lead.
+    fn save_database(
+        &mut self,
+        client: &mut Client,
+        member: &Address,
+        led: &mut Vec<Shard>,
+    ) -> Result<(), Failed> {
         let mut cursor = b"0".to_vec();
         loop {
             let (next, mut keys) = page(client.ask(&[b"SCAN", &cursor, b"COUNT", b"256"])?)?;
-            let now = shards(&mut client, member)?;
+            let now = shards(client, member)?;
             led.retain(|shard| now.contains(shard));
             if led.is_empty() {
-                return Err(Failed::Transient("the leader has changed".to_owned()));
+                return Err(leader_changed());
             }
             let has = |shard: &Shard, key: &[u8]| (shard.first..=shard.last).contains(&slot(key));
-            keys.retain(|key| led.iter().any(|it| has(it, key)) && !self.saved.contains(key));
+            keys.retain(|key| {
+                led.iter().any(|it| has(it, key)) && !self.saved.contains(self.database, key)
+            });
             for keys in keys.chunks(self.batch) {
-                let saved = self.save_keys(&mut client, keys.to_vec());
+                let saved = self.save_keys(client, keys.to_vec());
                 self.batch =
                     if saved.is_ok() { self.batch + 1 } else { self.batch / 2 }.clamp(1, BATCH);
                 saved?;
             }
             if next == b"0" {
-                self.done.extend(led.iter().map(|shard| shard.first));
                 self.retries.progress();
                 return Ok(());
             }
@@ -119,8 +169,17 @@ impl Backup<'_> {
         for _ in 0..TRIES_MAX {
             let types: Vec<[&[u8]; 2]> = keys.iter().map(|key| [&b"TYPE"[..], key]).collect();
             let types = client.ask_all(types.iter().map(|it| &it[..]))?;
-            let types = types.iter().map(type_of).collect::<Result<Vec<_>, _>>()?;
-            let reads = keys.iter().zip(&types).flat_map(|(key, kind)| {
+            let (mut others, mut again) = (Vec::new(), Vec::new());
+            for (key, name) in keys.iter().zip(&types) {
+                if !matches!(name, Answer::Text(name) if name == "stream") {
+                    others.push((key, type_of(name)?));
+                } else if let Some(stream) = stream::read(client, key)? {
+                    self.write(key, |mut out| stream.write(&mut out, key))?;
+                } else {
+                    again.push(key.clone());
+                }
+            }
+            let reads = others.iter().flat_map(|&(key, kind)| {
                 let expiry = vec![&b"PEXPIRETIME"[..], key];
                 let mut read = vec![kind.read.0.as_bytes(), key];
                 read.extend(kind.read.1.iter().map(|arg| arg.as_bytes()));
@@ -128,8 +187,7 @@ impl Backup<'_> {
             });
             let reads: Vec<_> = reads.collect();
             let mut answers = client.ask_all(reads.iter().map(|it| &it[..]))?.into_iter();
-            let mut again = Vec::new();
-            for (key, kind) in keys.iter().zip(types) {
+            for (key, kind) in others {
                 let replies = [(); 3].map(|()| answers.next().unwrap_or(Answer::Value(None)));
                 if !self.save_key(client, (key, kind), replies)? {
                     again.push(key.clone());
@@ -168,11 +226,26 @@ impl Backup<'_> {
             // Replies list the member first, but `ZADD` takes the score first.
             elements.as_chunks_mut::<2>().0.iter_mut().for_each(|pair| pair.reverse());
         }
-        file::write_key(&mut self.out, (kind.write, key), &elements, expiry_ms)
-            .map_err(Failed::Fatal)?;
-        self.saved.insert(key);
-        self.retries.progress();
+        self.write(key, |mut out| {
+            file::write_key(&mut out, (kind.write, key), &elements, expiry_ms)
+        })?;
         Ok(true)
+    }
+
+    /// Writes the commands of a key in the current database.
+    fn write(
+        &mut self,
+        key: &[u8],
+        commands: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+    ) -> Result<(), Failed> {
+        if self.selected != self.database {
+            file::write_select(&mut self.out, self.database).map_err(Failed::Fatal)?;
+            self.selected = self.database;
+        }
+        commands(self.out).map_err(Failed::Fatal)?;
+        self.saved.insert(self.database, key);
+        self.retries.progress();
+        Ok(())
     }
 }
 
@@ -249,6 +322,10 @@ fn page(answer: Answer) -> Result<(Vec<u8>, Vec<Vec<u8>>), Failed> {
         Ok([Answer::Value(Some(next)), values]) => Ok((next, elements(values)?)),
         _ => Err(Failed::fatal("unexpected reply to a scan")),
     }
+}
+
+fn leader_changed() -> Failed {
+    Failed::Transient("the leader has changed".to_owned())
 }
 
 fn keeps_changing(key: &[u8]) -> Failed {

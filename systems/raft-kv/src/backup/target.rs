@@ -13,6 +13,7 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 use squall_replica::groups::SLOTS;
 
+use super::databases::{DATABASE_MAX, select};
 use crate::client::{Answer, Client};
 
 /// Timeout of one request. It is longer than the member's own request timeout.
@@ -47,6 +48,8 @@ pub(super) struct Shard {
     pub(super) first: u16,
     pub(super) last: u16,
     pub(super) leader: Address,
+    /// Whether the store is a cluster, which has only database 0.
+    pub(super) is_cluster: bool,
 }
 
 /// Why an attempt failed.
@@ -183,7 +186,7 @@ impl Target {
         }
     }
 
-    /// Returns the number of keys in the store.
+    /// Returns the number of keys in all databases of the store.
     ///
     /// # Errors
     /// Fails if the store refuses the connection or stays unavailable.
@@ -199,7 +202,16 @@ impl Target {
     }
 
     fn try_count(&mut self) -> Result<i64, Failed> {
-        let leaders: BTreeSet<_> = self.shards()?.into_iter().map(|it| it.leader).collect();
+        let shards = self.shards()?;
+        if let [Shard { is_cluster: false, leader, .. }] = &shards[..] {
+            let mut client = self.connect(leader)?;
+            let size = |database| Ok(select(&mut client, database)?.unwrap_or(0));
+            return (0..=DATABASE_MAX)
+                .map(size)
+                .sum::<Result<_, Failed>>()
+                .map_err(|it| it.at(leader));
+        }
+        let leaders: BTreeSet<_> = shards.into_iter().map(|it| it.leader).collect();
         let size = |leader| match self.connect(leader)?.ask(&[b"DBSIZE"])? {
             Answer::Number(count) => Ok(count),
             answer => Err(Failed::by(&answer)),
@@ -274,7 +286,12 @@ pub(super) fn shards(client: &mut Client, at: &Address) -> Result<Vec<Shard>, Fa
     let slots = match client.ask(&[b"CLUSTER", b"SLOTS"])? {
         Answer::List(slots) => slots,
         Answer::Error(text) if text.contains("cluster support disabled") => {
-            return Ok(vec![Shard { first: 0, last: SLOTS - 1, leader: at.clone() }]);
+            return Ok(vec![Shard {
+                first: 0,
+                last: SLOTS - 1,
+                leader: at.clone(),
+                is_cluster: false,
+            }]);
         }
         answer => return Err(Failed::by(&answer)),
     };
@@ -289,7 +306,12 @@ pub(super) fn shards(client: &mut Client, at: &Address) -> Result<Vec<Shard>, Fa
         };
         let small = |number: &i64| u16::try_from(*number).ok();
         let leader = (String::from_utf8_lossy(host).into_owned(), small(port)?);
-        (first <= last).then_some(Shard { first: small(first)?, last: small(last)?, leader })
+        (first <= last).then_some(Shard {
+            first: small(first)?,
+            last: small(last)?,
+            leader,
+            is_cluster: true,
+        })
     };
     let shards: Option<Vec<_>> = slots.iter().map(shard).collect();
     shards.ok_or_else(|| Failed::fatal("CLUSTER SLOTS returned no addresses"))

@@ -14,6 +14,7 @@ mod scripts;
 mod stream_rules;
 
 mod backup;
+mod backup_contents;
 mod blocking;
 mod databases;
 mod differential;

@@ -1,0 +1,96 @@
+//! Validates the commands of a stream in a backup, so that no server refuses one during a restore.
+
+use std::collections::BTreeSet;
+
+use super::{CREATE_EMPTY, Id};
+use crate::store::integer;
+
+/// The part of a stream that the latest command belongs to.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Part {
+    #[default]
+    Start,
+    /// The `XADD` that creates an empty stream.
+    Empty,
+    Entries,
+    /// `XSETID` and the groups.
+    Groups,
+    Expiry,
+}
+
+/// Follows the commands of one stream after its `DEL`.
+#[derive(Default)]
+pub(in crate::backup) struct Validator {
+    part: Part,
+    /// The IDs of the entries, in ascending order.
+    ids: Vec<Id>,
+    groups: BTreeSet<Vec<u8>>,
+}
+
+impl Validator {
+    /// Returns whether the stream may end here.
+    pub(in crate::backup) const fn is_complete(&self) -> bool {
+        matches!(self.part, Part::Groups | Part::Expiry)
+    }
+
+    /// Returns whether a command is a valid continuation of the stream at `key`.
+    pub(in crate::backup) fn accept(&mut self, command: &[Vec<u8>], key: &[u8]) -> bool {
+        let words: Vec<&[u8]> = command.iter().map(Vec::as_slice).collect();
+        let next = match words[..] {
+            [b"XGROUP", action, other, group, ref args @ ..] if other == key => {
+                self.group(action, group, args)
+            }
+            [name, other, ref args @ ..] if other == key => self.command(name, args),
+            _ => None,
+        };
+        next.map(|part| self.part = part).is_some()
+    }
+
+    fn command(&mut self, name: &[u8], args: &[&[u8]]) -> Option<Part> {
+        let top = self.ids.last().copied().unwrap_or_default();
+        match (self.part, name, args) {
+            (Part::Start, b"XADD", _) if args == CREATE_EMPTY => Some(Part::Empty),
+            (Part::Start | Part::Entries, b"XADD", [id, _, _, more @ ..]) => {
+                self.ids
+                    .push(Id::parse(id).filter(|id| *id > top && more.len().is_multiple_of(2))?);
+                Some(Part::Entries)
+            }
+            (
+                Part::Empty | Part::Entries,
+                b"XSETID",
+                [last, b"ENTRIESADDED", added, b"MAXDELETEDID", deleted],
+            ) => {
+                let is_last = Id::parse(last)? >= top.max(Id::parse(deleted)?);
+                (is_last && count(added)? >= self.ids.len()).then_some(Part::Groups)
+            }
+            (
+                Part::Groups,
+                b"XCLAIM",
+                [group, _, b"0", id, b"TIME", time, b"RETRYCOUNT", deliveries, b"FORCE", b"JUSTID"],
+            ) => {
+                count(time).and(count(deliveries))?;
+                self.ids.binary_search(&Id::parse(id)?).ok()?;
+                self.groups.contains(*group).then_some(Part::Groups)
+            }
+            (Part::Groups, b"PEXPIREAT", [time]) => (count(time)? > 0).then_some(Part::Expiry),
+            _ => None,
+        }
+    }
+
+    fn group(&mut self, action: &[u8], group: &[u8], args: &[&[u8]]) -> Option<Part> {
+        let is_valid = match (self.part, action, args) {
+            (Part::Groups, b"CREATE", [id, b"ENTRIESREAD", read]) => {
+                Id::parse(id).is_some()
+                    && integer(read)? >= -1
+                    && self.groups.insert(group.to_vec())
+            }
+            (Part::Groups, b"CREATECONSUMER", [_]) => self.groups.contains(group),
+            _ => false,
+        };
+        is_valid.then_some(Part::Groups)
+    }
+}
+
+fn count(text: &[u8]) -> Option<usize> {
+    usize::try_from(integer(text)?).ok()
+}
