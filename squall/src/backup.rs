@@ -107,7 +107,10 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<u8, Failure> {
         )));
     }
     let count = store.load(&mut file).map_err(|error| {
-        let advice = "the restore is incomplete; to finish it, run it again with --merge";
+        let advice = match error.kind() {
+            ErrorKind::Unsupported => "nothing was restored",
+            _ => "the restore is incomplete; to finish it, run it again with --merge",
+        };
         Failure::input_output(format!("{at}: {error}\n{advice}"))
     })?;
     say(&format!("{} {} restored.", keys(count), if count == 1 { "was" } else { "were" }))

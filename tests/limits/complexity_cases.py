@@ -7,6 +7,7 @@ The data at size n consists of these keys. The n elements are e000000, e000001 a
     text          n bytes of "x"            set, set2     the elements
     long          20 n bytes of "x"         zset, zset2   an element's score is its index
     zeros         n zero bytes              lex           every score is 0
+    stream        entries with the IDs INDEX-1, all pending for consumer `c` of group `g`
     few, zfew     three middle elements, as a set and as a sorted set
 
 A case may create `tmp`, and `tmp:*` if it deletes those keys. Templates separate commands
@@ -338,6 +339,33 @@ SORTED_SETS = [
     linear("ZDIFF 2 zfew zset", may_be_empty=True),
 ]
 
+STREAMS = [
+    constant("XADD tmp * f v"),
+    constant("XLEN stream"),
+    constant("XRANGE stream {Mid} + COUNT 10"),
+    constant("XREVRANGE stream {Mid} - COUNT 10"),
+    constant("XREAD COUNT 10 STREAMS stream {Mid}"),
+    constant("XTRIM stream MINID 0-1", may_be_empty=True),
+    constant("XDEL stream {Mid}-2", may_be_empty=True),
+    constant("XSETID stream 9999999-1"),
+    constant("XGROUP SETID stream g $"),
+    constant("XGROUP CREATECONSUMER stream g d; XGROUP DELCONSUMER stream g d", may_be_empty=True),
+    constant("XREADGROUP GROUP g c COUNT 10 STREAMS stream {Mid}"),
+    constant("XACK stream g {Mid}-1", undo="XCLAIM stream g c 0 {Mid}-1 FORCE"),
+    constant("XCLAIM stream g c 0 {Mid}-1"),
+    constant("XAUTOCLAIM stream g c 0 {Mid} COUNT 10"),
+    constant("XPENDING stream g"),
+    constant("XPENDING stream g {Mid} + 10 c"),
+    *(constant(f"XINFO {subject}") for subject in ("STREAM stream", "GROUPS stream")),
+    constant("XINFO CONSUMERS stream g"),
+    constant("XINFO STREAM stream FULL"),
+    linear("XRANGE stream - +"),
+]
+
+DATABASES = [
+    constant("MOVE key:{mid} 1", undo="SELECT 1; MOVE key:{mid} 0; SELECT 0"),
+]
+
 SCANS = [
     constant(f"{name} {options}")
     for name in ("HSCAN hash", "SSCAN set", "ZSCAN zset")
@@ -367,4 +395,7 @@ PUBLISH_SUBSCRIBE = [
     linear("PUBLISH absent x", subscribed="PSUBSCRIBE", may_be_empty=True),
 ]
 
-CASES = [*KEYS, *STRINGS, *HASHES, *LISTS, *SETS, *SORTED_SETS, *SCANS, *ATOMIC, *PUBLISH_SUBSCRIBE]
+CASES = [
+    *(*KEYS, *STRINGS, *HASHES, *LISTS, *SETS, *SORTED_SETS, *STREAMS),
+    *(*DATABASES, *SCANS, *ATOMIC, *PUBLISH_SUBSCRIBE),
+]

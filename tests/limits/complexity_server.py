@@ -25,6 +25,7 @@ SIZE_COMMANDS = {
     "HLEN": ("hash",),
     "SCARD": ("set", "set2"),
     "ZCARD": ("zset", "zset2", "lex"),
+    "XLEN": ("stream",),
 }
 
 
@@ -74,6 +75,7 @@ class Server:
         commands = [["SET", "text", "x" * self.size], ["SET", "zeros", "\0" * self.size]]
         commands.append(["SET", "long", "x" * 20 * self.size])
         commands += [["SADD", "few", *middle], ["ZADD", "zfew", *with_scores(middle)]]
+        commands.append(["XGROUP", "CREATE", "stream", "g", 0, "MKSTREAM"])
         self.connection.pipeline([*commands, ["SCRIPT", "LOAD", SCRIPT]])
         for part in steps(self.elements):
             commands = [["SET", f"ttl:{it}", 1, "EXAT", FUTURE] for it in part]
@@ -83,6 +85,8 @@ class Server:
             commands += [["SADD", key, *part] for key in ("set", "set2")]
             commands += [["ZADD", key, *with_scores(part)] for key in ("zset", "zset2")]
             commands.append(["ZADD", "lex", *(word for it in part for word in (0, it))])
+            commands += [["XADD", "stream", f"{int(it[1:])}-1", "f", it] for it in part]
+            commands.append(["XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">"])
             self.connection.pipeline(commands)
         self.key_count = self.connection.call("DBSIZE")
 

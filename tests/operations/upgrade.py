@@ -16,7 +16,6 @@ import resp
 import signals
 from checks import require_writes
 from cluster import Cluster, Failure, log_tails, program, require
-from descriptors import SYSTEMS
 from pipelined import (
     PipelinedFilesClient,
     PipelinedLoad,
@@ -85,7 +84,7 @@ class Upgrade:
                 # A stopped member still counts as old.
                 self.require_refusals()
                 self.cluster.start(member)
-                signals.await_healthy(self.cluster, SYSTEMS[self.name])
+                signals.await_ready(self.cluster, [member])
                 self.continues(f"upgrade {member.name}")
             self.use_features("upgraded")
             for member in members:

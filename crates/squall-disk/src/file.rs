@@ -11,7 +11,7 @@ use crate::device::{Device, FileId, SyncMark};
 use crate::journal::{self, Journal};
 use crate::log::Log;
 use crate::removed::Removals;
-use crate::sync::{Piece, SyncJob, Written, write_whole};
+use crate::sync::{Piece, SyncJob, Written, push_piece, write_whole};
 
 /// Step size for preallocation, which detects a full disk before a write is accepted.
 const RESERVE_BYTES: u64 = 2 << 20;
@@ -54,6 +54,10 @@ pub struct FileDevice {
     journal: Option<Journal>,
     /// False once creating a journal has been attempted, or a sync has failed.
     may_begin_journal: bool,
+    /// Whether the sync in progress writes to the journal.
+    is_journaling: bool,
+    /// See [`FileDevice::request_checkpoint`].
+    wants_checkpoint: bool,
     names_changed: bool,
     /// Whether the files of an earlier incarnation still need a sync.
     inherited: bool,
@@ -72,7 +76,7 @@ pub struct FileDevice {
     only_writes: bool,
 }
 
-/// An open file. Reads see the bytes on disk, overlaid by `writing` and then by `waiting`.
+/// An open file. Reads see the bytes on disk, overlaid by `writing`, `journaled` and `waiting`.
 #[derive(Debug)]
 struct Handle {
     name: String,
@@ -80,7 +84,10 @@ struct Handle {
     file: Option<Arc<File>>,
     length: u64,
     reserved: u64,
+    is_log: bool,
     waiting: Vec<Piece>,
+    /// The pieces that are in the journal, and are written to this file at the next checkpoint.
+    journaled: Vec<Piece>,
     writing: Arc<Vec<Piece>>,
 }
 
@@ -97,6 +104,8 @@ impl FileDevice {
             removals: Removals::default(),
             journal: None,
             may_begin_journal: true,
+            is_journaling: false,
+            wants_checkpoint: false,
             names_changed: false,
             inherited: false,
             remark: None,
@@ -126,6 +135,11 @@ impl FileDevice {
     /// Makes the sync with this number fail, counting from 1. Used to test error handling.
     pub const fn fail_sync(&mut self, number: u64) {
         self.fails_at = Some(number);
+    }
+
+    /// Makes the next sync write the logs themselves, so that they are complete without the journal.
+    pub const fn request_checkpoint(&mut self) {
+        self.wants_checkpoint = true;
     }
 
     /// Takes the sync that has begun, so that it can run on another thread.
@@ -174,7 +188,7 @@ impl FileDevice {
             matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
         };
         let file = Arc::clone(handle.file()?);
-        let grows = handle.name.ends_with(Log::SUFFIX);
+        let grows = handle.is_log;
         let mut to = |step: u64| {
             let upto = end.next_multiple_of(step);
             reserve(&file, handle.reserved, upto, grows).map(|()| handle.reserved = upto)
@@ -212,27 +226,27 @@ impl FileDevice {
             must_fail |= !opened.all(|is_open| is_open) || names.is_err();
         }
         let inherited = self.inherited;
-        let files = self.files.iter_mut().filter_map(|handle| {
-            let file = handle.file.as_ref()?;
-            if !inherited && handle.waiting.is_empty() {
-                return None;
-            }
-            handle.writing = Arc::new(std::mem::take(&mut handle.waiting));
-            Some((&*handle.name, (Arc::clone(file), Arc::clone(&handle.writing))))
-        });
-        let (logs, cells): (Vec<_>, Vec<_>) = files.partition(|(it, _)| it.ends_with(Log::SUFFIX));
-        let mut has_names = std::mem::take(&mut self.names_changed) || self.inherited;
-        // The journal cannot record the creation or removal of a file, so those need a checkpoint.
-        let journal = self.journal.as_mut().filter(|_| !has_names && !logs.is_empty());
-        let record = journal.and_then(|journal| journal.record(&logs));
-        let [mut logs, mut files]: [Vec<Written>; 2] =
-            [logs, cells].map(|named| named.into_iter().map(|(_, written)| written).collect());
+        let mut has_names = std::mem::take(&mut self.names_changed) || inherited;
+        let logs = self.files.iter().filter(|handle| handle.is_log && !handle.waiting.is_empty());
+        let logs: Vec<_> = logs.map(|handle| (&*handle.name, &handle.waiting[..])).collect();
         let logs_count = logs.len();
-        if let Some(record) = record {
-            files.push(record);
-        } else if has_names || logs_count > 0 {
-            files.append(&mut logs);
-            self.journal.iter_mut().for_each(|journal| journal.checkpoint(&mut files));
+        let wants_checkpoint = std::mem::take(&mut self.wants_checkpoint);
+        // The journal cannot record the creation or removal of a file, so those need a checkpoint.
+        let journal =
+            self.journal.as_mut().filter(|_| !has_names && !wants_checkpoint && logs_count > 0);
+        let record = journal.and_then(|journal| journal.record(&logs));
+        let is_checkpoint = record.is_none() && (has_names || wants_checkpoint || logs_count > 0);
+        if is_checkpoint {
+            self.journal.iter_mut().for_each(Journal::next_lap);
+        }
+        self.is_journaling = record.is_some();
+        let mut files = Vec::from_iter(record);
+        for handle in &mut self.files {
+            if handle.is_log && !is_checkpoint {
+                handle.move_to_journaled();
+            } else if inherited || !handle.waiting.is_empty() || !handle.journaled.is_empty() {
+                files.extend(handle.begin_writing());
+            }
         }
         if logs_count >= JOURNALED_LOGS_MIN
             && !inherited
@@ -244,7 +258,7 @@ impl FileDevice {
         }
         SyncJob {
             files,
-            journaled: logs,
+
             directory: has_names.then(|| self.directory.clone()),
             path: self.directory.clone(),
             must_fail,
@@ -264,7 +278,7 @@ impl FileDevice {
             fs::remove_file(&path).ok();
             return None;
         };
-        let (journal, zeros) = Journal::new(file);
+        let (journal, zeros) = Journal::new(crate::direct::open(&path).unwrap_or(file));
         self.journal = Some(journal);
         Some(zeros)
     }
@@ -335,7 +349,9 @@ impl Device for FileDevice {
             file: Some(Arc::new(file)),
             length,
             reserved: length,
+            is_log: name.ends_with(Log::SUFFIX),
             waiting: Vec::new(),
+            journaled: Vec::new(),
             writing: Arc::default(),
         });
         Ok(FileId::new(self.files.len() - 1))
@@ -346,7 +362,7 @@ impl Device for FileDevice {
         if let Some(file) = handle.file.take() {
             self.removals.add(&handle.name, self.directory.join(&handle.name), file);
         }
-        handle.waiting = Vec::new();
+        (handle.waiting, handle.journaled) = (Vec::new(), Vec::new());
         self.names_changed = true;
         if !self.has_spare {
             self.spare();
@@ -373,7 +389,7 @@ impl Device for FileDevice {
             }
         }
         into[read..].fill(0);
-        for piece in handle.writing.iter().chain(&handle.waiting) {
+        for piece in handle.writing.iter().chain(&handle.journaled).chain(&handle.waiting) {
             piece.lay_over(offset, into);
         }
         Ok(into.len())
@@ -384,12 +400,7 @@ impl Device for FileDevice {
         self.reserve(file, end, bytes.len() <= SHORT_BYTES)?;
         let handle = &mut self.files[file.index()];
         handle.length = handle.length.max(end);
-        match handle.waiting.last_mut() {
-            Some(last) if last.offset + last.bytes.len() as u64 == offset => {
-                last.bytes.extend_from_slice(bytes);
-            }
-            _ => handle.waiting.push(Piece { offset, bytes: bytes.to_vec() }),
-        }
+        push_piece(&mut handle.waiting, offset, bytes);
         Ok(())
     }
 
@@ -407,7 +418,7 @@ impl Device for FileDevice {
             (None, None) => Err(DiskError::Failed("the outcome of a sync is unknown".to_owned())),
         };
         if outcome.is_ok() {
-            self.inherited = false;
+            (self.inherited, self.is_journaling) = (false, false);
             let written = self.files.iter_mut().filter(|handle| !handle.writing.is_empty());
             written.for_each(|handle| handle.writing = Arc::default());
         } else {
@@ -419,7 +430,10 @@ impl Device for FileDevice {
 
     fn is_dirty(&self) -> bool {
         let has_pieces = |handle: &Handle| !handle.waiting.is_empty() || !handle.writing.is_empty();
-        self.inherited || self.names_changed || self.files.iter().any(has_pieces)
+        self.inherited
+            || self.names_changed
+            || self.is_journaling
+            || self.files.iter().any(has_pieces)
     }
 
     fn is_nearly_full(&mut self) -> bool {
@@ -454,6 +468,21 @@ impl Device for FileDevice {
 }
 
 impl Handle {
+    /// Records that the waiting pieces are in the journal.
+    fn move_to_journaled(&mut self) {
+        for piece in self.waiting.drain(..) {
+            push_piece(&mut self.journaled, piece.offset, &piece.bytes);
+        }
+    }
+
+    /// Returns everything that has yet to be written to the file, unless it was removed.
+    fn begin_writing(&mut self) -> Option<Written> {
+        let mut pieces = std::mem::take(&mut self.journaled);
+        pieces.append(&mut self.waiting);
+        self.writing = Arc::new(pieces);
+        Some((Arc::clone(self.file.as_ref()?), Arc::clone(&self.writing)))
+    }
+
     fn file(&self) -> Result<&Arc<File>, DiskError> {
         let gone = || DiskError::Failed(format!("{} was removed", self.name));
         self.file.as_ref().ok_or_else(gone)

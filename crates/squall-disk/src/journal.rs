@@ -1,7 +1,7 @@
 //! A journal that makes many logs durable with one sync.
 //!
 //! Syncing twelve files takes three times as long as syncing one. Appends are therefore written to
-//! their logs without a sync, and again to a single journal, which is synced. A *checkpoint* syncs
+//! a single journal, which is synced, and otherwise stay in memory. A *checkpoint* writes and syncs
 //! the logs themselves, after which the journal starts a new lap at offset 0. After a restart, the
 //! records of the last lap are copied into the logs before those are read.
 //!
@@ -16,11 +16,12 @@ use std::fs::{self, File, OpenOptions};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
 use std::path::Path;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u64};
 
+use crate::direct::BLOCK_BYTES;
 use crate::file::sync_directory;
 use crate::log::Log;
 use crate::sync::{Piece, Written, write_whole};
@@ -38,15 +39,14 @@ const PREFIX_BYTES: usize = 8;
 ///
 /// - Every piece that a finished sync has covered is durable in its log, or in a record of this
 ///   lap.
-/// - `covered` holds the logs that this lap's records refer to, by name.
 #[derive(Debug)]
 pub(crate) struct Journal {
     file: Arc<File>,
     lap: u64,
     /// The offset of the next record.
     end: usize,
-    /// The references are weak so that the journal does not keep a removed file's space allocated.
-    covered: BTreeMap<String, Weak<File>>,
+    /// The bytes between the start of the current block and `end`, which the next write repeats.
+    tail: Vec<u8>,
 }
 
 impl Journal {
@@ -54,52 +54,50 @@ impl Journal {
     /// before the journal is used.
     pub(crate) fn new(file: File) -> (Self, Written) {
         let file = Arc::new(file);
-        let zeros = (Arc::clone(&file), Arc::new(vec![Piece { offset: 0, bytes: vec![0; BYTES] }]));
+        let zeros = (
+            Arc::clone(&file),
+            Arc::new(vec![Piece { offset: 0, bytes: vec![0; BYTES], is_direct: true }]),
+        );
         // Stale client data follows the last record. A random lap number keeps it from passing as a
         // valid record.
         let lap = RandomState::new().hash_one(NAME);
-        (Self { file, lap, end: 0, covered: BTreeMap::new() }, zeros)
+        (Self { file, lap, end: 0, tail: Vec::new() }, zeros)
     }
 
     /// Returns the journal write that makes these log pieces durable, or `None` if they do not fit.
-    pub(crate) fn record(&mut self, logs: &[(&str, Written)]) -> Option<Written> {
-        let size = |(name, (_, pieces)): &(&str, Written)| -> usize {
+    pub(crate) fn record(&mut self, logs: &[(&str, &[Piece])]) -> Option<Written> {
+        let size = |(name, pieces): &(&str, &[Piece])| -> usize {
             pieces.iter().map(|piece| name.len() + 16 + piece.bytes.len()).sum()
         };
         let size = PREFIX_BYTES + 8 + logs.iter().map(size).sum::<usize>();
         if size > RECORD_BYTES_MAX || self.end + size > BYTES {
             return None;
         }
-        let mut bytes = Vec::with_capacity(size);
-        bytes.resize(PREFIX_BYTES, 0);
+        let (mut bytes, start) = (Vec::with_capacity(self.tail.len() + size), self.tail.len());
+        bytes.append(&mut self.tail);
+        bytes.resize(start + PREFIX_BYTES, 0);
         put_u64(&mut bytes, self.lap);
-        for (name, (file, pieces)) in logs {
-            if !self.covered.contains_key(*name) {
-                self.covered.insert((*name).to_owned(), Arc::downgrade(file));
-            }
-            for piece in pieces.iter() {
+        for (name, pieces) in logs {
+            for piece in *pieces {
                 put_bytes(&mut bytes, name.as_bytes());
                 put_u64(&mut bytes, piece.offset);
                 put_bytes(&mut bytes, &piece.bytes);
             }
         }
         let length = u32::try_from(size - PREFIX_BYTES).expect("bounded by RECORD_BYTES_MAX");
-        bytes[4..8].copy_from_slice(&length.to_le_bytes());
-        let crc = crc32c::crc32c(&bytes[4..]);
-        bytes[..4].copy_from_slice(&crc.to_le_bytes());
-        let piece = Piece { offset: self.end as u64, bytes };
+        let record = &mut bytes[start..];
+        record[4..8].copy_from_slice(&length.to_le_bytes());
+        let crc = crc32c::crc32c(&record[4..]);
+        record[..4].copy_from_slice(&crc.to_le_bytes());
+        self.tail.extend_from_slice(&bytes[bytes.len() - bytes.len() % BLOCK_BYTES..]);
+        let piece = Piece { offset: (self.end - start) as u64, bytes, is_direct: true };
         self.end += size;
         Some((Arc::clone(&self.file), Arc::new(vec![piece])))
     }
 
-    /// Adds all logs of this lap to the files of a sync, and begins the next lap. Nothing may be
-    /// recorded unless that sync succeeds.
-    pub(crate) fn checkpoint(&mut self, synced: &mut Vec<Written>) {
-        for file in std::mem::take(&mut self.covered).values().filter_map(Weak::upgrade) {
-            if !synced.iter().any(|(other, _)| Arc::ptr_eq(other, &file)) {
-                synced.push((file, Arc::default()));
-            }
-        }
+    /// Begins the next lap. Nothing may be recorded until the checkpoint has succeeded.
+    pub(crate) fn next_lap(&mut self) {
+        self.tail.clear();
         (self.lap, self.end) = (self.lap.wrapping_add(1), 0);
     }
 }

@@ -41,6 +41,7 @@ mod cell;
 mod log;
 
 mod device;
+mod direct;
 mod file;
 mod journal;
 mod lock;

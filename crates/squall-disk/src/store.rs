@@ -400,7 +400,11 @@ impl<D: Device> Disk for Store<D> {
 
 /// Formats durability marks, one file per line.
 fn lines<'n>(durable: impl Iterator<Item = (&'n str, u64)>, suffix: &str) -> String {
-    durable.map(|(name, upto)| format!("{name}{suffix} {upto}\n")).collect()
+    let (mut text, mut digits) = (String::new(), itoa::Buffer::new());
+    for (name, upto) in durable {
+        text.extend([name, suffix, " ", digits.format(upto), "\n"]);
+    }
+    text
 }
 
 const fn is_damage(error: &DiskError) -> bool {

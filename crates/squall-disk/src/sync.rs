@@ -15,6 +15,18 @@ use crate::removed::Removed;
 pub(crate) struct Piece {
     pub(crate) offset: u64,
     pub(crate) bytes: Vec<u8>,
+    /// Whether it is written [in whole blocks](crate::direct::write).
+    pub(crate) is_direct: bool,
+}
+
+/// Appends bytes to a list of pieces, as part of the last one if they continue it.
+pub(crate) fn push_piece(pieces: &mut Vec<Piece>, offset: u64, bytes: &[u8]) {
+    match pieces.last_mut() {
+        Some(last) if last.offset + last.bytes.len() as u64 == offset => {
+            last.bytes.extend_from_slice(bytes);
+        }
+        _ => pieces.push(Piece { offset, bytes: bytes.to_vec(), is_direct: false }),
+    }
 }
 
 /// A file and the pieces to write to it.
@@ -24,8 +36,6 @@ pub(crate) type Written = (Arc<File>, Arc<Vec<Piece>>);
 #[derive(Debug)]
 pub struct SyncJob {
     pub(crate) files: Vec<Written>,
-    /// Logs that are written but not synced, because the journal in `files` has the same pieces.
-    pub(crate) journaled: Vec<Written>,
     /// The directory to sync, if its entries have changed.
     pub(crate) directory: Option<PathBuf>,
     pub(crate) path: PathBuf,
@@ -66,7 +76,7 @@ impl SyncJob {
             if self.must_fail {
                 return Err(io::Error::other("some files cannot be synced"));
             }
-            self.journaled.iter().try_for_each(write_pieces)?;
+
             if self.only_writes {
                 return self.files.iter().try_for_each(write_pieces);
             }
@@ -90,6 +100,9 @@ fn sync_files(files: &[Written]) -> io::Result<()> {
         }
         Ok(())
     };
+    if files.len() <= 1 {
+        return each(files);
+    }
     let (mine, others) = files.split_at(files.len().div_ceil(SYNCED_TOGETHER));
     thread::scope(|scope| {
         let (mut outcome, mut workers) = (Ok(()), Vec::new());
@@ -110,7 +123,10 @@ fn sync_files(files: &[Written]) -> io::Result<()> {
 }
 
 fn write_pieces((file, pieces): &Written) -> io::Result<()> {
-    pieces.iter().try_for_each(|piece| write_whole(file, piece.offset, &piece.bytes))
+    pieces.iter().try_for_each(|piece| match piece.is_direct {
+        true => crate::direct::write(file, piece.offset, &piece.bytes),
+        false => write_whole(file, piece.offset, &piece.bytes),
+    })
 }
 
 #[cfg(unix)]

@@ -1,9 +1,10 @@
 //! The `Node` trait.
 
+use alloc::vec::Drain;
 use core::any::Any;
 use core::fmt::Debug;
 
-use crate::{Ctx, Input, View, Wire};
+use crate::{Ctx, Input, Sender, View, Wire};
 
 /// A node: one handler, called with one input at a time.
 ///
@@ -24,6 +25,21 @@ pub trait Node: Sized {
 
     /// Handles one input and requests effects.
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>);
+
+    /// Handles messages that have arrived together, in order and in one step. Override this to do
+    /// work once per batch instead of once per message.
+    fn handle_batch(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        messages: Drain<'_, (Sender, Self::Message)>,
+    ) {
+        for (from, body) in messages {
+            if ctx.core.halting.is_none() {
+                self.handle(ctx, Input::Message { from, body });
+                ctx.core.settle();
+            }
+        }
+    }
 
     /// Writes a few named values that describe the node's state, in a fixed order.
     fn view(&self, out: &mut View) {

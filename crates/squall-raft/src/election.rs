@@ -20,6 +20,15 @@ impl Raft {
         cx.arm(self.patience, Timer::Election);
     }
 
+    /// Starts an election at once if this member is the only voter, since it has no leader to wait
+    /// for.
+    pub fn campaign_if_alone(&mut self, cx: &mut dyn Cx) {
+        if self.recovery.is_none() && self.other_voters().next().is_none() && self.may_campaign() {
+            self.patience = squall_node::Duration::ZERO;
+            cx.arm(self.patience, Timer::Election);
+        }
+    }
+
     /// Handles the election timer. It may fire early, because it is not reset on every message from
     /// the leader.
     pub(crate) fn election_timer(&mut self, cx: &mut dyn Cx) {

@@ -54,6 +54,11 @@ impl Raft {
         self.drafted(cx, begun)
     }
 
+    /// Changes [`Config::catch_up_bytes`](crate::Config::catch_up_bytes) for later snapshots.
+    pub const fn set_catch_up_bytes(&mut self, bytes: u64) {
+        self.config.catch_up_bytes = bytes;
+    }
+
     /// Returns the progress of the snapshot being written. A snapshot is abandoned if the disk
     /// fills up or the leader sends a newer one.
     #[must_use]

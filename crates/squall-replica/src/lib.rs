@@ -56,8 +56,10 @@
 //! - A command that replicas could not repeat identically, such as a Lua script, is evaluated by
 //!   the leader, and only its effects are logged (`node/evaluation.rs`).
 //! - Requests that need a higher *feature level* than some member has are adapted or refused
-//!   (`Service::adapt_to_older_members`). Their log entries are also marked, so that an older
+//!   (`Service::adapt_to_level`). Their log entries are also marked, so that an older
 //!   member stops instead of diverging.
+//! - The commands that reach a leader in one step share a log entry if the state allows it
+//!   (`node/batch.rs`). No command waits for a later step.
 //! - A client's requests to one group take effect in order (`node/order.rs`, `groups/lanes.rs`).
 //! - `Groups` runs many replicas in one node (multi-Raft). A leaderless write stays pending on its
 //!   replicas and reaches the state only through its group's log, so snapshots, rebalancing and
@@ -78,6 +80,7 @@ pub mod control;
 
 mod message;
 mod presence;
+mod recent;
 mod record;
 mod replay;
 mod rules;

@@ -69,6 +69,13 @@ const FORWARD_ASYNC: &str = "forward-async";
 const PROXY_ASYNC: &str = "proxy-async";
 pub(crate) const ANYWAY: &str = "anyway";
 
+impl<M> Message<M> {
+    /// Returns whether this is a client's request, which cannot change the member's role.
+    pub(crate) const fn is_request(&self) -> bool {
+        matches!(self, Self::Client(_) | Self::Anyway(_) | Self::Forward(_) | Self::Proxy(_))
+    }
+}
+
 impl<M> From<squall_raft::Message> for Message<M> {
     fn from(message: squall_raft::Message) -> Self {
         Self::Member(message)

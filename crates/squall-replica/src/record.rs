@@ -1,4 +1,6 @@
 //! The encodings of log entries and forwarded requests.
+//!
+//! An entry holds one record, or a batch of records that are all commands.
 
 use alloc::vec::Vec;
 
@@ -43,19 +45,38 @@ pub(crate) enum Turn {
     Look,
 }
 
-/// The payload of a log entry.
-#[derive(Clone, Debug)]
-pub(crate) struct Record<C> {
-    /// The leader's reading of the group clock.
-    pub(crate) time_ms: u64,
-    pub(crate) event: Event<C>,
-}
-
 /// An input to the state machine.
 #[derive(Clone, Debug)]
-pub(crate) enum Event<C> {
-    /// A client's command.
-    Command { id: RequestId, seat: Option<Seat>, command: C },
+pub(crate) enum Record<'e> {
+    Command(CommandRecord<'e>),
+    /// An event, and the leader's reading of the group clock.
+    Event(Event, u64),
+}
+
+/// A client's command, borrowed from its entry.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct CommandRecord<'e> {
+    /// The leader's reading of the group clock.
+    pub(crate) time_ms: u64,
+    /// The fields of the [`RequestId`].
+    pub(crate) client: &'e str,
+    pub(crate) first: u64,
+    pub(crate) number: Option<u64>,
+    pub(crate) seat: Option<Seat>,
+    pub(crate) command: EncodedMessage<'e>,
+}
+
+/// A message written by [`put_named_message`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct EncodedMessage<'e> {
+    form: Form,
+    pub(crate) name: &'e str,
+    pub(crate) body: &'e [u8],
+}
+
+/// An input to the state machine other than a command.
+#[derive(Clone, Debug)]
+pub(crate) enum Event {
     /// The deadline of the state has passed.
     Tick,
     /// One or more clients have disconnected.
@@ -99,6 +120,12 @@ const RESTORED: u8 = 5;
 /// Precedes a complete record that members at feature level 0 must not apply.
 const GUARDED: u8 = 6;
 const RESUMED: u8 = 7;
+/// The start of a batch, which members below [`BATCH_LEVEL`] reject. Each record follows with its
+/// length.
+pub(crate) const BATCH_HEADER: [u8; 5] = [0xff, 0xff, 0xff, 0xff, 8];
+
+/// The feature level at which members can read a batch.
+pub(crate) const BATCH_LEVEL: u32 = 3;
 
 /// A client request that a member forwards to the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -181,64 +208,78 @@ impl Departure {
     }
 }
 
-impl<C: Wire> Record<C> {
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(USUAL_BYTES);
-        if !matches!(self.event, Event::Command { seat: None, .. }) {
-            put_u32(&mut out, OTHER);
-        }
-        match &self.event {
-            Event::Command { id, seat, command } => {
-                if let Some(seat) = seat {
-                    out.push(SEATED);
-                    seat.encode(id.owner.first, &mut out);
-                }
-                id.encode(&mut out);
-                put_u64(&mut out, self.time_ms);
-                put_named_message(&mut out, command);
-            }
-            Event::Tick => {
-                out.push(TICK);
-                put_u64(&mut out, self.time_ms);
-            }
-            Event::Departure(departure) => {
-                out.push(DEPARTURE);
-                put_u64(&mut out, self.time_ms);
-                departure.encode(&mut out);
-            }
-            Event::MemberList(version, list) => {
-                out.push(MEMBER_LIST);
-                put_u64(&mut out, self.time_ms);
+impl Event {
+    /// Returns the entry for this event at `time_ms` on the group clock.
+    pub(crate) fn encode(&self, time_ms: u64) -> Vec<u8> {
+        let mut out = OTHER.to_le_bytes().to_vec();
+        out.push(match self {
+            Self::Tick => TICK,
+            Self::Departure(_) => DEPARTURE,
+            Self::MemberList(..) => MEMBER_LIST,
+            Self::Restored => RESTORED,
+            Self::Resumed(_) => RESUMED,
+        });
+        put_u64(&mut out, time_ms);
+        match self {
+            Self::Tick | Self::Restored => {}
+            Self::Departure(departure) => departure.encode(&mut out),
+            Self::MemberList(version, list) => {
                 put_u64(&mut out, *version);
                 put_bytes(&mut out, list);
             }
-            Event::Restored => return restored_entry(),
-            Event::Resumed(unix_us) => {
-                out.push(RESUMED);
-                put_u64(&mut out, self.time_ms);
-                put_u64(&mut out, *unix_us);
-            }
+            Self::Resumed(unix_us) => put_u64(&mut out, *unix_us),
         }
         out
     }
+}
 
-    /// Encodes the record so that members at feature level 0 stop at it.
-    pub(crate) fn encode_guarded(&self) -> Vec<u8> {
-        [&OTHER.to_le_bytes()[..], &[GUARDED], &self.encode()].concat()
+/// Marks the record that follows, so that members at feature level 0 stop at it.
+pub(crate) fn put_guard(out: &mut Vec<u8>) {
+    put_u32(out, OTHER);
+    out.push(GUARDED);
+}
+
+/// Appends the record of the command that `request` was translated to.
+pub(crate) fn put_command<M>(
+    out: &mut Vec<u8>,
+    request: &Forward<M>,
+    command: &impl Wire,
+    time_ms: u64,
+) {
+    if let Some(seat) = request.seat {
+        put_u32(out, OTHER);
+        out.push(SEATED);
+        seat.encode(request.id.owner.first, out);
     }
+    request.id.encode(out);
+    put_u64(out, time_ms);
+    put_named_message(out, command);
+}
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
+/// Iterates over the records of an entry. The caller must stop at the first error.
+pub(crate) fn records(entry: &[u8]) -> impl Iterator<Item = Result<Record<'_>, WireError>> {
+    let batch = entry.strip_prefix(&BATCH_HEADER);
+    let (mut single, mut from) =
+        (batch.is_none().then_some(entry), Reader::new(batch.unwrap_or(&[])));
+    core::iter::from_fn(move || match single.take() {
+        Some(record) => Some(Record::decode(record)),
+        None => (!from.rest().is_empty()).then(|| from.bytes().and_then(Record::decode)),
+    })
+}
+
+impl<'e> Record<'e> {
+    fn decode(bytes: &'e [u8]) -> Result<Self, WireError> {
         let guarded = bytes.strip_prefix(&[0xff, 0xff, 0xff, 0xff, GUARDED]);
         let mut from = Reader::new(guarded.unwrap_or(bytes));
         let mut behind = from;
         if behind.u32()? != OTHER {
-            return Self::command(from, None);
+            return Self::decode_command(from, None);
         }
         from = behind;
         let kind = from.u8()?;
         if kind == SEATED {
             let seat = Seat::decode(&mut from)?;
-            return Self::command(from, Some(seat));
+            return Self::decode_command(from, Some(seat));
         }
         let time_ms = from.u64()?;
         let event = match kind {
@@ -253,18 +294,32 @@ impl<C: Wire> Record<C> {
                 ));
             }
         };
-        from.end()?;
-        Ok(Self { time_ms, event })
+        from.end().map(|()| Self::Event(event, time_ms))
     }
 
-    fn command(mut from: Reader<'_>, seat: Option<(u64, Seat)>) -> Result<Self, WireError> {
-        let (mut id, time_ms) = (RequestId::decode(&mut from)?, from.u64()?);
-        let command = word(&mut from)?;
+    fn decode_command(mut from: Reader<'e>, seat: Option<(u64, Seat)>) -> Result<Self, WireError> {
+        let (client, number, time_ms) = (read_str(&mut from)?, from.u64()?, from.u64()?);
+        let command = EncodedMessage::read(&mut from)?;
         from.end()?;
-        id.owner.first = seat.map_or(0, |(first, _)| first);
-        let seat = seat.map(|(_, seat)| seat);
-        Ok(Self { time_ms, event: Event::Command { id, seat, command } })
+        let (first, seat) = seat.map_or((0, None), |(first, seat)| (first, Some(seat)));
+        let number = (number != u64::MAX).then_some(number);
+        Ok(Self::Command(CommandRecord { time_ms, client, first, number, seat, command }))
     }
+}
+
+impl<'e> EncodedMessage<'e> {
+    fn read(from: &mut Reader<'e>) -> Result<Self, WireError> {
+        let form = if from.u8()? == 1 { Form::Binary } else { Form::Json };
+        Ok(Self { form, name: read_str(from)?, body: from.bytes()? })
+    }
+
+    pub(crate) fn decode<M: Wire>(self) -> Result<M, WireError> {
+        M::decode(self.name, self.form, self.body)
+    }
+}
+
+fn read_str<'e>(from: &mut Reader<'e>) -> Result<&'e str, WireError> {
+    core::str::from_utf8(from.bytes()?).map_err(|_| WireError::Malformed("invalid UTF-8".into()))
 }
 
 impl<M: Wire> Forward<M> {
@@ -289,16 +344,18 @@ impl<M: Wire> Forward<M> {
     }
 }
 
-/// Initial buffer capacity, which is enough for most records.
-const USUAL_BYTES: usize = 256;
-
 /// Appends a message together with its form and name.
 pub(crate) fn put_named_message<M: Wire>(out: &mut Vec<u8>, message: &M) {
     out.push(u8::from(message.form() == Form::Binary));
     put_bytes(out, message.name().as_bytes());
+    put_with_length(out, |out| message.encode(out));
+}
+
+/// Appends the output of `write` as a length-prefixed byte string.
+pub(crate) fn put_with_length(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
     put_u32(out, 0);
     let start = out.len();
-    message.encode(out);
+    write(out);
     let length = u32::try_from(out.len() - start).expect("a message is shorter than 4 GiB");
     out[start - 4..start].copy_from_slice(&length.to_le_bytes());
 }
@@ -306,13 +363,10 @@ pub(crate) fn put_named_message<M: Wire>(out: &mut Vec<u8>, message: &M) {
 /// Returns the log entry that must follow the contents of a backup.
 #[must_use]
 pub fn restored_entry() -> Vec<u8> {
-    [&OTHER.to_le_bytes()[..], &[RESTORED], &0_u64.to_le_bytes()].concat()
+    Event::Restored.encode(0)
 }
 
 /// Decodes a message written by [`put_named_message`].
 pub(crate) fn word<M: Wire>(from: &mut Reader<'_>) -> Result<M, WireError> {
-    let form = if from.u8()? == 1 { Form::Binary } else { Form::Json };
-    let name = core::str::from_utf8(from.bytes()?);
-    let name = name.map_err(|_| WireError::Malformed("invalid UTF-8".into()))?;
-    M::decode(name, form, from.bytes()?)
+    EncodedMessage::read(from)?.decode()
 }

@@ -7,7 +7,7 @@ use squall_node::{Bytes, Disk, DiskError, WireError};
 use squall_raft::Index;
 use squall_raft::archive::{self, Piece};
 
-use crate::record::Record;
+use crate::record::records;
 use crate::service::Service;
 use crate::sessions::Sessions;
 use crate::state::{Source, State};
@@ -37,7 +37,9 @@ pub fn replay<S: Service>(disk: &mut dyn Disk, prefix: &str) -> Result<S::State,
         sessions.state = S::State::restore(&mut from).map_err(corrupt)?;
     }
     for (index, command) in commands {
-        sessions.apply(index, &Record::decode(&command).map_err(corrupt)?);
+        for record in records(&command) {
+            record.and_then(|record| sessions.apply(index, &record)).map_err(corrupt)?;
+        }
     }
     Ok(sessions.state)
 }

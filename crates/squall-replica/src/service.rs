@@ -22,6 +22,20 @@ pub trait Service {
     /// Returns a refusal for the client if the message is not a request or cannot be served.
     fn ask(request: &Self::Message) -> Result<Ask<Self::State>, Refusal>;
 
+    /// Returns the command without copying it, if [`Service::ask`] would return the request itself as
+    /// an [`Ask::Change`] that needs neither preparation nor evaluation.
+    fn as_command(_request: &Self::Message) -> Option<&<Self::State as State>::Command> {
+        None
+    }
+
+    /// Like [`State::prefetch`], but called with requests, whose reads may be served at once.
+    fn prefetch(_state: &Self::State, _requests: &mut dyn Iterator<Item = &Self::Message>) {}
+
+    /// Returns the error for a blocked request that a change to `state` has made fail.
+    fn unblocked(_state: &Self::State, _request: &Self::Message, refusal: Refusal) -> Refusal {
+        refusal
+    }
+
     /// Returns whether a request may shrink the state. Only such requests are accepted when a
     /// majority has only reserve disk space left, or the memory limit is reached.
     fn may_free_space(_request: &Self::Message) -> bool {
@@ -53,6 +67,15 @@ pub trait Service {
     /// Returns a refusal for the client if there is no such request.
     fn adapt_to_older_members(_request: &mut Self::Message) -> Result<(), Refusal> {
         Ok(())
+    }
+
+    /// Like [`Service::adapt_to_older_members`], but called while some member is below the current
+    /// feature level. `level` is the highest that all members support.
+    ///
+    /// # Errors
+    /// Returns a refusal for the client if those members support no equivalent request.
+    fn adapt_to_level(request: &mut Self::Message, level: u32) -> Result<(), Refusal> {
+        if level == 0 { Self::adapt_to_older_members(request) } else { Ok(()) }
     }
 
     /// Converts the state's result into a response.

@@ -2,7 +2,7 @@
 //! (Ongaro's dissertation, §6.3).
 
 use alloc::collections::BTreeMap;
-use alloc::string::String;
+
 use alloc::vec::Vec;
 
 use squall_node::binary::{Reader, put_bytes, put_u64};
@@ -10,7 +10,10 @@ use squall_node::{ActorId, Refusal, WireError, code, error_body, scan_error};
 use squall_raft::{Index, Rule};
 
 use crate::presence::Presence;
-use crate::record::{Departure, Event, Record, RequestId, Seat, Turn, put_named_message, word};
+use crate::recent::Recent;
+use crate::record::{
+    CommandRecord, Departure, Event, Record, Seat, Turn, put_named_message, records, word,
+};
 use crate::state::{Applied, Owner, Source, State};
 
 /// Maximum number of sessions. The least recently active one is evicted, so a retry from its client
@@ -43,14 +46,8 @@ pub(crate) struct Sessions<S: State> {
     pub(crate) member_list: (u64, Vec<u8>),
     /// The disabled rule, if any; see [`Rule`].
     pub(crate) without: Option<Rule>,
-}
-
-/// A map that keeps only the most recently active clients.
-#[derive(Clone, Debug)]
-struct Recent<T> {
-    clients: BTreeMap<String, (Index, T)>,
-    /// Client names by the index of their last command.
-    by_age: BTreeMap<Index, String>,
+    /// The client whose command is being applied. It is a field only so that its buffer is reused.
+    owner: Owner,
 }
 
 #[derive(Clone, Debug)]
@@ -77,52 +74,11 @@ pub(crate) enum Outcome<A> {
     Old,
 }
 
-impl<T> Recent<T> {
-    const fn new() -> Self {
-        Self { clients: BTreeMap::new(), by_age: BTreeMap::new() }
-    }
-
-    fn get(&self, client: &str) -> Option<&T> {
-        self.clients.get(client).map(|(_, known)| known)
-    }
-
-    /// Copies a client's entry from `other`, unless it already has one here.
-    fn borrow_from(&mut self, other: &Self, client: &str)
-    where
-        T: Clone,
-    {
-        if let (None, Some((at, known))) = (self.get(client), other.clients.get(client)) {
-            self.put(client, *at, known.clone());
-        }
-    }
-
-    fn take(&mut self, client: &str) -> Option<T> {
-        let (at, known) = self.clients.remove(client)?;
-        self.by_age.remove(&at);
-        Some(known)
-    }
-
-    fn put(&mut self, client: &str, at: Index, known: T) {
-        if let Some(entry) = self.clients.get_mut(client) {
-            let (before, _) = core::mem::replace(entry, (at, known));
-            let name = self.by_age.remove(&before).unwrap_or_else(|| client.into());
-            self.by_age.insert(at, name);
-            return;
-        }
-        self.by_age.insert(at, client.into());
-        self.clients.insert(client.into(), (at, known));
-        if self.clients.len() > SESSIONS_MAX
-            && let Some((_, oldest)) = self.by_age.pop_first()
-        {
-            self.clients.remove(&oldest);
-        }
-    }
-}
-
 impl<S: State> Sessions<S> {
     pub(crate) fn new(state: S, without: Option<Rule>) -> Self {
         let (clients, waits, presence) = (Recent::new(), Recent::new(), Presence::default());
-        Self { state, time_ms: 0, clients, waits, presence, member_list: (0, Vec::new()), without }
+        let (member_list, owner) = ((0, Vec::new()), Owner::default());
+        Self { state, time_ms: 0, clients, waits, presence, member_list, without, owner }
     }
 
     /// Returns a copy for [`Sessions::apply_ahead`]. It starts without sessions, which would be
@@ -134,18 +90,32 @@ impl<S: State> Sessions<S> {
 
     /// Applies an entry to a fork of `base`, which must not have applied any entry that the fork
     /// has not.
-    pub(crate) fn apply_ahead(&mut self, base: &Self, index: Index, record: &Record<S::Command>) {
-        if let Event::Command { id, .. } = &record.event {
-            self.clients.borrow_from(&base.clients, &id.owner.client);
-            self.waits.borrow_from(&base.waits, &id.owner.client);
+    pub(crate) fn apply_ahead(
+        &mut self,
+        base: &Self,
+        index: Index,
+        entry: &[u8],
+    ) -> Result<(), WireError> {
+        for record in records(entry) {
+            let record = record?;
+            if let Record::Command(CommandRecord { client, .. }) = record {
+                self.clients.borrow_from(&base.clients, client);
+                self.waits.borrow_from(&base.waits, client);
+            }
+            self.apply(index, &record)?;
         }
-        self.apply(index, record);
+        Ok(())
     }
 
     /// Returns the ID of the client's last applied command, or 0 if it is unknown.
     pub(crate) fn last_of(&self, client: &str) -> u64 {
-        let once = self.clients.get(client).map_or(0, |session| session.number);
-        let waited = self.waits.get(client).and_then(|it| it.done.last_key_value());
+        self.last_of_hash(squall_node::hash_text(client))
+    }
+
+    /// Like [`Sessions::last_of`], given the hash of the client's name.
+    pub(crate) fn last_of_hash(&self, client: u64) -> u64 {
+        let once = self.clients.get_by_hash(client).map_or(0, |session| session.number);
+        let waited = self.waits.get_by_hash(client).and_then(|it| it.done.last_key_value());
         once.max(waited.map_or(0, |(&number, _)| number))
     }
 
@@ -158,19 +128,25 @@ impl<S: State> Sessions<S> {
         }
     }
 
-    /// Applies a log entry, unless it duplicates an earlier request.
+    /// Applies a record, unless it duplicates an earlier request. Fails if its command is invalid.
     pub(crate) fn apply(
         &mut self,
         index: Index,
-        record: &Record<S::Command>,
-    ) -> Outcome<S::Answer> {
+        record: &Record<'_>,
+    ) -> Result<Outcome<S::Answer>, WireError> {
+        let (Record::Command(CommandRecord { time_ms, .. }) | Record::Event(_, time_ms)) = record;
         // A new leader's clock may be behind its predecessor's.
-        self.time_ms = self.time_ms.max(record.time_ms);
+        self.time_ms = self.time_ms.max(*time_ms);
         let at = Applied { index, time_ms: self.time_ms };
-        match &record.event {
-            Event::Command { id, seat, command } => {
-                return self.command(at, id, *seat, command);
-            }
+        match record {
+            Record::Command(command) => return self.apply_command(at, command),
+            Record::Event(event, _) => self.apply_event(at, event),
+        }
+        Ok(Outcome::Old)
+    }
+
+    fn apply_event(&mut self, at: Applied, event: &Event) {
+        match event {
             // An entry before this one may have moved the deadline.
             Event::Tick if self.state.deadline().is_some_and(|due| due <= at.time_ms) => {
                 self.state.tick(at);
@@ -195,66 +171,65 @@ impl<S: State> Sessions<S> {
             }
             Event::Resumed(unix_us) => self.state.resume(at, *unix_us),
         }
-        Outcome::Old
     }
 
-    fn command(
+    fn apply_command(
         &mut self,
         at: Applied,
-        id: &RequestId,
-        seat: Option<Seat>,
-        command: &S::Command,
-    ) -> Outcome<S::Answer> {
+        record: &CommandRecord<'_>,
+    ) -> Result<Outcome<S::Answer>, WireError> {
+        let CommandRecord { client, seat, .. } = *record;
         if seat.is_some_and(|seat| self.presence.is_over(seat)) {
             let text =
                 "this member was presumed dead, and its client sessions were closed: try again";
             let refusal = Refusal { code: code::TEMPORARILY_UNAVAILABLE, text: text.into() };
-            return Outcome::First(Err(refusal));
+            return Ok(Outcome::First(Err(refusal)));
         }
-        let client = &id.owner.client;
-        let number = id.number.filter(|_| Rule::Sessions.holds(self.without));
-        let Some(number) = number else {
-            return Outcome::First(self.take(at, &id.owner, seat, command));
+        let Some(number) = record.number.filter(|_| Rule::Sessions.holds(self.without)) else {
+            return self.execute(at, record).map(Outcome::First);
         };
         if let Some(Seat { turn: Turn::Again { open_from, is_last }, .. }) = seat {
             if let Some(outcome) = self.outcome_of(client, number) {
-                return outcome;
+                return Ok(outcome);
             }
-            let answer = self.take(at, &id.owner, seat, command);
+            let answer = self.execute(at, record)?;
             // `not_yet` is cached only for the final attempt, since a retry may succeed.
             if is_last || !is_not_yet(&answer) {
                 self.settle((at.index, client), number, open_from, answer.clone());
             }
-            return Outcome::First(answer);
+            return Ok(Outcome::First(answer));
         }
         if let Some(session) = self.clients.get(client) {
             if session.number == number {
-                return Outcome::Again(session.answer.clone());
+                return Ok(Outcome::Again(session.answer.clone()));
             }
             if session.number > number {
-                return Outcome::Old;
+                return Ok(Outcome::Old);
             }
         }
-        let answer = self.take(at, &id.owner, seat, command);
+        let answer = self.execute(at, record)?;
         if !is_not_yet(&answer) {
             self.clients.put(client, at.index, Session { number, answer: answer.clone() });
         }
-        Outcome::First(answer)
+        Ok(Outcome::First(answer))
     }
 
     /// Applies a command to the state.
-    fn take(
-        &mut self,
-        at: Applied,
-        owner: &Owner,
-        seat: Option<Seat>,
-        command: &S::Command,
-    ) -> Answer<S> {
-        let answer = self.state.apply_for(at, owner, command);
-        if let Some(seat) = seat.filter(|_| S::KNOWS_OWNERS && answer.is_ok()) {
-            self.presence.enter(owner, seat);
+    fn execute(&mut self, at: Applied, record: &CommandRecord<'_>) -> Result<Answer<S>, WireError> {
+        let CommandRecord { client, first, seat, command, .. } = *record;
+        if !S::KNOWS_OWNERS
+            && let Some(answer) = self.state.apply_encoded(at, command.name, command.body)
+        {
+            return Ok(answer);
         }
-        answer
+        self.owner.client.clear();
+        self.owner.client.push_str(client);
+        self.owner.first = first;
+        let answer = self.state.apply_for(at, &self.owner, &command.decode()?);
+        if let Some(seat) = seat.filter(|_| S::KNOWS_OWNERS && answer.is_ok()) {
+            self.presence.enter(&self.owner, seat);
+        }
+        Ok(answer)
     }
 
     /// Caches the response to a blocking request, and drops the responses that are no longer
@@ -306,16 +281,15 @@ impl<S: State> Sessions<S> {
             put_u64(&mut out, *version);
             put_bytes(&mut out, list);
         }
-        if !self.waits.clients.is_empty() || !self.presence.is_empty() {
+        if !self.waits.is_empty() || !self.presence.is_empty() {
             put_u64(&mut out, MORE);
             self.presence.encode(&mut out);
             self.snapshot_waits(&mut out, sink);
         }
         put_u64(&mut out, self.time_ms);
         let is_kept = Rule::SnapshotSessions.holds(self.without);
-        let clients = self.clients.clients.iter().filter(|_| is_kept);
-        put_u64(&mut out, clients.clone().count() as u64);
-        for (client, (at, session)) in clients {
+        put_u64(&mut out, if is_kept { self.clients.len() as u64 } else { 0 });
+        for (client, at, session) in self.clients.iter().filter(|_| is_kept) {
             put_bytes(&mut out, client.as_bytes());
             put_u64(&mut out, session.number);
             put_u64(&mut out, at.0);
@@ -327,8 +301,8 @@ impl<S: State> Sessions<S> {
     }
 
     fn snapshot_waits(&self, out: &mut Vec<u8>, sink: &mut dyn FnMut(&[u8])) {
-        put_u64(out, self.waits.clients.len() as u64);
-        for (client, (at, settled)) in &self.waits.clients {
+        put_u64(out, self.waits.len() as u64);
+        for (client, at, settled) in self.waits.iter() {
             put_bytes(out, client.as_bytes());
             put_u64(out, at.0);
             put_u64(out, settled.open_from);

@@ -10,7 +10,8 @@ use squall_raft::Index;
 /// The point at which a command takes effect. It is the same on every member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Applied {
-    /// The command's log index.
+    /// The command's log index. It is unique, unless the command
+    /// [may share an entry](State::can_share_entry).
     pub index: Index,
     /// The group clock in milliseconds. It runs only while there is a leader, is monotonic, and is
     /// independent of the machines' wall clocks.
@@ -113,6 +114,27 @@ pub trait State: Sized {
         self.apply(at, command)
     }
 
+    /// Applies a command in its [`Wire`] encoding, to avoid copying its arguments. Returns `None`,
+    /// without any effect, if the command should be decoded and passed to [`State::apply_for`].
+    fn apply_encoded(
+        &mut self,
+        _at: Applied,
+        _name: &str,
+        _body: &[u8],
+    ) -> Option<Result<Self::Answer, Refusal>> {
+        None
+    }
+
+    /// Called with the names and bodies of the commands that are about to be applied, if there are
+    /// many, to load their data into the CPU cache; see [`Table::prefetch`](crate::Table::prefetch).
+    fn prefetch(&self, _commands: &mut dyn Iterator<Item = (&str, &[u8])>) {}
+
+    /// Returns whether a command may be logged in one entry with others that arrive at the same
+    /// time, which is much cheaper. They then have the same [`Applied::index`].
+    fn can_share_entry(_command: &Self::Command) -> bool {
+        false
+    }
+
     /// Returns whether [`State::apply_for`] would return [`not_yet`] for this command. If this is
     /// implemented, a blocking command is logged only when it may succeed.
     fn is_too_early(&self, _who: &Owner, _command: &Self::Command) -> bool {
@@ -164,6 +186,13 @@ pub trait State: Sized {
     /// command. It is then logged in a form at which they stop.
     fn is_unknown_to_older_members(_command: &Self::Command) -> bool {
         false
+    }
+
+    /// Returns the [feature level](squall_node::FEATURE_LEVEL) that members need to apply a command,
+    /// if it is 3 or higher. Until all have that level, the command is refused. It is logged in a form
+    /// at which members below level 3 stop.
+    fn feature_level(_command: &Self::Command) -> u32 {
+        0
     }
 
     /// Returns the approximate size of a query result. Implement this if results can be large.
@@ -281,6 +310,8 @@ pub trait State: Sized {
 pub struct Source<'p> {
     next: &'p mut dyn FnMut() -> Option<Bytes>,
     piece: Bytes,
+    /// The number of bytes of `piece` that have been read.
+    offset: usize,
 }
 
 impl<'p> Source<'p> {
@@ -291,19 +322,19 @@ impl<'p> Source<'p> {
 
     /// Creates a source that starts with `piece`, the remainder of an earlier source.
     pub(crate) fn behind(piece: Bytes, next: &'p mut dyn FnMut() -> Option<Bytes>) -> Self {
-        Self { next, piece }
+        Self { next, piece, offset: 0 }
     }
 
     /// Returns the unread remainder of the current piece.
     pub(crate) fn into_rest(self) -> Bytes {
-        self.piece
+        self.piece.slice(self.offset, self.piece.len())
     }
 
     /// Returns whether all bytes have been read.
     pub fn is_at_end(&mut self) -> bool {
-        while self.piece.is_empty() {
+        while self.offset == self.piece.len() {
             match (self.next)() {
-                Some(piece) => self.piece = piece,
+                Some(piece) => (self.piece, self.offset) = (piece, 0),
                 None => return true,
             }
         }
@@ -316,15 +347,29 @@ impl<'p> Source<'p> {
     /// Fails if the snapshot is truncated.
     pub fn take(&mut self, count: usize) -> Result<Vec<u8>, WireError> {
         let mut taken = Vec::new();
+        self.read_into(count, &mut taken).map(|()| taken)
+    }
+
+    fn read_into(&mut self, count: usize, taken: &mut Vec<u8>) -> Result<(), WireError> {
+        taken.clear();
         while taken.len() < count {
             if self.is_at_end() {
                 return Err(WireError::Malformed("the snapshot is truncated".into()));
             }
-            let some = self.piece.len().min(count - taken.len());
-            taken.extend_from_slice(&self.piece[..some]);
-            self.piece = self.piece.slice(some, self.piece.len());
+            let rest = &self.piece[self.offset..];
+            let length = rest.len().min(count - taken.len());
+            taken.extend_from_slice(&rest[..length]);
+            self.offset += length;
         }
-        Ok(taken)
+        Ok(())
+    }
+
+    fn array<const N: usize>(&mut self) -> Result<[u8; N], WireError> {
+        if let Some(bytes) = self.piece[self.offset..].first_chunk() {
+            self.offset += N;
+            return Ok(*bytes);
+        }
+        Ok(self.take(N)?.first_chunk().map_or([0; N], |bytes| *bytes))
     }
 
     /// Reads an integer written by [`squall_node::binary::put_u64`].
@@ -332,8 +377,7 @@ impl<'p> Source<'p> {
     /// # Errors
     /// Fails if the snapshot is truncated.
     pub fn u64(&mut self) -> Result<u64, WireError> {
-        let bytes = self.take(8)?;
-        Ok(bytes.first_chunk().map_or(0, |&bytes| u64::from_le_bytes(bytes)))
+        self.array().map(u64::from_le_bytes)
     }
 
     /// Reads a length-prefixed string.
@@ -349,14 +393,22 @@ impl<'p> Source<'p> {
     /// # Errors
     /// Fails if the snapshot is truncated.
     pub fn bytes(&mut self) -> Result<Vec<u8>, WireError> {
-        let length = self.take(4)?;
-        let length = length.first_chunk().map_or(0, |&bytes| u32::from_le_bytes(bytes));
-        self.take(usize::try_from(length).unwrap_or(usize::MAX))
+        let mut bytes = Vec::new();
+        self.bytes_into(&mut bytes).map(|()| bytes)
+    }
+
+    /// Like [`Source::bytes`], but replaces the contents of `buffer`.
+    ///
+    /// # Errors
+    /// Fails if the snapshot is truncated.
+    pub fn bytes_into(&mut self, buffer: &mut Vec<u8>) -> Result<(), WireError> {
+        let length = u32::from_le_bytes(self.array()?);
+        self.read_into(usize::try_from(length).unwrap_or(usize::MAX), buffer)
     }
 }
 
 impl core::fmt::Debug for Source<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        write!(f, "Source with {} bytes buffered", self.piece.len())
+        write!(f, "Source with {} bytes buffered", self.piece.len() - self.offset)
     }
 }

@@ -1,13 +1,14 @@
 //! An ordered copy-on-write map.
 
+mod hashed;
 mod span;
 mod spine;
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
-use core::cmp::Ordering;
 
+pub use self::hashed::Hashed;
 pub use self::span::Span;
 use self::spine::Spine;
 
@@ -30,13 +31,6 @@ pub struct Table<K, V> {
 type Leaf<K, V> = Arc<Vec<(K, V)>>;
 /// The index of a leaf, and a key's position or insertion point in it.
 type Spot = (usize, Result<usize, usize>);
-
-/// A key that is ordered by its hash first. The hash predicts the key's position, so a search
-/// touches a few cache lines instead of a dozen.
-pub trait Hashed: Ord {
-    /// Returns the hash. Searches are fastest if hashes are uniformly distributed.
-    fn number(&self) -> u64;
-}
 
 impl<K, V> Table<K, V> {
     /// Returns the number of entries.
@@ -198,59 +192,6 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     {
         self.leaves.partition_point(|(first, _)| first.borrow() <= key).checked_sub(1)
     }
-}
-
-impl<K: Hashed + Clone, V: Clone> Table<K, V> {
-    /// Returns the entry with the hash `number` for which `order` returns `Equal`. `order` compares
-    /// a key that has this hash with the key being sought.
-    pub fn find(&self, number: u64, order: impl Fn(&K) -> Ordering) -> Option<&(K, V)> {
-        let (at, found) = self.spot(number, order);
-        self.leaves.get(at)?.1.get(found.ok()?)
-    }
-
-    /// Like [`Table::insert`], but uses the hash to find the position faster.
-    pub fn insert_hashed(&mut self, key: K, value: V) -> Option<(K, V)> {
-        let spot = self.spot(key.number(), |other| other.cmp(&key));
-        self.put(spot, key, value)
-    }
-
-    fn spot(&self, number: u64, order: impl Fn(&K) -> Ordering) -> Spot {
-        let order = |key: &K| key.number().cmp(&number).then_with(|| order(key));
-        let guess = share(number, u64::MAX, self.leaves.len());
-        let is_before = |at| self.leaves.get(at).is_some_and(|(first, _)| order(first).is_le());
-        let at = gallop(guess, is_before).saturating_sub(1);
-        let Some((first, leaf)) = self.leaves.get(at) else { return (0, Err(0)) };
-        let end = self.leaves.get(at + 1).map_or(u64::MAX, |(next, _)| next.number());
-        let guess = share(number.saturating_sub(first.number()), end - first.number(), leaf.len());
-        let place = gallop(guess, |at| leaf.get(at).is_some_and(|(key, _)| order(key).is_lt()));
-        let is_there = leaf.get(place).is_some_and(|(key, _)| order(key).is_eq());
-        (at, if is_there { Ok(place) } else { Err(place) })
-    }
-}
-
-/// Scales `part` from the range `0..=whole` to `0..=count`.
-fn share(part: u64, whole: u64, count: usize) -> usize {
-    let step = whole / (count as u64).max(1);
-    usize::try_from(part / step.max(1)).unwrap_or(count).min(count)
-}
-
-/// Returns the first position that is not `is_before`, in time logarithmic in its distance from
-/// `guess`.
-fn gallop(guess: usize, is_before: impl Fn(usize) -> bool) -> usize {
-    let (mut low, mut high, mut step) = (guess, guess, 1);
-    while is_before(high) {
-        (low, high, step) = (high + 1, high + step, 2 * step);
-    }
-    if high == guess {
-        while low > 0 && !is_before(low - 1) {
-            (high, low, step) = (low - 1, low.saturating_sub(step), 2 * step);
-        }
-    }
-    while low < high {
-        let middle = low.midpoint(high);
-        (low, high) = if is_before(middle) { (middle + 1, high) } else { (low, middle) };
-    }
-    low
 }
 
 fn search<K: Borrow<Q>, V, Q: Ord + ?Sized>(leaf: &[(K, V)], key: &Q) -> Result<usize, usize> {

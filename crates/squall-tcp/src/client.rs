@@ -1,6 +1,7 @@
 //! A client's pipelined requests, and the flow control that limits them.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use squall_node::ActorId;
 
@@ -14,6 +15,9 @@ const WINDOW_START: usize = 4;
 const WINDOW_BYTES: usize = 16 << 20;
 /// Amount of unsent output at which the member stops reading a client's requests.
 const UNSENT_BYTES_MAX: usize = 1 << 20;
+
+/// Amount of unused space that the buffer of early responses may keep.
+const SLACK_BYTES_MAX: usize = 16 << 10;
 
 /// The state of a client connection.
 ///
@@ -40,17 +44,20 @@ pub(crate) struct Client {
     asked: u64,
     open: VecDeque<Open>,
     asking: usize,
-    /// Total size of the responses in `open`.
+    /// The responses that wait for earlier ones, in order of arrival. `ready` is the total size of
+    /// those that are still in `open`.
+    early: Vec<u8>,
     ready: usize,
     window: usize,
 }
 
-/// An outstanding request: its ID, its size and, once available, its response.
+/// An outstanding request: its ID, its size and, once available, its response in
+/// [`Client::early`].
 #[derive(Debug)]
 struct Open {
     id: u64,
     size: usize,
-    answer: Option<Vec<u8>>,
+    answer: Option<Range<usize>>,
 }
 
 /// The lifecycle stage of a client connection.
@@ -82,6 +89,7 @@ impl Client {
             asked,
             open: VecDeque::new(),
             asking: 0,
+            early: Vec::new(),
             ready: 0,
             window: WINDOW_START,
         }
@@ -121,49 +129,88 @@ impl Client {
     }
 
     /// Queues a response that did not come from the node, after those of all earlier requests.
-    pub(crate) fn say(&mut self, bytes: Vec<u8>) {
+    pub(crate) fn say(&mut self, bytes: &[u8], connection: &mut Connection) {
+        if self.open.is_empty() {
+            return connection.output().extend_from_slice(bytes);
+        }
+        let start = self.early.len();
+        self.early.extend_from_slice(bytes);
         self.ready += bytes.len();
-        self.open.push_back(Open { id: 0, size: 0, answer: Some(bytes) });
+        self.open.push_back(Open { id: 0, size: 0, answer: Some(start..self.early.len()) });
     }
 
-    /// Returns whether request `id` is still awaiting its response.
-    pub(crate) fn awaits(&self, id: u64) -> bool {
-        self.open.iter().any(|open| open.id == id && open.answer.is_none())
+    /// Returns the position of request `id`, if it is still awaiting its response.
+    pub(crate) fn position_of(&self, id: u64) -> Option<usize> {
+        let is_awaited = |open: &Open| open.id == id && open.answer.is_none();
+        // IDs are consecutive, except around local responses and follow-up requests.
+        let guess = usize::try_from(id.wrapping_sub(self.open.front()?.id)).ok();
+        guess
+            .filter(|&at| self.open.get(at).is_some_and(is_awaited))
+            .or_else(|| self.open.iter().position(is_awaited))
     }
 
-    /// Stores the response to request `id` and adjusts the window.
-    pub(crate) fn answer(&mut self, id: u64, bytes: Vec<u8>) {
-        let fits = (WINDOW_BYTES / bytes.len().max(1)).clamp(1, WINDOW_MAX);
-        self.window = (self.window + 1).min(fits);
-        if let Some(open) = self.open.iter_mut().find(|open| open.id == id) {
-            self.ready += bytes.len();
-            self.asking -= open.size;
-            open.answer = Some(bytes);
+    /// Lets `write` append the response to the request at `position`, and adjusts the window. If
+    /// `write` returns `false`, it must have appended nothing, and the request stays open.
+    pub(crate) fn answer(
+        &mut self,
+        position: usize,
+        connection: &mut Connection,
+        write: impl FnOnce(&mut Vec<u8>) -> bool,
+    ) {
+        let out = if position == 0 { connection.output() } else { &mut self.early };
+        let start = out.len();
+        if !write(out) {
+            return;
+        }
+        let range = start..out.len();
+        self.window = (self.window + 1).min(WINDOW_MAX);
+        if self.window.saturating_mul(range.len()) > WINDOW_BYTES {
+            self.window = (WINDOW_BYTES / range.len()).max(1);
+        }
+        self.asking -= self.open[position].size;
+        if position == 0 {
+            self.open.pop_front();
+        } else {
+            self.ready += range.len();
+            self.open[position].answer = Some(range);
         }
     }
 
-    /// Replaces request `id` with a follow-up request in the same position, and returns the new ID.
-    pub(crate) fn ask_instead(&mut self, id: u64) -> u64 {
+    /// Replaces the request at `position` with a follow-up request, and returns the new ID.
+    pub(crate) fn ask_instead(&mut self, position: usize) -> u64 {
         self.asked += 1;
-        if let Some(open) = self.open.iter_mut().find(|open| open.id == id) {
-            open.id = self.asked;
-        }
+        self.open[position].id = self.asked;
         self.asked
     }
 
     /// Drops all outstanding requests without responding, and starts closing the connection.
     pub(crate) fn forget(&mut self) {
         self.open.clear();
-        (self.asking, self.ready) = (0, 0);
+        (self.asking, self.ready, self.early) = (0, 0, Vec::new());
         self.stage = Stage::Leaves;
     }
 
     /// Moves finished responses to the connection's output buffer, in request order.
     pub(crate) fn tell(&mut self, connection: &mut Connection) {
-        while let Some(Open { answer: Some(bytes), .. }) = self.open.front() {
-            connection.output().extend_from_slice(bytes);
-            self.ready -= bytes.len();
+        while let Some(Open { answer: Some(range), .. }) = self.open.front() {
+            connection.output().extend_from_slice(&self.early[range.clone()]);
+            self.ready -= range.len();
             self.open.pop_front();
+        }
+        if self.early.len() > 2 * self.ready + SLACK_BYTES_MAX {
+            self.compact();
+        } else if self.open.is_empty() {
+            self.early.clear();
+        }
+    }
+
+    /// Frees the early responses that have been sent.
+    fn compact(&mut self) {
+        let before = std::mem::replace(&mut self.early, Vec::with_capacity(self.ready));
+        for range in self.open.iter_mut().filter_map(|open| open.answer.as_mut()) {
+            let start = self.early.len();
+            self.early.extend_from_slice(&before[range.clone()]);
+            *range = start..self.early.len();
         }
     }
 

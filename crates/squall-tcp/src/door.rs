@@ -2,7 +2,7 @@
 
 use std::marker::PhantomData;
 
-use squall_node::{Refusal, View, Wire};
+use squall_node::{Outgoing, Refusal, View, Wire};
 
 /// An adapter for a client protocol. All of its state is per connection.
 pub trait Door {
@@ -29,6 +29,12 @@ pub trait Door {
         false
     }
 
+    /// Returns whether the node may need a long time for a direct request. Other direct requests are
+    /// delivered in batches, and the member notices the time only between those.
+    fn is_slow(&self, _request: &Self::Message) -> bool {
+        false
+    }
+
     /// Receives the number assigned to the request just returned by [`Step::Ask`]. Responses may
     /// arrive out of order, so [`Door::answer`] receives the same number.
     fn asked(&self, _client: &mut Self::Client, _number: u64) {}
@@ -44,6 +50,18 @@ pub trait Door {
     ) -> Option<Self::Message> {
         self.encode(client, answer, out);
         None
+    }
+
+    /// Like [`Door::answer`], but translates the response without decoding it. Returns `false`,
+    /// without any effect, if the response should be decoded and passed to that method.
+    fn transcode(
+        &self,
+        _client: &mut Self::Client,
+        _number: u64,
+        _response: &Outgoing,
+        _out: &mut Vec<u8>,
+    ) -> bool {
+        false
     }
 
     /// Returns whether to accept the client's next request. The result may change with each request

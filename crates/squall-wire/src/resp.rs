@@ -12,6 +12,9 @@ pub const REQUEST_BYTES_MAX: usize = 12 << 20;
 /// Maximum size of an inline request.
 const INLINE_BYTES_MAX: usize = 64 << 10;
 
+/// Maximum number of parts for which an idle connection keeps memory.
+const RECYCLED_PARTS_MAX: usize = 16;
+
 /// A parsed request, as ranges of the input buffer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
@@ -41,6 +44,16 @@ pub struct Partial {
     left: Option<usize>,
     /// The offset of the next part.
     at: usize,
+}
+
+impl Partial {
+    /// Takes back a request, so that the next one can reuse its memory.
+    pub fn recycle(&mut self, Request { mut parts, .. }: Request) {
+        if self.parts.capacity() == 0 && parts.capacity() <= RECYCLED_PARTS_MAX {
+            parts.clear();
+            self.parts = parts;
+        }
+    }
 }
 
 /// Parses the first request in `bytes`. Returns `None` if it is incomplete; call again with the
@@ -156,6 +169,17 @@ fn read_number(bytes: &[u8], at: usize, wrong: &str) -> Result<Option<(i64, usiz
     /// Maximum length of a number, including its sign and line ending.
     const LINE_BYTES_MAX: usize = 24;
     let rest = &bytes[at.min(bytes.len())..];
+    // Fast path for the usual short numbers.
+    let mut number = 0;
+    for (digits, &byte) in rest.iter().enumerate().take(8) {
+        match byte {
+            b'0'..=b'9' => number = number * 10 + i64::from(byte - b'0'),
+            b'\r' if digits > 0 && rest.get(digits + 1) == Some(&b'\n') => {
+                return Ok(Some((number, at + digits + 2)));
+            }
+            _ => break,
+        }
+    }
     let Some(end) = rest.iter().take(LINE_BYTES_MAX).position(|&b| b == b'\n') else {
         return match rest.len() {
             LINE_BYTES_MAX.. => Err(RespError(wrong.to_owned())),

@@ -1,14 +1,24 @@
 //! Runs a system's production node behind a workload's JSON protocol.
 //!
 //! A real member receives client requests from a protocol adapter, as binary messages. A gateway
-//! takes the adapter's place, so that everything behind it is the code that ships.
+//! takes the adapter's place, so that everything behind it is the code that ships. Like the event
+//! loop of a real member, it delivers the requests of a burst together.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use squall_node::{
-    ActorId, Arrival, Bytes, Disk, Drive, DriverInput, Effect, Effects, Form, Launcher, Moment,
-    Outgoing, Refusal, Sender, Stepped, View, Wire, WireError, code, error_body, splice_ids,
+    ActorId, Arrival, Bytes, Disk, Drive, DriverInput, Duration, Effect, Effects, Form, Instant,
+    Launcher, Moment, Outgoing, Refusal, Sender, Stepped, Token, View, Wire, WireError, code,
+    error_body, splice_ids,
 };
+
+/// How long the member stays busy after it is given requests. Those that arrive in the meantime form
+/// the next batch.
+const TURN: Duration = Duration::from_millis(2);
+
+/// The timer that ends a turn. A driver numbers its own timers from 1.
+const END_OF_TURN: Token = Token(u64::MAX);
 
 /// Translates between a workload's messages and a system's.
 pub trait Dialect: Clone + Default + 'static {
@@ -28,7 +38,8 @@ pub trait Dialect: Clone + Default + 'static {
 #[must_use]
 pub fn gateway<D: Dialect>(node: Launcher) -> Launcher {
     node.wrapped(|node, identity| {
-        Box::new(Gateway { node, members: Arc::clone(&identity.members), dialect: D::default() })
+        let (members, dialect) = (Arc::clone(&identity.members), D::default());
+        Box::new(Gateway { node, members, dialect, busy_until: Instant::ZERO, batch: Vec::new() })
     })
 }
 
@@ -36,6 +47,25 @@ struct Gateway<D> {
     node: Box<dyn Drive>,
     members: Arc<[ActorId]>,
     dialect: D,
+    busy_until: Instant,
+    /// The requests of the next turn. The clients' windows bound their number.
+    batch: Vec<Request>,
+}
+
+/// A request in the system's encoding.
+#[derive(Clone)]
+struct Request {
+    from: Sender,
+    name: Cow<'static, str>,
+    form: Form,
+    body: Vec<u8>,
+}
+
+impl Request {
+    fn arrival(&self) -> Arrival<'_> {
+        let Self { from: Sender { actor: from, msg_id }, name, form, body } = self;
+        Arrival { from: *from, msg_id: *msg_id, in_reply_to: None, name, form: *form, body }
+    }
 }
 
 impl<D: Dialect> Gateway<D> {
@@ -49,18 +79,37 @@ impl<D: Dialect> Gateway<D> {
         let from = Sender { actor: arrival.from, msg_id: arrival.msg_id };
         let request = D::Json::decode(arrival.name, arrival.form, arrival.body)
             .and_then(|json| self.dialect.request(from, &json).ok_or(WireError::UnknownName));
-        match request {
-            Ok(request) => {
-                let (name, mut body) = (request.name(), Vec::new());
-                request.encode(&mut body);
-                let native = Arrival { name: &name, form: request.form(), body: &body, ..arrival };
-                self.node.step(at, DriverInput::Message(native), disk, fx)
-            }
+        let request = match request {
+            Ok(request) => request,
             Err(error) => {
                 reject(at, &arrival, error, fx);
-                Stepped::Taken
+                return Stepped::Taken;
             }
+        };
+        let mut body = Vec::new();
+        request.encode(&mut body);
+        let request = Request { from, name: request.name(), form: request.form(), body };
+        if self.batch.is_empty() {
+            if at.now >= self.busy_until {
+                self.busy_until = at.now + TURN;
+                return self.node.step(at, DriverInput::Message(request.arrival()), disk, fx);
+            }
+            let (token, after) = (END_OF_TURN, self.busy_until.since(at.now));
+            let name = fx.observing.then(|| "Turn".to_owned());
+            fx.list.push(Effect::Arm { token, after, lineage: at.lineage.child(0), name });
         }
+        self.batch.push(request);
+        Stepped::Taken
+    }
+
+    fn deliver_batch(&mut self, at: Moment, disk: &mut dyn Disk, fx: &mut Effects) -> Stepped {
+        if self.batch.is_empty() {
+            return Stepped::Stale;
+        }
+        self.busy_until = at.now + TURN;
+        let batch = std::mem::take(&mut self.batch);
+        self.node.step_batch(at, &batch.iter().map(Request::arrival).collect::<Vec<_>>(), disk, fx);
+        Stepped::Taken
     }
 
     fn respond(&mut self, message: &mut Outgoing) {
@@ -89,6 +138,12 @@ impl<D: Dialect> Drive for Gateway<D> {
                 if arrival.form == Form::Json && arrival.in_reply_to.is_none() =>
             {
                 self.request(at, arrival, disk, fx)
+            }
+            DriverInput::Timer(END_OF_TURN) => self.deliver_batch(at, disk, fx),
+            // A client's departure must not overtake its requests.
+            DriverInput::PeerGone { .. } | DriverInput::Stop => {
+                self.deliver_batch(Moment { lineage: at.lineage.child(0), ..at }, disk, fx);
+                self.node.step(at, input, disk, fx)
             }
             input => self.node.step(at, input, disk, fx),
         };
@@ -125,7 +180,8 @@ impl<D: Dialect> Drive for Gateway<D> {
 
     fn fork(&self) -> Option<Box<dyn Drive>> {
         let (members, dialect) = (Arc::clone(&self.members), self.dialect.clone());
-        Some(Box::new(Self { node: self.node.fork()?, members, dialect }))
+        let (busy_until, batch) = (self.busy_until, self.batch.clone());
+        Some(Box::new(Self { node: self.node.fork()?, members, dialect, busy_until, batch }))
     }
 }
 

@@ -357,6 +357,10 @@ impl State for Chat {
         }
     }
 
+    fn can_share_entry(_: &Command) -> bool {
+        true
+    }
+
     fn deadline(&self) -> Option<u64> {
         let servers = self.servers.values().map(|server| server.until_ms);
         servers.chain(self.names.deadline()).min()

@@ -12,8 +12,11 @@ pub mod words;
 pub mod state;
 mod store;
 
-#[cfg_attr(not(feature = "doors"), expect(dead_code, reason = "only keys_of is needed"))]
-mod command_table;
+#[cfg_attr(
+    not(feature = "doors"),
+    allow(dead_code, unused_imports, reason = "only a client port parses commands")
+)]
+mod commands;
 mod slots;
 
 #[cfg(feature = "doors")]

@@ -7,7 +7,7 @@ use squall_node::{Form, Wire, WireError};
 
 use crate::words::{Change, Question, Reply, Results, Transaction, put_results, results};
 
-pub use crate::command_table::keys_of;
+pub use crate::commands::keys_of;
 #[cfg(feature = "doors")]
 pub use crate::redis::{Dialect, Guarded, Knows, Looks, Redis};
 

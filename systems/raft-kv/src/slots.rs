@@ -15,10 +15,16 @@ pub fn slot(key: &[u8]) -> u16 {
 
 /// Computes CRC-16/XMODEM: polynomial 0x1021, initial value 0, not reflected.
 fn crc16(bytes: &[u8]) -> u16 {
-    // Performs eight division steps at once, for the polynomial x¹⁶ + x¹² + x⁵ + 1.
-    bytes.iter().fold(0, |crc, &byte| {
-        let top = crc >> 8 ^ u16::from(byte);
-        let top = top ^ top >> 4;
-        crc << 8 ^ top << 12 ^ top << 5 ^ top
-    })
+    bytes.iter().fold(0, |crc, &byte| crc << 8 ^ CRC_TABLE[usize::from(crc >> 8 ^ u16::from(byte))])
 }
+
+/// The result of eight division steps for each byte, for the polynomial x¹⁶ + x¹² + x⁵ + 1.
+const CRC_TABLE: [u16; 256] = {
+    let (mut table, mut byte) = ([0; 256], 0_u16);
+    while byte < 256 {
+        let top = byte ^ byte >> 4;
+        table[byte as usize] = top << 12 ^ top << 5 ^ top;
+        byte += 1;
+    }
+    table
+};

@@ -3,8 +3,10 @@
 use squall_node::{Refusal, WireError};
 use squall_replica::{Applied, Ask, Service, Source, State, needs_upgrade};
 
+use crate::commands::Blocking;
 use crate::message::Word;
-use crate::store::{no_request, only_removes, waits};
+use crate::store::{no_request, only_removes, topic_in};
+use crate::words::databases::encode_query;
 use crate::words::{Change, Question};
 
 pub use crate::store::{Store, VALUE_BYTES_MAX};
@@ -36,14 +38,19 @@ impl Service for Kv {
     }
 
     fn ask(request: &Word) -> Result<Ask<Store>, Refusal> {
-        if let Word::Change(Change::Call(words)) = request
-            && let Some((topics, wait_ms)) = waits(words)?
-        {
-            return Ok(Ask::Wait { topics, wait_ms, command: request.clone() });
+        let (database, inner) = request.split_database();
+        if let Some(Blocking { topics, timeout_ms: wait_ms }) = inner.blocking()? {
+            let topics = topics.into_iter().map(|topic| topic_in(database, topic)).collect();
+            return Ok(match inner {
+                Word::Ask(query) => {
+                    Ask::Follow { topics, wait_ms, query: encode_query(database, query.clone()) }
+                }
+                _ => Ask::Wait { topics, wait_ms, command: request.clone() },
+            });
         }
-        match request {
-            Word::Get(key) => Ok(Ask::Read(Question::Get(key.clone()))),
-            Word::Ask(question) => Ok(Ask::Read(question.clone())),
+        match inner {
+            Word::Get(key) => Ok(Ask::Read(encode_query(database, Question::Get(key.clone())))),
+            Word::Ask(query) => Ok(Ask::Read(encode_query(database, query.clone()))),
             Word::Set { .. }
             | Word::Del(_)
             | Word::Cas { .. }
@@ -65,6 +72,29 @@ impl Service for Kv {
         }
     }
 
+    fn as_command(request: &Word) -> Option<&Word> {
+        match request {
+            Word::Change(Change::Call(_)) => None,
+            Word::Set { .. } | Word::Del(_) | Word::Change(_) => Some(request),
+            _ => None,
+        }
+    }
+
+    fn prefetch(state: &Store, requests: &mut dyn Iterator<Item = &Word>) {
+        state.prefetch_keys(requests.filter_map(|request| match request {
+            Word::Get(key) => Some(&key[..]),
+            _ => None,
+        }));
+    }
+
+    fn unblocked(state: &Store, request: &Word, refusal: Refusal) -> Refusal {
+        let (database, request) = request.split_database();
+        match request.call("xreadgroup") {
+            Some(args) => state.unblock_consumer(database, args, refusal),
+            None => refusal,
+        }
+    }
+
     fn answer_in_advance(request: &Word) -> Option<Word> {
         let is_certain = matches!(
             request,
@@ -78,9 +108,18 @@ impl Service for Kv {
     }
 
     fn adapt_to_older_members(request: &mut Word) -> Result<(), Refusal> {
+        Self::adapt_to_level(request, 0)
+    }
+
+    fn adapt_to_level(request: &mut Word, level: u32) -> Result<(), Refusal> {
         #[cfg(feature = "doors")]
-        crate::redis::replace_lock_scripts(request);
-        if request.is_added() { Err(needs_upgrade()) } else { Ok(()) }
+        if level == 0 {
+            crate::redis::replace_lock_scripts(request);
+        }
+        if level < 3 {
+            request.widen_flush();
+        }
+        if request.feature_level() > level { Err(needs_upgrade()) } else { Ok(()) }
     }
 
     fn answer(answer: Word) -> Word {
@@ -96,7 +135,7 @@ impl State for Kv {
 
     fn apply(&mut self, at: Applied, command: &Word) -> Result<Word, Refusal> {
         // This state machine has no blocked clients or subscribers, so discard their notifications.
-        self.0.touched.clear();
+        self.0.touched(&mut Vec::new());
         self.0.announcement();
         self.0.apply(at, command)
     }

@@ -1,7 +1,7 @@
 //! A member's Redis port. It supports the commands of `squall-raft-kv`, and also reports which
 //! members serve which slots.
 
-use squall_node::{Field, Refusal, View};
+use squall_node::{Field, Outgoing, Refusal, View};
 use squall_raft_kv::message::{Dialect, Looks, Word};
 use squall_raft_kv::words::{Change, Question, Transaction};
 use squall_replica::groups::Message;
@@ -27,15 +27,13 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
             Step::More => Step::More,
             Step::Ask { used, request: squall_replica::Message::Client(word) } => {
                 // Commands on all groups take several routes, so they run alone.
-                if is_on_all_keys(&word) && !client.serialize() {
+                // A message must not overtake the writes that it announces, in other groups.
+                let starts_publishing =
+                    word.is_plain() && word.publishes() && !client.has_just_published();
+                if (is_on_all_keys(&word) || starts_publishing) && !client.serialize() {
                     return Step::Say { used: 0, bytes: Vec::new() };
                 }
-                let word = with_keys(client, word);
-                let request = match client.level() {
-                    Some(level) => Message::At(level, word),
-                    None => Message::Client(word),
-                };
-                Step::Ask { used, request }
+                Step::Ask { used, request: at_level(client, with_keys(client, word)) }
             }
             Step::Ask { used, .. } => Step::Say { used, bytes: Vec::new() },
             Step::Say { used, bytes } => Step::Say { used, bytes },
@@ -58,6 +56,32 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
         matches!(request, Message::Client(word) | Message::At(_, word) if word.is_plain())
     }
 
+    fn is_slow(&self, request: &Message<Word>) -> bool {
+        matches!(request, Message::Client(word) | Message::At(_, word) if word.is_slow_read())
+    }
+
+    fn transcode(
+        &self,
+        client: &mut Dialect,
+        number: u64,
+        response: &Outgoing,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        self.door.transcode(client, number, response, out)
+    }
+
+    fn shared_version(&self) -> u64 {
+        self.door.shared_version()
+    }
+
+    fn share(&self, out: &mut Vec<u8>) {
+        self.door.share(out);
+    }
+
+    fn hear_shared(&self, member: usize, data: &[u8]) {
+        self.door.hear_shared(member, data);
+    }
+
     fn asked(&self, client: &mut Dialect, number: u64) {
         self.door.asked(client, number);
     }
@@ -71,7 +95,8 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
     ) -> Option<Message<Word>> {
         match self.door.answer(client, number, inner(answer), out)? {
             squall_replica::Message::Anyway(read) => Some(Message::Anyway(read)),
-            _ => unreachable!("the Redis port retries only reads"),
+            squall_replica::Message::Client(read) => Some(at_level(client, read)),
+            _ => unreachable!("the Redis port sends only client requests"),
         }
     }
 
@@ -113,6 +138,13 @@ impl<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>> Door fo
             Looks::Info => self.door.show(client, node, out),
             looks => cluster::show(out, looks, node, &self.address, client.is_third()),
         }
+    }
+}
+
+const fn at_level(client: &Dialect, word: Word) -> Message<Word> {
+    match client.level() {
+        Some(level) => Message::At(level, word),
+        None => Message::Client(word),
     }
 }
 

@@ -6,7 +6,7 @@ use squall_raft_kv::slot;
 use squall_raft_kv::state::{Kv, Store};
 use squall_raft_kv::words::{Change, Expiry, Question};
 use squall_replica::groups::{Access, Groups, Spread, Version, Versioned};
-use squall_replica::{Ask, Service};
+use squall_replica::{Ask, Service, needs_upgrade};
 
 use crate::keys::{About, about};
 use crate::scan;
@@ -23,6 +23,9 @@ pub fn launcher(make: Box<dyn Fn() -> Node + Send + Sync>) -> Launcher {
 /// The service that routes client messages to groups by key.
 #[derive(Clone, Copy, Debug)]
 pub struct Spreading;
+
+/// The feature level at which a leader passes published messages on to the other members.
+const PUBLISH_LEVEL: u32 = 3;
 
 /// The error for a request whose keys are in different slots.
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
@@ -51,6 +54,21 @@ impl Service for Spreading {
 
     fn adapt_to_older_members(request: &mut Word) -> Result<(), Refusal> {
         Kv::adapt_to_older_members(request)
+    }
+
+    fn adapt_to_level(request: &mut Word, level: u32) -> Result<(), Refusal> {
+        if level < PUBLISH_LEVEL && request.publishes() {
+            return Err(needs_upgrade());
+        }
+        Kv::adapt_to_level(request, level)
+    }
+
+    fn as_command(request: &Word) -> Option<&Word> {
+        Kv::as_command(request)
+    }
+
+    fn prefetch(state: &Store, requests: &mut dyn Iterator<Item = &Word>) {
+        Kv::prefetch(state, requests);
     }
 
     fn answer(answer: Word) -> Word {
@@ -157,6 +175,21 @@ impl Spread for Spreading {
 
     fn for_one_group(request: &Word) -> Word {
         scan::for_one_group(request.clone())
+    }
+
+    /// As in Redis Cluster, published messages reach every member, but keyspace notifications do not.
+    fn split_announcement(announcement: &mut Word) -> Option<Word> {
+        let Word::Values(messages) = announcement else { return None };
+        let is_local = |channel: &[u8]| {
+            channel.starts_with(b"__keyspace@0__:") || channel.starts_with(b"__keyevent@0__:")
+        };
+        let (mut all, mut shared) = (std::mem::take(messages).into_iter(), Vec::new());
+        while let (Some(channel), Some(message)) = (all.next(), all.next()) {
+            let list =
+                if channel.as_deref().is_some_and(is_local) { &mut *messages } else { &mut shared };
+            list.extend([channel, message]);
+        }
+        (!shared.is_empty()).then_some(Word::Values(shared))
     }
 
     fn is_called(name: &str, so: &str) -> bool {

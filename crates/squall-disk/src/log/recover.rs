@@ -13,6 +13,9 @@ use crate::store::{Trust, group_of};
 /// All segments of a log that are on the disk, by epoch.
 type Found = BTreeMap<u32, Piece>;
 
+/// The granularity at which the zeros at the end of a segment are skipped.
+const BLANK_BYTES: usize = 512;
+
 struct Piece {
     file: FileId,
     bytes: Vec<u8>,
@@ -216,7 +219,9 @@ fn chain(found: &Found, last: Header) -> Vec<(u32, Header)> {
 fn claims(piece: &Piece, epoch: u32, group: u32) -> u64 {
     let mut claimed = piece.header.map_or(0, |header| header.state.durable);
     let mut at = segment::HEADER_BYTES;
-    while at < piece.bytes.len() {
+    // No record starts in the preallocated zeros.
+    let blank = piece.bytes.rchunks(BLANK_BYTES).take_while(|it| **it == [0; BLANK_BYTES]).count();
+    while at < piece.bytes.len() - blank * BLANK_BYTES {
         match record::parse(&piece.bytes[at..], epoch, group, false) {
             Some(parsed) => {
                 claimed = claimed.max(parsed.header.durable);

@@ -63,6 +63,7 @@ pub(crate) struct Base {
     pub(crate) halting: Option<String>,
     /// The goals that have already been declared to the runtime.
     pub(crate) goals: BTreeSet<&'static str>,
+    pub(super) derives_lineage: bool,
     said: Vec<(ActorId, u64, u64)>,
     /// The index of the first effect of this step that may have to wait for a sync.
     first: usize,
@@ -156,6 +157,7 @@ impl Base {
             names: NameHash::default(),
             halting: None,
             goals: BTreeSet::new(),
+            derives_lineage: true,
             said: Vec::new(),
             first: 0,
             conditional: Vec::new(),
@@ -395,8 +397,7 @@ impl Base {
         if let Some(condition) = condition {
             self.conditional.push((fx.list.len(), condition));
         }
-        let name_hash = self.names.hash(&name);
-        let lineage = self.descend(to, name_hash);
+        let lineage = self.descend(to, &name);
         let message = fx.add_message();
         message.to = to;
         (message.msg_id, message.in_reply_to) = (msg_id, in_reply_to);
@@ -408,16 +409,21 @@ impl Base {
     /// Sends an inner node's message immediately and unchanged.
     pub(super) fn pass_on(&mut self, mut message: Outgoing, fx: &mut Effects) {
         self.conditional.push((fx.list.len(), SendCondition::Now));
-        let name_hash = self.names.hash(&message.name);
+
         message.cause = self.at.event;
-        message.lineage = self.descend(message.to, name_hash);
+        message.lineage = self.descend(message.to, &message.name);
         fx.list.push(Effect::Send(message));
     }
 
     /// Derives a message's lineage from the step's lineage, the recipient, the hash of the message
     /// name, and the number of earlier messages in this step with the same name and recipient.
     #[inline(always)]
-    fn descend(&mut self, to: ActorId, name: u64) -> Lineage {
+    #[allow(clippy::ptr_arg, reason = "only a static string is identified by its address")]
+    fn descend(&mut self, to: ActorId, name: &Cow<'static, str>) -> Lineage {
+        if !self.derives_lineage {
+            return self.at.lineage;
+        }
+        let name = self.names.hash(name);
         let ordinal = match self.said.iter_mut().find(|(a, n, _)| (*a, *n) == (to, name)) {
             Some((_, _, count)) => {
                 *count += 1;

@@ -126,7 +126,7 @@ impl<N: Node> Core<N> {
 
     /// Runs after each handler, to settle the calls that it made.
     #[inline(always)]
-    pub(super) fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         if !self.base.fresh.is_empty() {
             self.base.settle_fresh();
             self.collect();

@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use core::any::Any;
 use core::fmt;
 
-use super::{Driver, DriverInput, Identity, Moment, Rules, Stepped};
+use super::{Arrival, Driver, DriverInput, Identity, Moment, Rules, Stepped};
 use crate::{ActorId, Cluster, Disk, Effects, Node, View};
 
 /// The interface between a runtime and a [`Driver`] of any node type.
@@ -18,6 +18,20 @@ pub trait Drive {
         disk: &mut dyn Disk,
         fx: &mut Effects,
     ) -> Stepped;
+
+    /// See [`Driver::step_batch`]. By default, each request is a step of its own.
+    fn step_batch(
+        &mut self,
+        at: Moment,
+        requests: &[Arrival<'_>],
+        disk: &mut dyn Disk,
+        fx: &mut Effects,
+    ) {
+        for (number, request) in (0..).zip(requests) {
+            let at = Moment { lineage: at.lineage.child(number), ..at };
+            self.step(at, DriverInput::Message(*request), disk, fx);
+        }
+    }
 
     /// See [`Driver::flush`].
     fn flush(&mut self, fx: &mut Effects);
@@ -58,6 +72,16 @@ macro_rules! forward {
             fx: &mut Effects,
         ) -> Stepped {
             <$target>::step(&mut $($driver)+, at, input, disk, fx)
+        }
+
+        fn step_batch(
+            &mut $this,
+            at: Moment,
+            requests: &[Arrival<'_>],
+            disk: &mut dyn Disk,
+            fx: &mut Effects,
+        ) {
+            <$target>::step_batch(&mut $($driver)+, at, requests, disk, fx);
         }
 
         #[inline]

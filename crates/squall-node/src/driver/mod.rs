@@ -17,6 +17,7 @@ use ::core::any::Any;
 use ::core::fmt;
 use alloc::string::String;
 use alloc::sync::Arc;
+use alloc::vec::{Drain, Vec};
 
 pub(crate) use self::base::{Base, Draws, SendCondition};
 pub(crate) use self::core::Core;
@@ -179,6 +180,62 @@ impl<N: Node> Driver<N> {
         Stepped::Taken
     }
 
+    /// Like [`Driver::step_decoded`], but passes several messages to [`Node::handle_batch`].
+    pub fn step_decoded_batch(
+        &mut self,
+        at: Moment,
+        messages: Drain<'_, (Sender, N::Message)>,
+        disk: &mut dyn Disk,
+        fx: &mut Effects,
+    ) -> Stepped {
+        if self.halted {
+            return Stepped::Stale;
+        }
+        let before = fx.list.len();
+        self.core.begin(at, before);
+        self.handle_batch(messages, disk, fx);
+        self.end(before, disk, fx);
+        Stepped::Taken
+    }
+
+    /// Like [`Driver::step`], but passes several requests to [`Node::handle_batch`]. None of them may
+    /// be a reply.
+    pub fn step_batch(
+        &mut self,
+        at: Moment,
+        requests: &[Arrival<'_>],
+        disk: &mut dyn Disk,
+        fx: &mut Effects,
+    ) -> Stepped {
+        if self.halted {
+            return Stepped::Stale;
+        }
+        let (before, mut messages) = (fx.list.len(), Vec::with_capacity(requests.len()));
+        self.core.begin(at, before);
+        for arrival in requests {
+            debug_assert!(arrival.in_reply_to.is_none(), "a batch contains no replies");
+            let from = Sender { actor: arrival.from, msg_id: arrival.msg_id };
+            match N::Message::decode(arrival.name, arrival.form, arrival.body) {
+                Ok(body) => messages.push((from, body)),
+                Err(error) => self.core.not_ours(arrival, error, fx),
+            }
+        }
+        self.handle_batch(messages.drain(..), disk, fx);
+        self.end(before, disk, fx);
+        if fx.observing {
+            show(self.view(), &mut self.shown, fx);
+        }
+        Stepped::Taken
+    }
+
+    /// Stops deriving the [lineage](crate::Outgoing::lineage) of outgoing messages, which only a
+    /// simulated network needs.
+    #[must_use]
+    pub fn without_message_lineage(mut self) -> Self {
+        self.core.derives_lineage = false;
+        self
+    }
+
     /// Like [`Driver::step`], but passes a request to [`Node::control`].
     pub fn control(
         &mut self,
@@ -264,6 +321,16 @@ impl<N: Node> Driver<N> {
     #[inline(always)]
     fn handle(&mut self, input: Input<N>, disk: &mut dyn Disk, fx: &mut Effects) {
         self.node.handle(&mut Ctx { core: &mut self.core, disk, fx }, input);
+        self.core.settle();
+    }
+
+    fn handle_batch(
+        &mut self,
+        messages: Drain<'_, (Sender, N::Message)>,
+        disk: &mut dyn Disk,
+        fx: &mut Effects,
+    ) {
+        self.node.handle_batch(&mut Ctx { core: &mut self.core, disk, fx }, messages);
         self.core.settle();
     }
 

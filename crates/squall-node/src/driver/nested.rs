@@ -7,7 +7,7 @@
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
-use alloc::vec::Vec;
+use alloc::vec::{Drain, Vec};
 use core::any::Any;
 use core::fmt;
 use core::mem;
@@ -104,6 +104,17 @@ impl<O: Nests> Ctx<'_, O> {
         });
     }
 
+    /// Passes several requests to an inner node in one step; see [`Node::handle_batch`].
+    pub fn batch_inner<N: Node>(
+        &mut self,
+        inner: &mut Nested<N>,
+        requests: Drain<'_, (Sender, N::Message)>,
+    ) {
+        self.run_inner(inner, |driver, at, disk, fx| {
+            driver.step_decoded_batch(at, requests, disk, fx)
+        });
+    }
+
     /// Passes an operator's request to an inner node; see [`Node::control`].
     pub fn control_inner<N: Node>(&mut self, inner: &mut Nested<N>, request: &mut dyn Any) {
         self.run_inner(inner, |driver, at, disk, fx| driver.control(at, request, disk, fx));
@@ -142,6 +153,7 @@ impl<O: Nests> Ctx<'_, O> {
         let at = Moment { lineage, ..self.core.at };
         fx.clear();
         (fx.observing, fx.agreeing) = (self.fx.observing, self.fx.agreeing);
+        driver.core.derives_lineage = self.core.derives_lineage;
         let mut disk = Part { disk: self.disk, prefix, path, writes: 0 };
         if !Arc::ptr_eq(&driver.core.cluster, &self.core.cluster) {
             driver.core.cluster = Arc::clone(&self.core.cluster);

@@ -85,7 +85,9 @@ impl<S: Spread> Groups<S> {
         request: (Sender, S::Message, Level),
     ) {
         let key = (request.0.actor, group);
-        let must_wait = self.lanes.held.contains_key(&key) || self.has_other_route(key, ctx.now());
+        let is_local = self.lanes.relayed.is_empty() && self.has_requests_for(group);
+        let must_wait =
+            self.lanes.held.contains_key(&key) || !is_local && self.has_other_route(key, ctx.now());
         if must_wait && !self.lanes.is_disabled {
             ctx.reached("groups: a request waits for earlier ones on another route");
             self.lanes.held.entry(key).or_default().push_back(request);

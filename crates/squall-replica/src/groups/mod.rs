@@ -5,6 +5,7 @@
 //! any member, which relays requests for groups that it does not host. The request's [`Level`]
 //! determines whether it is served by the group's leader or by leaderless quorums.
 
+mod announcements;
 mod gather;
 mod lanes;
 mod layout;
@@ -24,15 +25,15 @@ use alloc::borrow::ToOwned;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
-use alloc::vec::Vec;
+use alloc::vec::{Drain, Vec};
 use core::any::Any;
 use core::fmt;
 
 use squall_node::{
-    ActorId, Arrival, Ctx, Duration, Form, Input, Instant, Nested, Nests, Never, Node, Outgoing,
-    Refusal, Sender, Token, View, Wire, code, scan_error,
+    ActorId, Arrival, Ctx, Duration, FEATURE_LEVEL, Form, Input, Instant, Nested, Nests, Never,
+    Node, Outgoing, Refusal, Sender, Token, View, Wire, code, scan_error,
 };
-use squall_raft::Term;
+use squall_raft::{Index, Term};
 
 use self::gather::Gathering;
 use self::lanes::Lanes;
@@ -134,6 +135,12 @@ pub trait Spread: Service {
         request.clone()
     }
 
+    /// Moves the part of an announcement that the subscribers on every member must receive into a new
+    /// one. Only those on the group's leader receive the rest.
+    fn split_announcement(_announcement: &mut Self::Message) -> Option<Self::Message> {
+        None
+    }
+
     /// Returns whether clients may refer to the member `name` as `so`.
     fn is_called(name: &str, so: &str) -> bool {
         name == so
@@ -164,6 +171,10 @@ pub struct Groups<S: Spread> {
     kept: BTreeMap<u16, Nested<Replicated<S>>>,
     leaving: BTreeMap<u16, Instant>,
     opened: BTreeMap<u16, u32>,
+    /// The requests of this step for each local group, which it is given together.
+    inboxes: Vec<Vec<(Sender, Word<S::Message>)>>,
+    /// The last entry of each group whose announcement has reached this member.
+    announced: BTreeMap<u16, Index>,
     /// When this member last tried to transfer the leadership of each group.
     handed: BTreeMap<u16, Instant>,
     /// The latest known term and leader of each group.
@@ -206,6 +217,8 @@ impl<S: Spread> Groups<S> {
             kept: BTreeMap::new(),
             leaving: BTreeMap::new(),
             opened: BTreeMap::new(),
+            inboxes: Vec::new(),
+            announced: BTreeMap::new(),
             handed: BTreeMap::new(),
             leaders: BTreeMap::new(),
             me: ActorId(0),
@@ -257,6 +270,7 @@ impl<S: Spread> Groups<S> {
         self.asked = FIRST_ASKED | u64::from(ctx.incarnation()) << 32;
         (self.me, self.contact) = (me, Contact::new(ctx.now()));
         self.stir = self.options.shuffle.take();
+        self.inboxes.resize_with(self.layout.groups.into(), Vec::new);
         let name = |&member: &ActorId| (member, ctx.name(member).unwrap_or_default().to_owned());
         self.names = ctx.members().iter().map(name).collect();
         if let Err(why) = self.open_places(ctx).and_then(|()| self.open_pending(ctx)) {
@@ -286,20 +300,24 @@ impl<S: Spread> Groups<S> {
         mut request: S::Message,
         level: Level,
     ) {
-        if ctx.cluster().level == 0
-            && let Err(refusal) = S::adapt_to_older_members(&mut request)
+        if ctx.cluster().level < FEATURE_LEVEL
+            && let Err(refusal) = S::adapt_to_level(&mut request, ctx.cluster().level)
         {
             return ctx.refuse(from, refusal.code, refusal.text);
         }
         let slot = match S::slot(&request) {
             Ok(Some(slot)) => slot,
-            Ok(None) => return self.ask_all(ctx, from, request),
+            Ok(None) => {
+                self.deliver_inboxes(ctx);
+                return self.ask_all(ctx, from, request);
+            }
             Err(refusal) => return ctx.refuse(from, refusal.code, refusal.text),
         };
         let group = self.layout.group(slot);
         if let Level::Quorums { read, write } = level
             && !S::keys(&request).is_empty()
         {
+            self.deliver_inboxes(ctx);
             return self.ask_quorums(ctx, (from, request), group, (read, write));
         }
         self.ask_in_order(ctx, group, (from, request, level));
@@ -319,8 +337,8 @@ impl<S: Spread> Groups<S> {
             }
             _ => Word::Client(request),
         };
-        if let Some(kept) = self.own(group) {
-            return ctx.ask_inner(kept, from, word);
+        if self.has_requests_for(group) || self.own(group).is_some() {
+            return self.inboxes[usize::from(group)].push((from, word));
         }
         let Word::Client(request) = word else {
             return self.relay_message(ctx, from, group, (&word, level == Level::Async));
@@ -332,6 +350,31 @@ impl<S: Spread> Groups<S> {
         }
         let request = Self::signed(ctx, from, request);
         self.relay(ctx, from, group, request);
+    }
+
+    /// Returns whether this step has already routed a request to the local replica of `group`.
+    fn has_requests_for(&self, group: u16) -> bool {
+        !self.inboxes[usize::from(group)].is_empty()
+    }
+
+    /// Gives each local group its requests, in one step.
+    fn deliver_inboxes(&mut self, ctx: &mut Ctx<'_, Self>) {
+        for (group, inbox) in (0..).zip(&mut self.inboxes).filter(|(_, inbox)| !inbox.is_empty()) {
+            let replica = self.kept.get_mut(&group).expect("only local groups are given requests");
+            ctx.batch_inner(replica, inbox.drain(..));
+        }
+    }
+
+    /// Does the work that the inputs of this step have unblocked.
+    fn end_step(&mut self, ctx: &mut Ctx<'_, Self>) {
+        self.deliver_inboxes(ctx);
+        self.count_own(ctx);
+        if !self.gathering.is_empty() {
+            self.gather(ctx);
+        }
+        self.release_held(ctx);
+        self.deliver_inboxes(ctx);
+        self.deliver_announcements(ctx);
     }
 
     /// Redirects a blocking request to the leader of its key.
@@ -515,6 +558,11 @@ impl<S: Spread> Node for Groups<S> {
             Input::Message { from, body: Message::Exchange { number, step } } => {
                 self.exchange(ctx, from.actor, number, step);
             }
+            Input::Message { body: Message::Within { group, word }, .. }
+                if word.name == announcements::NAME =>
+            {
+                self.receive_announcement(ctx, group, &word.body);
+            }
             Input::Message { from, body: Message::Within { group, word } } => {
                 // This is the response to a relayed request, even if its group is still (or again)
                 // hosted here.
@@ -560,11 +608,24 @@ impl<S: Spread> Node for Groups<S> {
             Input::Stop => self.kept.values_mut().for_each(|group| ctx.stop_inner(group)),
             Input::Reply { .. } | Input::Quorum { .. } | Input::Disk(_) => {}
         }
-        self.count_own(ctx);
-        if !self.gathering.is_empty() {
-            self.gather(ctx);
+        self.end_step(ctx);
+    }
+
+    fn handle_batch(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        messages: Drain<'_, (Sender, Self::Message)>,
+    ) {
+        for (from, body) in messages {
+            if let Message::Client(request) = body {
+                let level = self.level_of(&request);
+                self.ask(ctx, from, request, level);
+            } else {
+                self.deliver_inboxes(ctx);
+                self.handle(ctx, Input::Message { from, body });
+            }
         }
-        self.release_held(ctx);
+        self.end_step(ctx);
     }
 
     fn control(&mut self, ctx: &mut Ctx<'_, Self>, request: &mut dyn Any) {
@@ -639,6 +700,8 @@ where
             kept: self.kept.clone(),
             leaving: self.leaving.clone(),
             opened: self.opened.clone(),
+            inboxes: self.inboxes.clone(),
+            announced: self.announced.clone(),
             handed: self.handed.clone(),
             leaders: self.leaders.clone(),
             me: self.me,

@@ -87,7 +87,7 @@ impl<S: Spread> Groups<S> {
         let identity = Identity { me, roster, members, incarnation };
         let node = Replicated::new(self.options.clone()).founded_by(founders);
         // Cluster clients subscribe on all members, and must receive each announcement only once.
-        let mut node = node.announcing_as_leader();
+        let mut node = node.announcing_as_leader().collecting_announcements();
         if let Some(limit) = &self.memory_limit {
             node.share_memory_limit(limit.clone());
         }

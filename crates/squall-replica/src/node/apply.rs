@@ -1,15 +1,16 @@
 //! Applies committed entries, and responds to the clients that wait for them.
 
 use alloc::format;
+use alloc::vec::Vec;
 
-use squall_node::{Ctx, Duration, WireError, hash_text};
-use squall_raft::{Entry, Kind};
+use squall_node::{Ctx, Duration, Sender, WireError, hash_text};
+use squall_raft::{Entry, Index, Kind};
 
-use super::writes::Writing;
-use super::{APPLY_BYTES, Alarm, Group, Replicated};
-use crate::record::{Departure, Event, Record};
+use super::{APPLY_BYTES, Alarm, Group, PREFETCH_MIN, Replicated};
+use crate::record::{Departure, Event, Record, records};
 use crate::service::Service;
 use crate::sessions::{Outcome, unknown};
+use crate::state::State;
 
 impl<S: Service> Group<S> {
     /// Applies committed entries in order and responds to their clients. It yields to other inputs
@@ -21,6 +22,7 @@ impl<S: Service> Group<S> {
             Err(error) => return ctx.halt(format!("cannot read entry {}: {error}", next.0)),
         };
         for entry in entries {
+            assert_eq!(entry.id.index, self.applied.next(), "entries are applied in order");
             entry.claim_applied(ctx);
             if let Err(error) = self.apply_one(ctx, &entry) {
                 return ctx
@@ -29,6 +31,7 @@ impl<S: Service> Group<S> {
             self.applied = entry.id.index;
             self.keeping.fresh_bytes += entry.data.len() as u64;
         }
+        assert!(self.applied <= self.raft.commit(), "only committed entries are applied");
         self.raft.applied(self.applied);
         if self.applied < self.raft.commit() {
             ctx.arm(Duration::ZERO, Alarm::Piece);
@@ -40,34 +43,61 @@ impl<S: Service> Group<S> {
         ctx: &mut Ctx<'_, Replicated<S>>,
         entry: &Entry,
     ) -> Result<(), WireError> {
-        let writing = self.writes.remove(&entry.id.index);
-        let outcome = match entry.kind {
-            Kind::Command => {
-                let record = Record::decode(&entry.data)?;
-                if let Event::Command { id, .. } = &record.event {
-                    let client = hash_text(&id.owner.client);
-                    self.answer_before(ctx, client, id.number.unwrap_or(0));
-                    if self.latest.get(&client) == Some(&entry.id.index) {
-                        self.latest.remove(&client);
-                    }
-                } else if let Event::Departure(Departure::Client { owner, .. }) = &record.event {
-                    self.has_left(owner);
-                }
-                let before_ms = self.state.time_ms;
-                let outcome = self.state.apply(entry.id.index, &record);
-                self.maybe_digest(entry.id.index, before_ms);
-                self.restored.take_if(|restore| restore.end < entry.id.index);
-                self.set_clock(ctx.now());
-                outcome
-            }
-            Kind::Noop | Kind::Members => Outcome::Old,
+        let index = entry.id.index;
+        // If another entry was committed at this index, these requests will never take effect.
+        let (own, overwritten) = match self.writes.remove(&index) {
+            Some(writing) if writing.placed == entry.id => (writing.senders, None),
+            other => (Vec::new(), other),
         };
-        let Some(Writing { placed, from, .. }) = writing else { return Ok(()) };
-        // Another entry was committed at this index, so the request will never take effect.
-        if placed != entry.id {
-            self.has_lost_its_place(ctx, from);
-            return Ok(());
+        if entry.kind == Kind::Command {
+            let (before_ms, mut senders) = (self.state.time_ms, own.into_iter());
+            let records: Vec<_> = records(&entry.data).collect::<Result<_, _>>()?;
+            self.keeping.batched += records.len().saturating_sub(1) as u64;
+            if records.len() >= PREFETCH_MIN {
+                self.state.state.prefetch(&mut records.iter().filter_map(|record| match record {
+                    Record::Command(record) => Some((record.command.name, record.command.body)),
+                    Record::Event(..) => None,
+                }));
+            }
+            for record in &records {
+                let outcome = self.apply_record(ctx, index, record)?;
+                if let Some(from) = senders.next().flatten() {
+                    self.reply_with_outcome(ctx, from, outcome);
+                }
+            }
+            assert_eq!(senders.len(), 0, "an entry has a record for each of its requests");
+            self.maybe_digest(index, before_ms);
+            self.restored.take_if(|restore| restore.end < index);
+            self.set_clock(ctx.now());
         }
+        overwritten.into_iter().for_each(|writing| self.has_lost_its_place(ctx, writing));
+        Ok(())
+    }
+
+    fn apply_record(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        index: Index,
+        record: &Record<'_>,
+    ) -> Result<Outcome<<S::State as State>::Answer>, WireError> {
+        match record {
+            Record::Command(command) if !self.reads_of.is_empty() => {
+                self.answer_before(ctx, hash_text(command.client), command.number.unwrap_or(0));
+            }
+            Record::Event(Event::Departure(Departure::Client { owner, .. }), _) => {
+                self.has_left(owner);
+            }
+            Record::Command(_) | Record::Event(..) => {}
+        }
+        self.state.apply(index, record)
+    }
+
+    fn reply_with_outcome(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        to: Sender,
+        outcome: Outcome<<S::State as State>::Answer>,
+    ) {
         let answer = match outcome {
             Outcome::First(answer) => answer,
             Outcome::Again(answer) => {
@@ -76,7 +106,6 @@ impl<S: Service> Group<S> {
             }
             Outcome::Old => Err(unknown("the client has since sent a newer request")),
         };
-        self.reply(ctx, from, answer);
-        Ok(())
+        self.reply(ctx, to, answer);
     }
 }

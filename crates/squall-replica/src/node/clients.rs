@@ -9,9 +9,9 @@ use squall_node::{ActorId, Ctx, Duration, Instant, Node, PeerHint, Sender};
 
 use super::{Group, Replicated};
 use crate::message::Message;
-use crate::record::{Departure, Event, Record, Seat, Turn};
+use crate::record::{Departure, Event, Seat, Turn};
 use crate::service::Service;
-use crate::state::{Owner, State};
+use crate::state::Owner;
 
 /// Interval at which a departure is resent to the leader until it appears in the log.
 const REPEAT_AFTER: Duration = Duration::from_secs(1);
@@ -148,9 +148,7 @@ impl<S: Service> Group<S> {
         ctx: &mut Ctx<'_, Replicated<S>>,
         departure: Departure,
     ) {
-        let (time_ms, event) = (self.time_ms(ctx.now()), Event::Departure(departure));
-        let record: Record<<S::State as State>::Command> = Record { time_ms, event };
-        self.raft.propose(ctx, &record.encode()).ok();
+        self.propose_event(ctx, &Event::Departure(departure)).ok();
     }
 
     /// Stops reporting a departure once it is in the log.

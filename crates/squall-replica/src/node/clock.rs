@@ -8,7 +8,7 @@ use squall_raft::{Index, Term, Timer};
 
 use super::{Group, Replicated};
 use crate::message::Message;
-use crate::record::{Event, Record};
+use crate::record::Event;
 use crate::service::Service;
 use crate::state::State;
 
@@ -185,7 +185,7 @@ impl<S: Service> Group<S> {
             return;
         }
         // If the proposal fails, it is retried at the next heartbeat.
-        if let Some(index) = self.tick(ctx, time_ms) {
+        if let Some(index) = self.tick(ctx) {
             self.clock.ticked = Some((index, due, now));
         }
     }
@@ -196,12 +196,11 @@ impl<S: Service> Group<S> {
         if let Some(restore) = self.restored {
             return restore.read_index();
         }
+        if !S::State::READS_ON_TIME || !self.clock.is_running {
+            return Index::ZERO;
+        }
         let time_ms = self.time_ms(ctx.now());
-        let has_passed = |due: u64| due <= time_ms;
-        if !S::State::READS_ON_TIME
-            || !self.clock.is_running
-            || !self.state.state.deadline().is_some_and(has_passed)
-        {
+        if self.state.state.deadline().is_none_or(|due| due > time_ms) {
             return Index::ZERO;
         }
         if let Some((index, same)) = self.clock.read_at
@@ -209,18 +208,17 @@ impl<S: Service> Group<S> {
         {
             return index;
         }
-        let index = self.tick(ctx, time_ms);
+        let index = self.tick(ctx);
         self.clock.read_at = index.map(|index| (index, time_ms));
         index.unwrap_or(Index::ZERO)
     }
 
-    pub(super) fn tick(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, time_ms: u64) -> Option<Index> {
+    pub(super) fn tick(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> Option<Index> {
         // Time stands still during an evaluation, which any new entry would invalidate.
         if self.evaluator.is_running() {
             return None;
         }
-        let tick: Record<<S::State as State>::Command> = Record { time_ms, event: Event::Tick };
-        self.raft.propose(ctx, &tick.encode()).ok().map(|placed| placed.index)
+        self.propose_event(ctx, &Event::Tick).ok().map(|placed| placed.index)
     }
 
     /// Arms the timer for the next deadline or blocking request.

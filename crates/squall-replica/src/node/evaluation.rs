@@ -16,7 +16,7 @@ use squall_raft::{EntryId, Index, Kind};
 use super::forwarding::{NO_ANSWER, Waiting, try_again};
 use super::writes::Proposal;
 use super::{APPLY_BYTES, Alarm, Group, Replicated};
-use crate::record::Record;
+
 use crate::service::Service;
 use crate::sessions::Sessions;
 use crate::state::{Applied, Evaluation, Progress, State};
@@ -174,7 +174,12 @@ impl<S: Service> Group<S> {
         } else if let Some((command, evaluation)) = (running.poll)() {
             let Running { request: Queued { asked, timeout }, time_ms, .. } = running;
             self.evaluator.release(&asked);
-            self.propose(ctx, asked, Proposal { command, time_ms, evaluation }, timeout);
+            self.propose(
+                ctx,
+                asked,
+                Proposal { command: Some(command), time_ms, evaluation },
+                timeout,
+            );
         } else {
             self.evaluator.running = Some(running);
         }
@@ -194,11 +199,17 @@ impl<S: Service> Group<S> {
         mut command: Command<S>,
         timeout: Option<Duration>,
     ) {
+        self.propose_batch(ctx);
         let time_ms = self.time_ms(ctx.now());
         match self.begin_evaluation(ctx, &mut command, time_ms) {
             Ok(Progress::Done(evaluation)) => {
                 self.evaluator.busy = Duration(self.evaluator.busy.0 + evaluation.took.0);
-                self.propose(ctx, asked, Proposal { command, time_ms, evaluation }, timeout);
+                self.propose(
+                    ctx,
+                    asked,
+                    Proposal { command: Some(command), time_ms, evaluation },
+                    timeout,
+                );
             }
             Ok(Progress::Running(poll)) => {
                 self.evaluator.hold(ctx, &asked);
@@ -237,7 +248,7 @@ impl<S: Service> Group<S> {
             for entry in self.raft.all_entries(ctx, index.next(), APPLY_BYTES).ok()? {
                 index = entry.id.index;
                 if entry.kind == Kind::Command {
-                    fork.apply_ahead(&self.state, index, &Record::decode(&entry.data).ok()?);
+                    fork.apply_ahead(&self.state, index, &entry.data).ok()?;
                 }
             }
         }

@@ -48,8 +48,19 @@ impl Memory {
     }
 
     pub(super) fn reserve(&mut self, entry: Index, bytes: usize) {
-        self.reserved.push_back((entry, bytes));
+        match self.reserved.back_mut() {
+            Some((last, reserved)) if *last == entry => *reserved += bytes,
+            _ => self.reserved.push_back((entry, bytes)),
+        }
         self.limit.used.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Cancels the latest reservation if it is for `entry`, which could not be appended.
+    pub(super) fn cancel(&mut self, entry: Index) {
+        if let Some(&(_, bytes)) = self.reserved.back().filter(|(last, _)| *last == entry) {
+            self.reserved.pop_back();
+            self.limit.used.fetch_sub(bytes, Ordering::Relaxed);
+        }
     }
 
     /// Replaces the reservations of applied entries with the actual size of the state.

@@ -1,6 +1,7 @@
 //! The node that hosts a Raft member and serves client requests.
 
 mod apply;
+mod batch;
 mod clients;
 mod clock;
 mod contact;
@@ -11,7 +12,9 @@ mod memory;
 mod operations;
 mod options;
 mod order;
+mod progress;
 mod reads;
+mod requests;
 mod resume;
 mod snapshots;
 mod space;
@@ -21,15 +24,14 @@ mod writes;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
-use alloc::vec::Vec;
+use alloc::vec::{Drain, Vec};
 use core::any::Any;
 use core::fmt;
 
-use squall_node::{
-    ActorId, Ctx, Duration, Input, Instant, Node, PeerHint, Refusal, Sender, View, code,
-};
+use squall_node::{ActorId, Ctx, Duration, Input, Instant, Node, PeerHint, Sender, View, code};
 use squall_raft::{EntryId, Index, Members, Raft, Term, Timer};
 
+use self::batch::Batch;
 use self::clients::Clients;
 pub(crate) use self::clients::name as name_of_client;
 pub use self::clock::Alarm;
@@ -37,7 +39,7 @@ use self::clock::Clock;
 pub(crate) use self::contact::Contact;
 use self::digests::Digests;
 use self::evaluation::Evaluator;
-use self::forwarding::{NO_ANSWER, Waiting, try_again};
+use self::forwarding::Waiting;
 pub(crate) use self::memory::Limit;
 use self::memory::Memory;
 pub use self::memory::OUT_OF_MEMORY;
@@ -51,14 +53,17 @@ use self::waits::Waits;
 pub use self::waits::{TOPICS_MAX, WAIT_MAX, WAITS_MAX};
 use self::writes::Writing;
 use crate::control::{Control, Inspection};
-use crate::message::{Message, Wish};
-use crate::record::{Forward, RequestId, Turn};
-use crate::service::{Ask, Service};
+use crate::message::Message;
+
+use crate::service::Service;
 use crate::sessions::Sessions;
-use crate::state::{Owner, State};
+use crate::state::State;
 
 /// Maximum bytes of entries applied in one step.
 const APPLY_BYTES: usize = 1 << 20;
+
+/// The least number of requests or commands whose data is prefetched.
+const PREFETCH_MIN: usize = 4;
 
 /// The number of a request that was forwarded to the leader.
 #[derive(Clone, Copy, Debug)]
@@ -73,11 +78,21 @@ pub struct Replicated<S: Service> {
     founders: Option<Members>,
     /// Whether followers also send announcements.
     announces_always: bool,
+    /// The announcements that the host has yet to deliver, if it does that instead of this node.
+    announcements: Option<Vec<Announcement<S::Message>>>,
     /// Whether it serves stale reads only while it is cut off.
     guards_stale_reads: bool,
     memory_limit: Option<Limit>,
     /// `None` until everything that the disk holds is durable.
     group: Option<Group<S>>,
+}
+
+/// A notification about the entries from `first` to `last`.
+#[derive(Clone, Debug)]
+pub(crate) struct Announcement<M> {
+    pub(crate) first: Index,
+    pub(crate) last: Index,
+    pub(crate) message: M,
 }
 
 /// The state of a running member.
@@ -92,9 +107,10 @@ struct Group<S: Service> {
     applied: Index,
     /// The last entry that an earlier incarnation may have applied.
     replay_end: Index,
+    batch: Batch<S>,
     writes: BTreeMap<Index, Writing>,
-    /// The last uncommitted command of each client, by hash of its name. The client's next read
-    /// must see that command.
+    /// The last command of each client, by hash of its name, which the client's next read must see.
+    /// Those that have been applied are removed at each heartbeat.
     latest: BTreeMap<u64, Index>,
     /// Reads by number and by client. Once its read index is known, a read is added to
     /// `ready_reads` and waits for that entry to be applied.
@@ -153,6 +169,7 @@ impl<S: Service> Replicated<S> {
             initial: S::initial,
             founders: None,
             announces_always: true,
+            announcements: None,
             guards_stale_reads: false,
             memory_limit: None,
             group: None,
@@ -225,6 +242,15 @@ impl<S: Service> Replicated<S> {
         Some((raft.status().term, raft.leader()?))
     }
 
+    /// Leaves the delivery of announcements to the host; see [`Replicated::take_announcements`].
+    pub(crate) fn collecting_announcements(self) -> Self {
+        Self { announcements: Some(Vec::new()), ..self }
+    }
+
+    pub(crate) fn take_announcements(&mut self) -> Vec<Announcement<S::Message>> {
+        self.announcements.as_mut().map(core::mem::take).unwrap_or_default()
+    }
+
     /// Counts this group's state toward a limit that other groups may share.
     pub(crate) fn share_memory_limit(&mut self, limit: Limit) {
         if let Some(group) = &mut self.group {
@@ -236,11 +262,12 @@ impl<S: Service> Replicated<S> {
     /// Does the work that the last input has unblocked, and announces the resulting changes.
     fn end_step(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Some(group) = &mut self.group else { return };
+        group.propose_batch(ctx);
         if let Some(every) = self.options.shuffle {
             group.shuffle(ctx, every);
         }
         group.raft.recover_without(&ctx.cluster().retired);
-        let is_replaying = group.applied < group.replay_end;
+        let (is_replaying, first) = (group.applied < group.replay_end, group.applied.next());
         group.make_progress(ctx, &self.options);
         if is_replaying {
             // A new leader may have removed entries that were never committed.
@@ -250,7 +277,13 @@ impl<S: Service> Replicated<S> {
             && !is_replaying
             && (self.announces_always || group.raft.is_leader())
         {
-            ctx.announce(&Message::Client(S::answer(news)));
+            let message = S::answer(news);
+            match &mut self.announcements {
+                Some(collected) => {
+                    collected.push(Announcement { first, last: group.applied, message });
+                }
+                None => ctx.announce(&Message::Client(message)),
+            }
             // The followers' subscribers should not have to wait for the next heartbeat.
             group.raft.tell_commit(ctx);
         }
@@ -272,6 +305,8 @@ impl<S: Service> Replicated<S> {
         };
         if self.options.recovers {
             raft.recover(ctx);
+        } else if self.options.is_once && ctx.members().len() == 1 {
+            raft.campaign_if_alone(ctx);
         }
         let mut group = Group {
             replay_end: raft.status().last.index,
@@ -280,6 +315,7 @@ impl<S: Service> Replicated<S> {
             raft,
             state: Sessions::new((self.initial)(), self.options.raft.without),
             applied: Index::ZERO,
+            batch: Batch::new(),
             writes: BTreeMap::new(),
             latest: BTreeMap::new(),
             reads: BTreeMap::new(),
@@ -336,35 +372,11 @@ impl<S: Service> Node for Replicated<S> {
             return;
         };
         match input {
-            // Client requests, received directly or through another member.
-            Input::Message { from, body: Message::Client(request) } => {
-                let forward = group.record_client_request(ctx, from, request);
-                let asked = Waiting::new(from, forward, ctx.now());
-                group.request(ctx, asked, Some(self.options.patience));
-            }
-            Input::Message { from, body: Message::Anyway(question) } => {
-                group.answer_anyway(ctx, from, &question);
-            }
-            Input::Message { from, body: Message::Forward(forward) } => {
-                group.request(ctx, Waiting::new(from, forward, ctx.now()), None);
-            }
-            Input::Message { from, body: Message::Proxy(forward) } => {
-                let asked = Waiting::new(from, forward, ctx.now());
-                group.request(ctx, asked, Some(self.options.patience));
-            }
+            // A client's request or another member's message.
+            Input::Message { from, body } => group.receive(ctx, from, body, &self.options),
             // The leader's response to a forwarded request.
             Input::Reply { pending: Pending(number), outcome } => {
                 group.answered(ctx, number, outcome, self.options.is_once);
-            }
-            // These messages are valid only as responses.
-            Input::Message { body: Message::ReadIndex { .. } | Message::Elsewhere, .. } => {}
-            // Raft messages.
-            Input::Message { from, body: Message::Member(message) } => {
-                if S::State::KNOWS_OWNERS {
-                    group.hear(from.actor, ctx.now());
-                }
-                group.contact.iter_mut().for_each(|it| it.hear(from.actor, ctx.now()));
-                group.raft.step(ctx, squall_raft::Input::Message { from: from.actor, message });
             }
             Input::Timer(Alarm::Piece) => group.continue_work(ctx, &self.options),
             Input::Timer(Alarm::Raft(timer)) => {
@@ -378,26 +390,43 @@ impl<S: Service> Node for Replicated<S> {
             Input::Synced(upto) => {
                 group.raft.step(ctx, squall_raft::Input::Synced(upto));
             }
-            Input::Message { body: Message::Time { term, time_ms }, .. } => {
-                group.clock.hear(term, time_ms);
-            }
+
             Input::PeerGone { peer, hint: PeerHint::Refused } if !ctx.members().contains(&peer) => {
                 group.waits.expire(peer, ctx.now());
             }
-            // Client departures, from this member or another.
+            // A client has disconnected.
             Input::PeerGone { peer, hint } if !ctx.members().contains(&peer) => {
                 group.client_gone(ctx, peer, hint);
             }
-            Input::Message { body: Message::Departure(departure), .. } => {
-                group.propose_departure(ctx, departure);
-            }
-            Input::Message { from, body: Message::Wish(wish) } => {
-                if from.actor == ctx.me() {
-                    group.grant(ctx, &wish);
-                }
-            }
             Input::PeerGone { peer, hint } => group.member_gone(ctx, peer, hint, &self.options),
             Input::Start | Input::Quorum { .. } | Input::Disk(_) | Input::Stop => {}
+        }
+        self.end_step(ctx);
+    }
+
+    fn handle_batch(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        messages: Drain<'_, (Sender, Self::Message)>,
+    ) {
+        if let Some(group) = self.group.as_ref().filter(|_| messages.len() >= PREFETCH_MIN)
+            && group.raft.read_alone().is_some()
+        {
+            let mut requests =
+                messages.as_slice().iter().filter_map(|(_, message)| match message {
+                    Message::Client(request) => Some(request),
+                    _ => None,
+                });
+            S::prefetch(&group.state.state, &mut requests);
+        }
+        for (from, body) in messages {
+            match &mut self.group {
+                Some(group) if body.is_request() => group.receive(ctx, from, body, &self.options),
+                group => {
+                    group.iter_mut().for_each(|group| group.propose_batch(ctx));
+                    self.handle(ctx, Input::Message { from, body });
+                }
+            }
         }
         self.end_step(ctx);
     }
@@ -430,20 +459,6 @@ impl<S: Service> Node for Replicated<S> {
 }
 
 impl<S: Service> Group<S> {
-    /// Records a client's request and tags it with the client's identity.
-    fn record_client_request(
-        &mut self,
-        ctx: &Ctx<'_, Replicated<S>>,
-        from: Sender,
-        request: S::Message,
-    ) -> Forward<S::Message> {
-        let (client, is_known) = (clients::name(ctx, from.actor), S::State::KNOWS_OWNERS);
-        let first = if is_known { self.clients.meet(from) } else { 0 };
-        let seat = is_known.then(|| self.clients.seat(ctx.me(), Turn::Once));
-        let id = RequestId { owner: Owner { client, first }, number: from.msg_id };
-        Forward { id, seat, is_async: false, request }
-    }
-
     /// Resumes the work that has yielded to other inputs.
     fn continue_work(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
         self.read_more(ctx, options.raft.append_bytes);
@@ -453,6 +468,7 @@ impl<S: Service> Group<S> {
     /// Does a leader's periodic work. A group that spans the cluster follows the member list.
     fn after_heartbeat(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, spans_cluster: bool) {
         self.evaluator.busy = Duration::ZERO;
+        self.latest.retain(|_, index| *index > self.applied);
         if spans_cluster && ctx.cluster().version > 0 && self.raft.is_leader() {
             self.follow_member_list(ctx);
         }
@@ -477,73 +493,6 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Serves a request as leader, or forwards it with the timeout `patience`. If `patience` is
-    /// `None`, the request comes from another member and is not forwarded again.
-    fn request(
-        &mut self,
-        ctx: &mut Ctx<'_, Replicated<S>>,
-        mut asked: Waiting<S>,
-        patience: Option<Duration>,
-    ) {
-        let (from, since) = (asked.from, asked.since);
-        if ctx.cluster().level == 0
-            && let Err(refusal) = S::adapt_to_older_members(&mut asked.forward.request)
-        {
-            return self.answer(ctx, from, Err(refusal));
-        }
-        if patience.is_some_and(|patience| ctx.now().since(since) >= patience) {
-            return self.answer(ctx, from, Err(try_again(NO_ANSWER)));
-        }
-        if !self.resume(ctx) {
-            return self.answer(
-                ctx,
-                from,
-                Err(try_again("the restore is not complete: try again")),
-            );
-        }
-        if self.evaluator.has_earlier(&asked) {
-            return self.defer(ctx, asked, patience);
-        }
-        if patience.is_some() && self.must_queue(&asked) {
-            return self.wait_for_leader(asked);
-        }
-        let turn = asked.forward.seat.map_or(Turn::Once, |seat| seat.turn);
-        let is_new = turn == Turn::Once && patience.is_some() && from.msg_id.is_some();
-        let command = match S::ask(&asked.forward.request) {
-            Ok(Ask::Wait { topics, wait_ms, .. }) if is_new => {
-                return self.wait(ctx, asked, (topics, wait_ms), None);
-            }
-            Ok(Ask::Follow { topics, wait_ms, query }) if is_new => {
-                return self.wait(ctx, asked, (topics, wait_ms), Some(query));
-            }
-            _ if turn == Turn::Look => {
-                return self.begin_read(ctx, asked, None, patience);
-            }
-            Ok(Ask::Read(query) | Ask::Follow { query, .. }) => {
-                return self.begin_read(ctx, asked, Some(query), patience);
-            }
-            Ok(Ask::Change(command) | Ask::Wait { command, .. }) => command,
-            Err(refusal) => return self.answer(ctx, from, Err(refusal)),
-        };
-        self.write(ctx, asked, command, patience);
-    }
-
-    /// Attempts a rebalancing action. If it fails, it is requested again later.
-    fn grant(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, wish: &Wish) {
-        let is_done = match wish {
-            Wish::HandOver(heir) => self.raft.transfer(ctx, Some(*heir)).is_ok(),
-            Wish::Members(members) => self.raft.change_members(ctx, members).is_ok(),
-        };
-        if is_done {
-            ctx.reached("replica: a leader rebalances its group");
-        }
-    }
-
-    fn wait_for_leader(&mut self, asked: Waiting<S>) {
-        self.count += 1;
-        self.waiting.insert(self.count, asked);
-    }
-
     /// Randomly reassigns voters and learners, changing either one member or any number of them.
     fn shuffle(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, every: Duration) {
         let is_over = self.time_ms(ctx.now()) >= every.times(SHUFFLES).as_millis();
@@ -563,108 +512,6 @@ impl<S: Service> Group<S> {
         let target = Members { learners, ..Members::voting(&voters) };
         self.raft.change_members(ctx, &target).ok();
     }
-
-    /// Applies committed entries, and advances all waiting requests and background work.
-    fn make_progress(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
-        if self.raft.take_replaced() {
-            self.restore(ctx, options.raft.append_bytes);
-            self.restored = None;
-        }
-        self.run_clock(ctx.now());
-        self.resume(ctx);
-        if self.applied < self.raft.commit() && !self.keeping.is_reading() {
-            self.apply(ctx);
-            self.evaluator.applied(self.applied);
-            self.touch(ctx);
-        }
-        if let Some(memory) = &mut self.memory {
-            memory.update(self.applied, self.state.state.bytes());
-        }
-        self.maybe_tick(ctx, options.raft.beat);
-        self.serve_waits(ctx, options);
-        for (token, index) in self.raft.take_confirmed() {
-            if let Some(reading) = self.reads.get(&token) {
-                self.ready_reads.insert((index.max(reading.after), token));
-            } else {
-                self.confirm_export(token, index);
-            }
-        }
-        self.answer_reads(ctx);
-        if !self.raft.is_leader() {
-            self.resign(ctx, options.wait);
-        }
-        self.name_leader(ctx);
-        let leader = self.leader(ctx.me());
-        if leader.is_some() && self.asked.is_some() && self.asked != leader {
-            self.lose_leader(ctx);
-        }
-        if leader.is_some() {
-            self.leaderless = None;
-        } else {
-            self.leaderless.get_or_insert(ctx.now() + options.wait);
-        }
-        if !self.is_awaiting_leader(ctx.now()) && !self.raft.is_handing_over() {
-            if leader.is_none() && self.asked.is_some() {
-                self.lose_leader(ctx);
-            }
-            if self.asked.is_none() {
-                let numbers: Vec<u64> = self.reads.keys().copied().collect();
-                numbers.into_iter().for_each(|number| self.read_later(number));
-            }
-            // Retry queued requests in order of arrival.
-            for asked in core::mem::take(&mut self.waiting).into_values() {
-                self.request(ctx, asked, Some(options.patience));
-            }
-        }
-        self.give_up(ctx, options.patience);
-        self.give_up_for_space(ctx);
-        self.serve_waits(ctx, options);
-        if S::State::KNOWS_OWNERS {
-            self.report_departures(ctx);
-        }
-        self.set_alarm(ctx);
-        self.maybe_snapshot(ctx, options);
-        self.raft.flush(ctx);
-    }
-
-    /// Fails the requests that have timed out. A command that timed out may still take effect.
-    fn give_up(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, patience: Duration) {
-        let reason = "too few members stored the request in time";
-        if self.give_up_writes(ctx, patience, reason).is_some() {
-            ctx.reached("replica: a leader gives up on a command");
-        }
-        let now = ctx.now();
-        let is_over = |since: Instant| now.since(since) >= patience;
-        let is_old = |(_, it): &(&u64, &Reading<S>)| is_over(it.since);
-        while let Some((&number, _)) = self.reads.first_key_value().filter(is_old) {
-            if let Some(Reading { from, .. }) = self.take_reading(number) {
-                self.answer(ctx, from, Err(try_again(NO_ANSWER)));
-            }
-        }
-    }
-
-    /// Sends the state's response. It reflects committed data, so it need not wait for the local
-    /// disk.
-    fn reply(
-        &mut self,
-        ctx: &mut Ctx<'_, Replicated<S>>,
-        to: Sender,
-        answer: Result<<S::State as State>::Answer, Refusal>,
-    ) {
-        let answer = answer.map(|answer| Message::Client(S::answer(answer)));
-        self.answer(ctx, to, answer);
-    }
-
-    /// Cleans up after losing leadership. The next leader may still commit this member's proposals,
-    /// so they get `wait` to complete before their outcome is reported as unknown.
-    fn resign(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, wait: Duration) {
-        self.latest.clear();
-        let reason = "this leader was replaced before the outcome was known";
-        self.give_up_writes(ctx, wait, reason);
-        if self.asked == Some(ctx.me()) {
-            self.lose_leader(ctx);
-        }
-    }
 }
 
 impl<S: Service> Clone for Replicated<S>
@@ -673,8 +520,8 @@ where
 {
     fn clone(&self) -> Self {
         let (options, founders) = (self.options.clone(), self.founders.clone());
-        let memory_limit = self.memory_limit.clone();
-        Self { options, founders, memory_limit, group: self.group.clone(), ..*self }
+        let (memory_limit, announcements) = (self.memory_limit.clone(), self.announcements.clone());
+        Self { options, founders, memory_limit, announcements, group: self.group.clone(), ..*self }
     }
 }
 
@@ -690,6 +537,7 @@ where
             replay_end: self.replay_end,
             restored: self.restored,
             digests: None,
+            batch: Batch::new(),
             writes: self.writes.clone(),
             latest: self.latest.clone(),
             reads: self.reads.clone(),

@@ -10,7 +10,7 @@ use squall_raft::{EntryId, Index, Members, Term};
 use super::forwarding::try_again;
 use super::{Group, Replicated};
 use crate::control::{GroupStatus, Request, Response, Status};
-use crate::record::{Event, Record};
+use crate::record::Event;
 use crate::service::Service;
 use crate::state::State;
 
@@ -53,10 +53,7 @@ impl<S: Service> Group<S> {
                 Ok(Response::Status(Status { groups: vec![group], member_list }))
             }
             Request::Propose(version, list) => {
-                let event =
-                    Event::<<S::State as State>::Command>::MemberList(*version, list.clone());
-                let record = Record { time_ms: self.time_ms(ctx.now()), event };
-                let placed = self.raft.propose(ctx, &record.encode());
+                let placed = self.propose_event(ctx, &Event::MemberList(*version, list.clone()));
                 placed.map(|_| Response::Done).map_err(|_| try_again("the log accepts no entries"))
             }
             Request::BeginExport if self.exports.len() >= EXPORTS_MAX => {

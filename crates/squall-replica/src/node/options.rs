@@ -11,7 +11,7 @@ pub const SHUFFLES: u64 = 10;
 pub struct Options {
     /// Raft's timeouts and size limits.
     pub raft: Config,
-    /// Number of entries between snapshots. The interval grows by the same amount for every 8 MiB
+    /// Number of commands between snapshots. The interval grows by the same amount for every 8 MiB
     /// of state. Default: 100,000.
     pub snapshot_entries: u64,
     /// Bytes of entries that also trigger a snapshot. The size of the last snapshot is used instead

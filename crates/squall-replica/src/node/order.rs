@@ -19,7 +19,7 @@ impl<S: Service> Replicated<S> {
         self.group.as_ref().is_some_and(|group| {
             let queued = group.waiting.values().chain(group.handed.values()).map(|it| it.from);
             let reads = group.reads.values().map(|it| it.from);
-            let writes = group.writes.values().map(|it| it.from);
+            let writes = group.writes.values().flat_map(|it| it.senders.iter().flatten().copied());
             let mut all = queued.chain(reads).chain(writes).chain(group.evaluator.senders());
             all.any(|from| from.actor == client)
         })

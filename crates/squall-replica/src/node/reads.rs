@@ -47,12 +47,15 @@ impl<S: Service> Group<S> {
     ) {
         let Waiting { from, forward, since, .. } = asked;
         let client = hash_text(&forward.id.owner.client);
+        if self.batch.has_command_of(client) {
+            self.propose_batch(ctx);
+        }
         let after = self.latest.get(&client).copied().unwrap_or(Index::ZERO);
         let (is_handed, number) = (patience.is_none(), forward.id.number.unwrap_or(0));
         // A group of one member needs no confirmation, and so no record of the read.
         if let (Some(index), Some(query), false) = (self.raft.read_alone(), &query, is_handed)
             && index.max(after).max(self.tick_for_read(ctx)) <= self.applied
-            && self.state.last_of(&forward.id.owner.client) <= number
+            && self.state.last_of_hash(client) <= number
         {
             let answer = self.state.state.query_now(query);
             return self.reply(ctx, from, answer);
@@ -190,6 +193,9 @@ impl<S: Service> Group<S> {
     /// may be large. It is also sent back if a later command from the same client has been applied
     /// here, since the follower can still read the state before that command.
     pub(super) fn answer_reads(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+        if self.ready_reads.is_empty() {
+            return;
+        }
         let later = self.ready_reads.split_off(&(self.applied.next(), 0));
         let mut own = Vec::new();
         for (index, number) in core::mem::replace(&mut self.ready_reads, later) {

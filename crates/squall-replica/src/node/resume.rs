@@ -8,9 +8,8 @@ use squall_node::Ctx;
 use squall_raft::{EntryId, Index, Raft};
 
 use super::{Group, Replicated};
-use crate::record::{Event, Record, restored_entry};
+use crate::record::{Event, restored_entry};
 use crate::service::Service;
-use crate::state::State;
 
 /// The feature level at which members can read the entry.
 const LEVEL: u32 = 2;
@@ -46,9 +45,7 @@ impl<S: Service> Group<S> {
         if is_proposed || !self.raft.is_leader() || ctx.cluster().level < LEVEL {
             return true;
         }
-        let event = Event::<<S::State as State>::Command>::Resumed(ctx.wall() / 1_000);
-        let record = Record { time_ms: self.time_ms(ctx.now()), event };
-        let proposed = self.raft.propose(ctx, &record.encode()).ok();
+        let proposed = self.propose_event(ctx, &Event::Resumed(ctx.wall() / 1_000)).ok();
         self.restored = Some(Restore { proposed, ..restore });
         proposed.is_some()
     }

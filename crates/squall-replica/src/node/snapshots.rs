@@ -20,10 +20,16 @@ const BETWEEN_PIECES: Duration = Duration::from_micros(100);
 /// `snapshot_entries` entries. This keeps the amortized cost per write from growing with the state.
 const BYTES_PER_INTERVAL: u64 = 8 << 20;
 
+/// The average number of commands per entry that the retained log has room for, and its least size.
+const RETAINED_COMMANDS_PER_ENTRY: u64 = 10;
+const RETAINED_BYTES_MIN: u64 = 4 << 20;
+
 /// A member's snapshot progress. A piece is about the size of an append message.
 pub(super) struct Snapshots<S: Service> {
     /// Total size of the entries applied since the last snapshot.
     pub(super) fresh_bytes: u64,
+    /// Number of commands in those entries, beyond the first of each.
+    pub(super) batched: u64,
     /// Size of the last snapshot.
     kept_bytes: u64,
     /// The time of the last attempt to free disk space with a snapshot.
@@ -42,8 +48,8 @@ struct Writing<S: Service> {
     /// The position in the view at which writing resumes.
     cursor: u64,
     bytes: u64,
-    /// The value of [`Snapshots::fresh_bytes`] when the snapshot began.
-    covers: u64,
+    /// The values of [`Snapshots::fresh_bytes`] and [`Snapshots::batched`] when the snapshot began.
+    covers: (u64, u64),
 }
 
 /// A partly restored state.
@@ -59,7 +65,15 @@ struct Reading<S: Service> {
 impl<S: Service> Snapshots<S> {
     pub(super) const fn new(now: Instant) -> Self {
         let (writing, reading) = (None, None);
-        Self { fresh_bytes: 0, kept_bytes: 0, last_reclaim: now, writing, reading, is_lost: false }
+        Self {
+            fresh_bytes: 0,
+            batched: 0,
+            kept_bytes: 0,
+            last_reclaim: now,
+            writing,
+            reading,
+            is_lost: false,
+        }
     }
 
     /// Returns whether a snapshot is being restored. No entries can be applied in the meantime.
@@ -89,7 +103,7 @@ impl<S: Service> Group<S> {
             let later = |most: u64| most + most / 2 * place / members.len().max(1) as u64;
             let most_bytes = options.snapshot_bytes.max(self.keeping.kept_bytes);
             let intervals = 1 + self.keeping.kept_bytes / BYTES_PER_INTERVAL;
-            since / intervals >= later(options.snapshot_entries)
+            (since + self.keeping.batched) / intervals >= later(options.snapshot_entries)
                 || self.keeping.fresh_bytes >= later(most_bytes)
         };
         if !is_due {
@@ -104,9 +118,24 @@ impl<S: Service> Group<S> {
             bytes += piece.len() as u64;
             self.raft.extend_snapshot(ctx, piece);
         });
-        let (view, covers) = (self.state.state.view(), self.keeping.fresh_bytes);
+        let (view, covers) =
+            (self.state.state.view(), (self.keeping.fresh_bytes, self.keeping.batched));
+        self.limit_retained_log(since, options);
         self.keeping.writing = Some(Writing { view, cursor: 0, bytes, covers });
         self.write_more(ctx, piece_bytes);
+    }
+
+    /// Limits the log that Raft retains for lagging members. Raft counts entries, which would be far
+    /// too many bytes if they are batches. `entries` were applied since the last snapshot.
+    fn limit_retained_log(&mut self, entries: u64, options: &Options) {
+        let Snapshots { fresh_bytes, batched, .. } = self.keeping;
+        let commands = options.raft.catch_up.saturating_mul(RETAINED_COMMANDS_PER_ENTRY);
+        let bytes = match self.raft.members().everybody().len() {
+            _ if batched == 0 => u64::MAX,
+            1 => 0,
+            _ => commands.saturating_mul(fresh_bytes / (entries + batched)).max(RETAINED_BYTES_MIN),
+        };
+        self.raft.set_catch_up_bytes(bytes.min(options.raft.catch_up_bytes));
     }
 
     /// Writes the next piece once the previous one is durable. Commands thus wait for at most one
@@ -136,7 +165,8 @@ impl<S: Service> Group<S> {
             let Some(next) = next else {
                 if raft.end_snapshot(ctx) {
                     keeping.kept_bytes = writing.bytes + written as u64;
-                    keeping.fresh_bytes -= writing.covers;
+                    keeping.fresh_bytes -= writing.covers.0;
+                    keeping.batched -= writing.covers.1;
                 }
                 keeping.writing = None;
                 return;
@@ -247,9 +277,9 @@ where
     S::State: Clone,
 {
     fn clone(&self) -> Self {
-        let Self { fresh_bytes, kept_bytes, last_reclaim, is_lost, .. } = *self;
+        let Self { fresh_bytes, batched, kept_bytes, last_reclaim, is_lost, .. } = *self;
         let (writing, reading) = (self.writing.clone(), self.reading.clone());
-        Self { fresh_bytes, kept_bytes, last_reclaim, writing, reading, is_lost }
+        Self { fresh_bytes, batched, kept_bytes, last_reclaim, writing, reading, is_lost }
     }
 }
 

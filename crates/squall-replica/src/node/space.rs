@@ -78,7 +78,7 @@ impl<S: Service> Group<S> {
     pub(super) fn probe_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         if self.raft.room() != Room::None && ctx.now().since(self.probed) >= RECLAIM_INTERVAL {
             self.probed = ctx.now();
-            if self.tick(ctx, self.time_ms(ctx.now())).is_none() {
+            if self.tick(ctx).is_none() {
                 self.has_no_space(ctx);
             }
         }

@@ -426,6 +426,11 @@ impl<S: Service> Group<S> {
         }
         let passes = [code::TIMEOUT, code::TEMPORARILY_UNAVAILABLE, code::ABORT];
         if !passes.contains(&refusal.code) {
+            let refusal = if wait.was_early {
+                S::unblocked(&self.state.state, &wait.forward.request, refusal)
+            } else {
+                refusal
+            };
             return Some(Step::Answer(Err(refusal)));
         }
         // The leader is missing or has changed. The next leader will know whether the command took

@@ -1,103 +1,149 @@
 //! Commands that this member has proposed as leader and whose clients are waiting.
 
-use squall_node::{Ctx, Duration, Instant, Position, Refusal, Sender, code, hash_text};
+use alloc::vec::Vec;
+
+use squall_node::{Ctx, Duration, Instant, Position, Refusal, Sender, code};
 use squall_raft::{Denied, EntryId, Index};
 
+use super::batch::BATCH_BYTES_MAX;
 use super::forwarding::{NO_LEADER, Waiting, try_again};
 use super::{Group, OUT_OF_MEMORY, Replicated, space};
 use crate::message::Message;
-use crate::record::{Event, Forward, Record, RequestId};
-use crate::service::Service;
+use crate::record::{BATCH_LEVEL, Forward, RequestId};
+use crate::service::{Service, needs_upgrade};
 use crate::sessions::unknown;
 use crate::state::{Evaluation, State};
 
-/// A proposed command and the client to respond to.
-#[derive(Clone, Copy, Debug)]
+type Command<S> = <<S as Service>::State as State>::Command;
+
+/// A proposed entry, and the client to respond to for each of its commands, if one is waiting.
+#[derive(Clone, Debug)]
 pub(super) struct Writing {
     pub(super) placed: EntryId,
-    pub(super) from: Sender,
-    since: Instant,
+    pub(super) senders: Vec<Option<Sender>>,
+    pub(super) since: Instant,
 }
 
 /// A command that is ready for the log, with its time and its effect on memory.
 pub(super) struct Proposal<S: Service> {
-    pub(super) command: <S::State as State>::Command,
+    /// `None` if the request [is itself the command](Service::as_command).
+    pub(super) command: Option<Command<S>>,
     pub(super) time_ms: u64,
     pub(super) evaluation: Evaluation,
 }
 
+fn command_of<'r, S: Service>(
+    request: &'r S::Message,
+    translated: Option<&'r Command<S>>,
+) -> &'r Command<S> {
+    translated.or_else(|| S::as_command(request)).expect("other requests have been translated")
+}
+
 impl<S: Service> Group<S> {
-    /// Proposes a command as leader, or forwards its request to the leader.
+    /// Proposes a command as leader, or forwards its request to the leader. `translated` is as
+    /// [`Proposal::command`].
     pub(super) fn write(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         asked: Waiting<S>,
-        mut command: <S::State as State>::Command,
+        mut translated: Option<Command<S>>,
         patience: Option<Duration>,
     ) {
         if S::State::KNOWS_OWNERS && patience.is_some() {
             self.clients.changes(asked.from.actor);
         }
-        let may_free_space = S::may_free_space(&asked.forward.request);
-        let mut evaluation = Evaluation { may_free_space, ..Evaluation::default() };
-        if self.raft.is_leader() {
-            if self.evaluator.must_wait(&command) {
-                return self.defer(ctx, asked, patience);
-            }
-            self.state.state.prepare(&mut command);
-            if S::State::needs_evaluation(&command) && !self.raft.is_handing_over() {
-                return self.evaluate(ctx, asked, command, patience);
-            } else if self.memory.is_some() && !may_free_space {
-                evaluation.growth = self.state.state.growth(&command);
-            }
+        if !self.raft.is_leader() {
+            return self.redirect_write(ctx, asked, &Denied::NotLeader(None), patience);
+        }
+        let request = &asked.forward.request;
+        if self.evaluator.must_wait(command_of::<S>(request, translated.as_ref())) {
+            return self.defer(ctx, asked, patience);
+        }
+        translated.iter_mut().for_each(|command| self.state.state.prepare(command));
+        if !self.raft.is_handing_over()
+            && let Some(command) = translated.take_if(|command| S::State::needs_evaluation(command))
+        {
+            return self.evaluate(ctx, asked, command, patience);
+        }
+        let mut evaluation =
+            Evaluation { may_free_space: S::may_free_space(request), ..Evaluation::default() };
+        if self.memory.is_some() && !evaluation.may_free_space {
+            evaluation.growth =
+                self.state.state.growth(command_of::<S>(request, translated.as_ref()));
         }
         let time_ms = self.time_ms(ctx.now());
-        self.propose(ctx, asked, Proposal { command, time_ms, evaluation }, patience);
+        self.propose(ctx, asked, Proposal { command: translated, time_ms, evaluation }, patience);
     }
 
-    /// Appends a command to the log if the disk and memory limits allow it.
+    /// Adds a command to the batch if the disk and memory limits allow it. One that cannot share an
+    /// entry is appended to the log at once.
     pub(super) fn propose(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        Waiting { from, forward, since, .. }: Waiting<S>,
-        Proposal { command, time_ms, evaluation }: Proposal<S>,
+        asked: Waiting<S>,
+        proposal: Proposal<S>,
         patience: Option<Duration>,
     ) {
-        let (id, may_free, growth) =
-            (forward.id.clone(), evaluation.may_free_space, evaluation.growth);
-        let is_limited = self.raft.is_leader() && !may_free;
-        let is_guarded = S::State::is_unknown_to_older_members(&command);
-        let record = Record { time_ms, event: Event::Command { id, seat: forward.seat, command } };
-        let record = if is_guarded { record.encode_guarded() } else { record.encode() };
-        let urgency = S::urgency(&forward.request);
-        if let Some(refusal) = self.lacks_space(ctx, record.len(), (may_free, urgency)) {
-            return self.answer(ctx, from, Err(try_again(refusal)));
+        let command = command_of::<S>(&asked.forward.request, proposal.command.as_ref());
+        let (level, needed) = (ctx.cluster().level, S::State::feature_level(command));
+        if needed > level {
+            return self.answer(ctx, asked.from, Err(needs_upgrade()));
         }
-        let growth = growth.saturating_add(record.len());
-        let memory = self.memory.as_mut().filter(|_| is_limited);
-        // A retried write may have been applied already, and must get its first answer.
-        let RequestId { owner, number } = &forward.id;
-        if memory.as_ref().is_some_and(|memory| !memory.has_room_for(growth))
-            && self.state.outcome_of(&owner.client, number.unwrap_or(0)).is_none()
-        {
-            return self.answer(ctx, from, Err(try_again(OUT_OF_MEMORY)));
+        let is_shared = level >= BATCH_LEVEL
+            && S::State::can_share_entry(command)
+            && !self.is_short_of_space()
+            && !self.raft.is_handing_over();
+        if !is_shared {
+            self.propose_batch(ctx);
         }
-        let placed = self.raft.propose(ctx, &record);
-        if let (Some(memory), Ok(placed)) = (memory, &placed) {
-            memory.reserve(placed.index, growth);
+        let is_guarded = S::State::is_unknown_to_older_members(command);
+        let size = self.batch.encode(&asked.forward, command, proposal.time_ms, is_guarded);
+        if let Err(text) = self.admit(ctx, &asked.forward, size, proposal.evaluation) {
+            return self.answer(ctx, asked.from, Err(try_again(text)));
         }
-        match placed {
-            Ok(placed) => self.note_write(ctx, (from, &forward), placed),
-            Err(why) => self.redirect_write(ctx, Waiting::new(from, forward, since), why, patience),
+        self.batch.needs_header |= needed >= BATCH_LEVEL;
+        self.batch.accept(asked, patience);
+        if !is_shared || self.batch.bytes() >= BATCH_BYTES_MAX {
+            self.propose_batch(ctx);
         }
     }
 
+    /// Reserves memory for the record of `size` bytes that was just encoded, or removes it from the
+    /// batch and returns the reason.
+    fn admit(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        forward: &Forward<S::Message>,
+        size: usize,
+        evaluation: Evaluation,
+    ) -> Result<(), &'static str> {
+        let (may_free, growth) =
+            (evaluation.may_free_space, evaluation.growth.saturating_add(size));
+        // If space is short, the batch has no accepted command, so a tick can be appended here.
+        let mut refusal = self.lacks_space(ctx, size, (may_free, S::urgency(&forward.request)));
+        if let Some(memory) = self.memory.as_mut().filter(|_| !may_free && refusal.is_none()) {
+            // A retried write may have been applied already, and must get its first answer.
+            let RequestId { owner, number } = &forward.id;
+            if memory.has_room_for(growth)
+                || self.state.outcome_of(&owner.client, number.unwrap_or(0)).is_some()
+            {
+                memory.reserve(self.raft.status().last.index.next(), growth);
+            } else {
+                refusal = Some(OUT_OF_MEMORY);
+            }
+        }
+        refusal.map_or(Ok(()), |text| {
+            self.batch.reject(size);
+            Err(text)
+        })
+    }
+
     /// Forwards, queues or refuses a request whose command could not be proposed.
-    fn redirect_write(
+    pub(super) fn redirect_write(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         Waiting { from, forward, since, .. }: Waiting<S>,
-        why: Denied,
+        why: &Denied,
         patience: Option<Duration>,
     ) {
         let refusal = match why {
@@ -129,28 +175,6 @@ impl<S: Service> Group<S> {
         self.answer(ctx, from, Err(try_again(refusal)));
     }
 
-    /// Records a proposed command. Its client waits for the commit, unless the write is
-    /// asynchronous.
-    pub(super) fn note_write(
-        &mut self,
-        ctx: &mut Ctx<'_, Replicated<S>>,
-        (from, forward): (Sender, &Forward<S::Message>),
-        placed: EntryId,
-    ) {
-        self.full_since = None;
-        let early = forward.is_async.then(|| S::answer_in_advance(&forward.request));
-        let before = match early.flatten() {
-            Some(answer) => {
-                ctx.reply(from, &Message::Client(answer));
-                self.writes.remove(&placed.index)
-            }
-            None => self.writes.insert(placed.index, Writing { placed, from, since: ctx.now() }),
-        };
-        self.latest.insert(hash_text(&forward.id.owner.client), placed.index);
-        // A request already at this index dates from an earlier term in which this member led.
-        before.into_iter().for_each(|it| self.has_lost_its_place(ctx, it.from));
-    }
-
     /// Reports an unknown outcome for commands older than `patience`, so later reads no longer wait
     /// for them. Returns the index of the last one.
     pub(super) fn give_up_writes(
@@ -163,8 +187,10 @@ impl<S: Service> Group<S> {
         let is_over = |since: Instant| now.since(since) >= patience;
         let mut last = None;
         while let Some(oldest) = self.writes.first_entry().filter(|it| is_over(it.get().since)) {
-            let (index, Writing { from, .. }) = oldest.remove_entry();
-            self.answer(ctx, from, Err(unknown(reason)));
+            let (index, Writing { senders, .. }) = oldest.remove_entry();
+            for from in senders.into_iter().flatten() {
+                self.answer(ctx, from, Err(unknown(reason)));
+            }
             last = Some(index);
         }
         if let Some(last) = last {
@@ -173,9 +199,16 @@ impl<S: Service> Group<S> {
         last
     }
 
-    pub(super) fn has_lost_its_place(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, from: Sender) {
+    /// Aborts the requests of an entry that another has replaced.
+    pub(super) fn has_lost_its_place(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        writing: Writing,
+    ) {
         ctx.reached("replica: a request's log entry is overwritten");
         let text = "a new leader has overwritten this request";
-        self.answer(ctx, from, Err(Refusal { code: code::ABORT, text: text.into() }));
+        for from in writing.senders.into_iter().flatten() {
+            self.answer(ctx, from, Err(Refusal { code: code::ABORT, text: text.into() }));
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! Checks `Table` against the standard library's `BTreeMap`.
 
 use std::collections::BTreeMap;
+use std::mem::replace;
 
 use squall_node::mix;
 use squall_replica::{Hashed, Table};
@@ -67,8 +68,14 @@ fn lookup_by_hash_works_for_any_hash_distribution() {
             let key = Key(hash(name), name);
             let found = table.find(key.0, |other: &Key| other.1.cmp(&name));
             assert_eq!(found.map(|it| it.1), map.get(&key).copied());
+            table.prefetch(&[key.0], |loaded| assert!(found.is_none() || loaded.0 <= key.0));
             match mix(!n) % 4 {
                 0 => assert_eq!(table.remove(&key).map(|it| it.1), map.remove(&key)),
+                1 => {
+                    let order = |other: &Key| other.1.cmp(&name);
+                    let old = table.update(key.0, order, |_, value| Some(replace(value, n)));
+                    assert_eq!(old, map.get_mut(&key).map(|value| replace(value, n)));
+                }
                 _ => assert_eq!(table.insert_hashed(key, n).map(|it| it.1), map.insert(key, n)),
             }
         }

@@ -24,8 +24,7 @@ impl Runtime<'_> {
             announce(client.actor, &mut bytes);
             if !bytes.is_empty() && client.stage == Stage::Talks {
                 client.is_subscriber = true;
-                client.say(bytes);
-                client.tell(&mut guest.connection);
+                client.say(&bytes, &mut guest.connection);
                 self.inbound.told.insert(*token);
             }
             if !client.is_subscriber {

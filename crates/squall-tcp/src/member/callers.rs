@@ -4,10 +4,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use futures_channel::oneshot;
-use squall_node::{ActorId, Arrival, DriverInput, Outgoing, PeerHint};
+use squall_node::{ActorId, DriverInput, Outgoing, PeerHint, Sender};
 
+use super::door::Encoded;
 use super::{CLIENTS_TURN, Runtime};
 use crate::requests::{Call, Mailbox};
+
+/// Maximum number of calls in one step. It is low because any call may be slow.
+const CALLS_BATCH_MAX: usize = 64;
 
 /// The receiving end of a member's typed handles.
 #[derive(Debug)]
@@ -58,12 +62,27 @@ impl Runtime<'_> {
             answer.send(self.status()).ok();
         }
         let begun = self.now();
-        while self.now().since(begun) < CLIENTS_TURN {
-            let Some(call) = self.callers.waiting.pop_front() else { break };
-            if call.answer.is_canceled() {
-                self.callers.mailbox.close(call.body.len());
-            } else {
-                self.deliver_call(call);
+        while !self.callers.waiting.is_empty() && self.now().since(begun) < CLIENTS_TURN {
+            // A trace has an event for each request.
+            let count = if self.recorder.is_some() { 1 } else { CALLS_BATCH_MAX };
+            let calls: Vec<_> =
+                self.callers.waiting.drain(..count.min(self.callers.waiting.len())).collect();
+            let calls: Vec<_> =
+                calls.into_iter().filter_map(|call| self.register_call(call)).collect();
+            let arrivals: Vec<_> =
+                calls.iter().map(|(from, request)| request.arrival(*from)).collect();
+            match arrivals[..] {
+                [] => {}
+                [arrival] => self.step(DriverInput::Message(arrival)),
+                _ => {
+                    let moment = self.untraced_moment();
+                    self.driver.get_mut().step_batch(
+                        moment,
+                        &arrivals,
+                        &mut self.disk.store,
+                        &mut self.fx,
+                    );
+                }
             }
         }
         if self.callers.mailbox.has_left() {
@@ -71,13 +90,19 @@ impl Runtime<'_> {
         }
     }
 
-    fn deliver_call(&mut self, Call { name, form, body, answer }: Call) {
+    /// Assigns a client name and a request ID to a call, unless it was canceled.
+    fn register_call(
+        &mut self,
+        Call { name, form, body, answer }: Call,
+    ) -> Option<(Sender, Encoded)> {
+        if answer.is_canceled() {
+            self.callers.mailbox.close(body.len());
+            return None;
+        }
         let (actor, asked) = self.client();
         let (id, size) = (asked + 1, body.len());
         self.callers.open.insert(actor, Open { id, size, answer });
-        let (msg_id, in_reply_to) = (Some(id), None);
-        let arrival = Arrival { from: actor, msg_id, in_reply_to, name: &name, form, body: &body };
-        self.step(DriverInput::Message(arrival));
+        Some((Sender { actor, msg_id: Some(id) }, Encoded { name: name.into(), form, body }))
     }
 
     /// Passes the node's response to the waiting caller. Returns `false` if there is none.

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 
-use squall_node::{ActorId, Form, Outgoing, View, Wire};
+use squall_node::{ActorId, Arrival, Form, Outgoing, Sender, View, Wire};
 
 use crate::door::{Door, Step, Takes};
 use crate::requests::read_answer;
@@ -18,11 +18,20 @@ pub(super) struct Encoded {
     pub(super) body: Vec<u8>,
 }
 
+impl Encoded {
+    pub(super) fn arrival(&self, from: Sender) -> Arrival<'_> {
+        let (Self { name, form, body }, Sender { actor: from, msg_id }) = (self, from);
+        Arrival { from, msg_id, in_reply_to: None, name, form: *form, body }
+    }
+}
+
 /// A parsed client request.
 pub(super) enum Parsed {
     Encoded(Encoded),
     /// The request is in the slot that the door shares with [`Direct`](super::direct::Direct).
-    Direct,
+    Direct {
+        is_slow: bool,
+    },
 }
 
 /// Appends an announcement in the protocol of one client, if that client has subscribed to it.
@@ -82,8 +91,9 @@ impl<D: Door> AnyDoor for Sessions<'_, D> {
             Step::More => Step::More,
             Step::Ask { used, request } => match self.slot {
                 Some(slot) if self.door.is_direct(&request) => {
+                    let is_slow = self.door.is_slow(&request);
                     slot.set(Some(request));
-                    Step::Ask { used, request: Parsed::Direct }
+                    Step::Ask { used, request: Parsed::Direct { is_slow } }
                 }
                 _ => Step::Ask { used, request: Parsed::Encoded(encode(&request)) },
             },
@@ -99,6 +109,9 @@ impl<D: Door> AnyDoor for Sessions<'_, D> {
 
     fn answer(&mut self, number: u64, answer: &Outgoing, out: &mut Vec<u8>) -> Option<Encoded> {
         let client = &mut self.clients[answer.to.index()];
+        if self.door.transcode(client, number, answer, out) {
+            return None;
+        }
         self.door.answer(client, number, read_answer(answer), out).map(|next| encode(&next))
     }
 

@@ -5,7 +5,7 @@ use std::net::Shutdown;
 
 use mio::event::Source;
 use mio::{Interest, Token};
-use squall_node::{ActorId, Arrival, DriverInput, Duration, Instant, Outgoing, PeerHint, Sender};
+use squall_node::{ActorId, DriverInput, Duration, Outgoing, PeerHint, Sender};
 
 use super::door::{Encoded, Parsed};
 use super::{CLIENTS, MEMBERS, Runtime};
@@ -13,7 +13,6 @@ use crate::client::{Client, Stage};
 use crate::connection::{Connection, Filled};
 use crate::door::{Step, Takes};
 use crate::secure::Security;
-use crate::system::wall_ns;
 
 /// Maximum number of connections on the member port: one per member, plus some that are closing.
 const PEER_CONNECTIONS_MAX: usize = 64;
@@ -22,8 +21,6 @@ const PEER_CONNECTIONS_MAX: usize = 64;
 const OPEN_BYTES_MAX: usize = 32 << 20;
 /// Size above which a request counts as large and is subject to [`OPEN_BYTES_MAX`].
 const LONG_BYTES: usize = 4 << 10;
-/// Capacity hint for the framing that a protocol adds to a response.
-const FRAMING_BYTES: usize = 16;
 /// Maximum number of steps for one client before the next client is served.
 const STEPS_MAX: usize = 256;
 /// Maximum time for those steps.
@@ -99,7 +96,7 @@ impl Runtime<'_> {
             let Ok(tls) = security.map(Security::guest).transpose() else { continue };
             let connection = Connection::secured(stream, tls);
             let role = if is_client { self.welcome(token) } else { Role::Stranger };
-            self.inbound.guests.insert(token, Inbound { connection, role });
+            self.inbound.guests.insert(token, Box::new(Inbound { connection, role }));
         }
     }
 
@@ -140,15 +137,15 @@ impl Runtime<'_> {
                 if !why.is_empty() {
                     self.remark(format!("closed a connection from {from}: {why}"));
                 }
-                self.leave(guest);
+                self.leave(*guest);
             }
         }
     }
 
     /// Flushes a connection's output, and keeps the connection unless it is finished.
-    fn keep(&mut self, token: Token, mut guest: Inbound) {
+    fn keep(&mut self, token: Token, mut guest: Box<Inbound>) {
         if guest.connection.flush().is_err() {
-            return self.leave(guest);
+            return self.leave(*guest);
         }
         if let Role::Client(client) = &mut guest.role {
             if client.is_subscriber {
@@ -164,12 +161,12 @@ impl Runtime<'_> {
             }
             match client.stage {
                 Stage::HasEnded if !has_more && client.all_responses_sent(&guest.connection) => {
-                    return self.leave(guest);
+                    return self.leave(*guest);
                 }
                 Stage::Leaves if client.all_responses_sent(&guest.connection) => {
                     client.stage = Stage::Drains;
                     if guest.connection.stream.shutdown(Shutdown::Write).is_err() {
-                        return self.leave(guest);
+                        return self.leave(*guest);
                     }
                     self.inbound.unread.insert(token);
                 }
@@ -182,7 +179,7 @@ impl Runtime<'_> {
     /// Closes an incoming connection.
     pub(super) fn disconnect(&mut self, token: Token) {
         if let Some(guest) = self.inbound.guests.remove(&token) {
-            self.leave(guest);
+            self.leave(*guest);
         }
     }
 
@@ -237,12 +234,14 @@ impl Runtime<'_> {
         }
         // Parse all buffered input before reading more; the rest stays in the socket.
         let mut has_more = client.stage == Stage::Talks;
-        let (begun, wall) = (self.now(), wall_ns());
+        let mut begun = None;
         for step in 0..STEPS_MAX {
             // Slow requests, such as scripts, must not delay the heartbeats.
-            let now = if step == 0 { begun } else { self.now() };
-            if now.since(begun) > SLICE_MAX {
-                break;
+            if step > 0 && self.inbound.batched == 0 {
+                let now = self.now();
+                if now.since(*begun.get_or_insert(now)) > SLICE_MAX {
+                    break;
+                }
             }
             let takes = self.door.takes(client.actor);
             let takes_next = takes == Takes::Next;
@@ -272,21 +271,21 @@ impl Runtime<'_> {
                 }
                 Step::Ask { used, request } => {
                     client.is_late = false;
-                    self.ask(client, (request, used), now, wall + now.since(begun).0);
+                    self.ask(client, request, used);
                     connection.take(used);
                 }
                 Step::Say { used, bytes } => {
-                    client.say(bytes);
+                    client.say(&bytes, connection);
                     connection.take(used);
                 }
                 Step::Look { used } => {
                     let mut bytes = Vec::new();
                     self.door.show(client.actor, &self.driver.get().view(), &mut bytes);
-                    client.say(bytes);
+                    client.say(&bytes, connection);
                     connection.take(used);
                 }
                 Step::Close { bytes } => {
-                    client.say(bytes);
+                    client.say(&bytes, connection);
                     client.tell(connection);
                     client.stage = Stage::Leaves;
                     connection.take(connection.unread().len());
@@ -313,36 +312,22 @@ impl Runtime<'_> {
     }
 
     /// Registers a request that took `used` bytes of input, and delivers it to the node.
-    fn ask(
-        &mut self,
-        client: &mut Client,
-        (request, used): (Parsed, usize),
-        now: Instant,
-        wall: u64,
-    ) {
+    fn ask(&mut self, client: &mut Client, request: Parsed, used: usize) {
         let size = if let Parsed::Encoded(request) = &request { request.body.len() } else { used };
         self.inbound.open_bytes += size;
         let id = client.ask(size);
         self.door.asked(client.actor, id);
         match request {
             Parsed::Encoded(request) => self.pass_on(client.actor, id, &request),
-            Parsed::Direct => {
-                self.step_direct(Sender { actor: client.actor, msg_id: Some(id) }, now, wall);
+            Parsed::Direct { is_slow } => {
+                self.add_to_batch(Sender { actor: client.actor, msg_id: Some(id) }, is_slow);
             }
         }
     }
 
     /// Delivers a request to the node.
     fn pass_on(&mut self, from: ActorId, id: u64, request: &Encoded) {
-        let arrival = Arrival {
-            from,
-            msg_id: Some(id),
-            in_reply_to: None,
-            name: &request.name,
-            form: request.form,
-            body: &request.body,
-        };
-        self.step(DriverInput::Message(arrival));
+        self.step(DriverInput::Message(request.arrival(Sender { actor: from, msg_id: Some(id) })));
     }
 
     /// Delivers the follow-up requests that the door returned instead of responses.
@@ -357,20 +342,36 @@ impl Runtime<'_> {
         let Some(&token) = self.inbound.by_actor.get(&message.to) else { return };
         let Some(guest) = self.inbound.guests.get_mut(&token) else { return };
         let Role::Client(client) = &mut guest.role else { return };
-        let Some(id) = message.in_reply_to.filter(|&id| client.awaits(id)) else { return };
-        let mut bytes = Vec::with_capacity(message.body.len() + FRAMING_BYTES);
-        if let Some(next) = self.door.answer(id, message, &mut bytes) {
-            let id = client.ask_instead(id);
-            self.door.asked(client.actor, id);
+        let Some((id, position)) =
+            message.in_reply_to.and_then(|id| Some((id, client.position_of(id)?)))
+        else {
+            return;
+        };
+        let before = client.asking();
+        let door = &mut *self.door;
+        let mut followup = None;
+        client.answer(position, &mut guest.connection, |out| {
+            let start = out.len();
+            followup = door.answer(id, message, out);
+            let is_dropped = followup.is_some() || door.takes(message.to) == Takes::Nothing;
+            if is_dropped {
+                out.truncate(start);
+            }
+            !is_dropped
+        });
+        if let Some(next) = followup {
+            let id = client.ask_instead(position);
+            door.asked(client.actor, id);
+            if client.ends {
+                // The follow-up request must not block either.
+                self.inbound.unread.insert(token);
+            }
             return self.inbound.instead.push((client.actor, id, next));
         }
-        self.inbound.open_bytes -= client.asking();
-        if self.door.takes(client.actor) == Takes::Nothing {
+        if door.takes(client.actor) == Takes::Nothing {
             client.forget();
-        } else {
-            client.answer(id, bytes);
         }
-        self.inbound.open_bytes += client.asking();
+        self.inbound.open_bytes -= before - client.asking();
         client.tell(&mut guest.connection);
         self.inbound.told.insert(token);
     }

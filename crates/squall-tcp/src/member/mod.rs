@@ -26,7 +26,7 @@ use squall_disk::{DirectoryLock, FileDevice, Store, SyncMark};
 use squall_node::clock::Hybrid;
 use squall_node::{
     ActorId, DiskError, DriverInput, Duration, Effect, Effects, EventNo, Instant, Lineage, Moment,
-    Outgoing, PeerHint, Position, Sender, Timers,
+    Outgoing, PeerHint, Position, Timers,
 };
 
 use self::callers::Callers;
@@ -123,7 +123,7 @@ struct Time {
 /// The inbound connections of clients and peers, and their backlog.
 struct Connections {
     /// Incoming connections, by token.
-    guests: BTreeMap<Token, Inbound>,
+    guests: BTreeMap<Token, Box<Inbound>>,
     clients_max: usize,
     next_token: usize,
     /// The connection of each client actor.
@@ -139,6 +139,8 @@ struct Connections {
     /// Client connections with unread input; `served` is the one that was served last.
     unread: BTreeSet<Token>,
     served: Token,
+    /// The number of requests in the batch.
+    batched: usize,
     /// Total size of unanswered requests; `held` lists the clients waiting for it to drop.
     open_bytes: usize,
     held: BTreeSet<Token>,
@@ -185,7 +187,7 @@ impl Runtime<'_> {
             self.serve_handles();
             for event in &events {
                 let (token, ends) = (event.token(), event.is_read_closed());
-                let guest = self.inbound.guests.get_mut(&token);
+                let guest = self.inbound.guests.get_mut(&token).map(AsMut::as_mut);
                 if let Some(Inbound { role: Role::Client(client), .. }) = guest {
                     client.ends |= ends;
                     self.inbound.unread.insert(token);
@@ -206,6 +208,7 @@ impl Runtime<'_> {
             self.end_probation(now)?;
             if self.accepts_requests() {
                 self.serve_round_robin();
+                self.deliver_batch();
                 self.read_stalled_clients(now);
                 self.deliver_calls();
             }
@@ -229,6 +232,7 @@ impl Runtime<'_> {
                 && self.disk.written.is_some_and(|at| now.since(at) > IDLE)
             {
                 self.remember()?;
+                self.disk.store.device_mut().request_checkpoint();
                 self.begin_sync(Position(0));
                 self.disk.written = None;
             }
@@ -251,6 +255,7 @@ impl Runtime<'_> {
             self.end_sync();
         }
         self.remember()?;
+        self.disk.store.device_mut().request_checkpoint();
         let mark = self.disk.store.begin_sync();
         self.disk.store.end_sync(mark).map_err(ServeError::Disk)
     }
@@ -392,6 +397,7 @@ impl Runtime<'_> {
 
     /// Delivers one input to the node. `sent` is the sender's timestamp, if it is another member.
     fn step_after(&mut self, input: DriverInput<'_>, sent: Option<Hybrid>) {
+        self.deliver_batch();
         self.time.events += 1;
         let (now, wall) = (self.now(), wall_ns());
         let stamp = match sent {
@@ -417,17 +423,9 @@ impl Runtime<'_> {
         }
     }
 
-    /// Delivers the request that the door has just left in the slot. It is never traced.
-    fn step_direct(&mut self, from: Sender, now: Instant, wall: u64) {
-        self.time.events += 1;
-        self.time.last_event = self.time.events;
-        let (event, lineage) = (EventNo(self.time.events), self.time.key.child(self.time.events));
-        let moment = Moment { now, wall, event, lineage };
-        self.driver.step_direct(moment, from, &mut self.disk.store, &mut self.fx);
-    }
-
     /// Ends the turn by executing the node's effects and flushing all output.
     fn end_turn(&mut self) -> Result<(), ServeError> {
+        self.deliver_batch();
         self.apply_effects();
         while let Some(outcome) = self.disk.synced.take() {
             self.sync_ended(outcome);

@@ -116,7 +116,8 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     ) -> Result<Self, ServeError> {
         let resources = Resources::open(options, system, founders, door.is_open())?;
         let node = node(resources.directory.recovers);
-        let driver = Driver::new(node, resources.identity(), Rules::default());
+        let driver =
+            Driver::new(node, resources.identity(), Rules::default()).without_message_lineage();
         Ok(Self { resources, driver, door })
     }
 
@@ -149,7 +150,11 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         let slot = &Cell::new(None);
         // A trace needs every request in its encoded form.
         let mut door = Sessions::new(self.door, self.resources.recorder.is_none().then_some(slot));
-        self.resources.run(&mut Direct { driver: self.driver, slot }, &mut door, stop)
+        self.resources.run(
+            &mut Direct { driver: self.driver, slot, batch: Vec::new() },
+            &mut door,
+            stop,
+        )
     }
 }
 
@@ -301,6 +306,7 @@ impl Connections {
             unheard: BTreeSet::new(),
             unread: BTreeSet::new(),
             served: CLIENTS,
+            batched: 0,
             open_bytes: 0,
             held: BTreeSet::new(),
             buffer: vec![0; READ_BYTES],

@@ -42,7 +42,7 @@ impl Runtime<'_> {
         let mut buffered: usize = self.inbound.stalls.values().map(|stall| stall.input).sum();
         for (token, mut stall) in std::mem::take(&mut self.inbound.stalls) {
             let Some(Inbound { connection, role: Role::Client(client) }) =
-                self.inbound.guests.get_mut(&token)
+                self.inbound.guests.get_mut(&token).map(AsMut::as_mut)
             else {
                 continue;
             };
@@ -64,7 +64,7 @@ impl Runtime<'_> {
                 let added = connection.unread().len() - before;
                 buffered += added;
                 if client.stage == Stage::Talks && added > 0 && buffered > INPUT_BYTES_MAX {
-                    client.say(self.door.overflow());
+                    client.say(&self.door.overflow(), connection);
                     client.tell(connection);
                     client.stage = Stage::Leaves;
                 }

@@ -148,6 +148,11 @@ impl State for Queue {
         bytes.saturating_add(entries * ENTRY_BYTES)
     }
 
+    /// A lease's token is derived from its index, so only one lease may begin per entry.
+    fn can_share_entry(command: &Command) -> bool {
+        !matches!(command, Command::Reserve(_) | Command::ReserveJob { .. })
+    }
+
     fn is_too_early(&self, who: &Owner, command: &Command) -> bool {
         matches!(command, Command::Reserve(wanted) if self.has_nothing_for(who, wanted))
     }

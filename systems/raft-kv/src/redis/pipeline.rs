@@ -14,6 +14,8 @@ pub(super) enum Followup {
     Fallback(Word),
     /// A transaction, whose results are merged with these replies.
     Merge(LocalReplies),
+    /// The response is a blocking read whose IDs have been resolved, and which is sent next.
+    Resolve,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -24,6 +26,8 @@ pub(super) struct Pipeline {
     /// For the request that was just decoded: whether it is a write, and its follow-up.
     next: (bool, Option<Followup>),
     last_write: u64,
+    /// Whether the request that was just decoded, and the last one that was sent, are `PUBLISH`.
+    pub(super) publishes: [bool; 2],
     followups: BTreeMap<u64, Followup>,
 }
 
@@ -35,6 +39,7 @@ impl Pipeline {
 
     pub(super) fn asked(&mut self, number: u64) {
         self.open += 1;
+        self.publishes = [false, self.publishes[0]];
         let (is_write, followup) = std::mem::take(&mut self.next);
         if is_write {
             self.last_write = number;
@@ -49,6 +54,10 @@ impl Pipeline {
         // A retried read could see a write that was sent after it.
         let is_overtaken = matches!(followup, Followup::Fallback(_)) && self.last_write > number;
         (!is_overtaken).then_some(followup)
+    }
+
+    pub(super) fn has_followups(&self) -> bool {
+        !self.followups.is_empty()
     }
 
     /// Stops accepting requests until all are answered. Returns whether none is outstanding.

@@ -1,9 +1,10 @@
 //! Encoding of the node's responses as Redis replies.
 
-use squall_node::{Refusal, code};
+use squall_node::{Outgoing, Refusal, code};
 use squall_wire::resp::{Reply, write_reply};
 
 use crate::message::Word;
+use crate::words::added::{MAP, PAIRS};
 use crate::words::{Reply as Told, Score};
 
 /// Appends a reply. `is_third` selects RESP3.
@@ -88,10 +89,7 @@ fn collection(out: &mut Vec<u8>, reply: &Told, is_third: bool) {
         Told::Value(value) => bulk(value, out),
         Told::Type(kind) => write_reply(out, Reply::Simple(kind.name()), is_third),
         Told::Score(it) => score(*it, out),
-        Told::List(all) => {
-            begin(all.len(), out);
-            all.iter().for_each(|one| collection(out, one, is_third));
-        }
+        Told::List(all) => write_list(out, all, is_third),
         Told::Set(members) => {
             if is_third {
                 out.extend(format!("~{}\r\n", members.len()).bytes());
@@ -123,6 +121,37 @@ fn collection(out: &mut Vec<u8>, reply: &Told, is_third: bool) {
     }
 }
 
+/// Appends an array, or the map that it represents.
+fn write_list(out: &mut Vec<u8>, list: &[Told], is_third: bool) {
+    let (header, elements, has_pairs) = match list {
+        [Told::Page(PAIRS, _), rest @ ..] if !is_third => {
+            (Reply::Array(rest.len() / 2), rest, true)
+        }
+        [Told::Page(MAP | PAIRS, _), rest @ ..] => (Reply::Map(rest.len() / 2), rest, false),
+        all => (Reply::Array(all.len()), all, false),
+    };
+    write_reply(out, header, is_third);
+    for (index, element) in elements.iter().enumerate() {
+        if has_pairs && index % 2 == 0 {
+            write_reply(out, Reply::Array(2), is_third);
+        }
+        collection(out, element, is_third);
+    }
+}
+
+/// Appends the reply to `GET` or `SET` straight from the node's encoding. Returns `false` for any
+/// other response.
+pub(super) fn transcode(out: &mut Vec<u8>, response: &Outgoing, is_third: bool) -> bool {
+    let reply = match (&*response.name, &response.body[..]) {
+        ("value", [2, _, _, _, _, value @ ..]) => Reply::Bulk(value),
+        ("value", [0]) => Reply::Null,
+        ("done", [1]) => Reply::Simple("OK"),
+        _ => return false,
+    };
+    write_reply(out, reply, is_third);
+    true
+}
+
 /// Formats a refusal as a Redis error. Its first word indicates whether the request may have taken
 /// effect.
 pub(super) fn refused(refusal: &Refusal) -> String {
@@ -134,7 +163,12 @@ pub(super) fn refused(refusal: &Refusal) -> String {
             "OOM command not allowed when used memory > 'maxmemory'.".to_owned()
         }
         code::TEMPORARILY_UNAVAILABLE | code::ABORT => format!("CLUSTERDOWN {text}"),
-        _ if text.starts_with("WRONGTYPE ") => text.clone(),
+        _ if ["WRONGTYPE ", "NOGROUP ", "BUSYGROUP ", "UNBLOCKED "]
+            .iter()
+            .any(|it| text.starts_with(it)) =>
+        {
+            text.clone()
+        }
         _ if refusal.is_definite() => format!("ERR {text}"),
         _ => format!("UNKNOWN this write may or may not have taken effect: {text}"),
     }

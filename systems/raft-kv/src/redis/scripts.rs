@@ -5,12 +5,19 @@ use std::time::SystemTime;
 use squall_node::Refusal;
 use squall_wire::resp::{Reply, write_reply};
 
-use super::commands::{self, Asked, Context, all, number, wrong_arity};
-use super::replies;
+use super::{commands, replies};
+use crate::commands::{Command, Context, Keys, Parsed, Request, wrong_arity};
 use crate::message::Word;
 use crate::script::{self, Job, SCRIPT_BYTES_MAX};
 use crate::words::Change;
 use crate::words::added::SCRIPT;
+
+pub(crate) const COMMANDS: &[Command] =
+    &[script("eval"), script("eval_ro"), script("evalsha"), script("evalsha_ro")];
+
+const fn script(name: &'static str) -> Command {
+    Command::read(name, -3, parse_script).keys(Keys::NONE).counted_keys(2)
+}
 
 /// A request to run a script.
 pub(crate) struct Script<'s> {
@@ -48,28 +55,21 @@ fn check_size(source: &[u8]) -> Result<(), String> {
 }
 
 /// Translates `EVAL`, `EVALSHA` and their read-only variants.
-pub(super) fn asked(name: &str, args: &[&[u8]], context: Context) -> Option<Asked> {
-    let ("eval" | "eval_ro" | "evalsha" | "evalsha_ro", [script, count, rest @ ..]) = (name, args)
-    else {
-        return None;
+fn parse_script(request: &Request<'_>) -> Parsed {
+    let (name, script, all) = (request.command.name, request.args[0], request.all());
+    let count =
+        usize::try_from(request.integer(1)?).map_err(|_| "ERR Number of keys can't be negative")?;
+    let too_many = "ERR Number of keys can't be greater than number of args";
+    let (keys, args) = all[2..].split_at_checked(count).ok_or(too_many)?;
+    let source = if name.starts_with("evalsha") {
+        script::loaded(script).ok_or("NOSCRIPT No matching script. Please use EVAL.")?
+    } else {
+        check_size(script).map(|()| drop(script::load(script)))?;
+        script.to_vec()
     };
-    let translate = || {
-        let count =
-            usize::try_from(number(count)?).map_err(|_| "ERR Number of keys can't be negative")?;
-        let too_many = "ERR Number of keys can't be greater than number of args";
-        let (keys, args) = rest.split_at_checked(count).ok_or(too_many)?;
-        let source = if name.starts_with("evalsha") {
-            script::loaded(script).ok_or("NOSCRIPT No matching script. Please use EVAL.")?
-        } else {
-            check_size(script).map(|()| drop(script::load(script)))?;
-            script.to_vec()
-        };
-        let Context { is_third, is_in_cluster } = context;
-        let job =
-            Job { source: &source, keys: &all(keys), args: &all(args), is_third, is_check: false };
-        Ok(Script { job, is_readonly: name.ends_with("_ro"), is_in_cluster }.encode())
-    };
-    Some(translate())
+    let Context { is_third, is_in_cluster, .. } = request.context;
+    let job = Job { source: &source, keys, args, is_third, is_check: false };
+    Ok(Script { job, is_readonly: name.ends_with("_ro"), is_in_cluster }.encode())
 }
 
 /// Returns the reply to a `SCRIPT` command.
@@ -117,7 +117,7 @@ pub(super) fn time() -> Vec<u8> {
 }
 
 /// Translates a command that a script calls. Returns the reply instead if it needs no state.
-pub(crate) fn translate_for_script(words: &[Vec<u8>]) -> Result<Word, Vec<u8>> {
+pub(crate) fn translate_for_script(words: &[Vec<u8>], context: Context) -> Result<Word, Vec<u8>> {
     let parts: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
     let (name, args) = parts.split_first().ok_or_else(Vec::new)?;
     let name = String::from_utf8_lossy(name).to_ascii_lowercase();
@@ -132,10 +132,26 @@ pub(crate) fn translate_for_script(words: &[Vec<u8>]) -> Result<Word, Vec<u8>> {
     {
         return error("ERR This Redis command is not allowed from script");
     }
-    match commands::asked(&name, args, Context::default()) {
+    match commands::asked(&name, args, context) {
+        Some(Ok(word)) if name.starts_with("xread") && matches!(word.blocking(), Ok(Some(_))) => {
+            error(&format!(
+                "ERR {} command is not allowed with BLOCK option from scripts",
+                String::from_utf8_lossy(&words[0])
+            ))
+        }
         Some(Ok(word)) => Ok(word),
-        Some(Err(text)) if text == wrong_arity(&name) && !name.starts_with("mset") => {
+        Some(Err(text))
+            if text == wrong_arity(&name)
+                && !crate::commands::find(name.as_bytes())
+                    .is_some_and(|it| it.accepts(args.len())) =>
+        {
             error("ERR Wrong number of args calling Redis command from script")
+        }
+        Some(Err(text)) if text.contains(&format!("arguments for '{name}|")) => {
+            error("ERR Wrong number of args calling Redis command from script")
+        }
+        Some(Err(text)) if text.starts_with("ERR unknown subcommand '") => {
+            error("ERR Unknown Redis command called from script")
         }
         Some(Err(text)) => error(&text),
         None if name == "time" => Err(time()),

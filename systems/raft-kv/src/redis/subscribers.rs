@@ -103,7 +103,7 @@ pub(super) fn hear(member: usize, data: &[u8]) {
 }
 
 /// Returns the number of subscriptions that match a channel.
-pub(super) fn receivers(channel: &[u8]) -> i64 {
+pub(crate) fn receivers(channel: &[u8]) -> i64 {
     SUBSCRIBERS.with_borrow(|subscribers| {
         let patterns = subscribers.all(true).flatten();
         let matching = patterns.filter(|(pattern, _)| matches(pattern, channel));

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use squall_wire::resp::{Reply, write_reply};
 
-use super::commands::wrong_arity;
 use super::subscribers::count_subscriber;
+use crate::commands::wrong_arity;
 use crate::store::{PATTERN_BYTES_MAX, matches};
 
 /// Maximum number of channels per connection. The limit for patterns is lower, because every event

@@ -2,9 +2,11 @@
 
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
-use super::commands::{self, Context, wrong_arity};
+use super::commands;
 use super::pipeline::LocalReplies;
+use crate::commands::{Context, wrong_arity};
 use crate::message::Word;
+use crate::words::databases::SELECT;
 use crate::words::{Change, Question, Transaction};
 
 /// Maximum number of commands per transaction, since all other clients wait while it executes.
@@ -20,6 +22,8 @@ pub(super) struct Session {
     /// The keys and request number of an outstanding `WATCH`. For a blocking command, the key list
     /// is empty.
     asked: Option<(Vec<Vec<u8>>, Option<u64>)>,
+    /// The database that the outstanding transaction selects, if it takes effect.
+    selects: Option<u8>,
 }
 
 /// Commands queued until `EXEC`.
@@ -28,6 +32,8 @@ struct Open {
     words: Vec<Word>,
     local: LocalReplies,
     bytes: usize,
+    /// The database that the commands so far have selected.
+    database: Option<u8>,
     /// Whether a command was refused, which aborts the transaction.
     is_refused: bool,
 }
@@ -90,13 +96,17 @@ impl Session {
 
     fn exec(&mut self) -> Handled {
         let Self { open, watched, .. } = std::mem::take(self);
-        let Open { words, local, is_refused, .. } = open.unwrap_or_default();
+        let Open { words, local, is_refused, database, .. } = open.unwrap_or_default();
         if is_refused {
             let text = "EXECABORT Transaction discarded because of previous errors.";
             return Handled::Error(text.to_owned());
         }
         if words.is_empty() && watched.is_empty() {
             return Handled::Local(local);
+        }
+        if database.is_some() {
+            self.wait();
+            self.selects = database;
         }
         Handled::Ask(Word::Exec(Transaction { watched, words }), local)
     }
@@ -105,13 +115,15 @@ impl Session {
     /// transaction. Other errors are reported in the command's position, and the remaining commands
     /// still run.
     fn queue(&mut self, name: &str, args: &[&[u8]], context: Context) -> Handled {
-        let word = match commands::asked(name, args, context) {
+        let database =
+            self.open.as_ref().and_then(|open| open.database).unwrap_or(context.database);
+        let word = match commands::asked(name, args, Context { database, ..context }) {
             Some(Ok(
                 Word::Ask(Question::Keys(_) | Question::Scan { .. })
                 | Word::Change(Change::Announce(_)),
             ))
             | None => Err(format!("ERR '{name}' is not supported in a transaction")),
-            Some(Err(text)) if text != wrong_arity(name) => match text.strip_prefix("ERR ") {
+            Some(Err(text)) if !aborts(&text) => match text.strip_prefix("ERR ") {
                 Some(why) => Ok(Word::Refuse(why.to_owned())),
                 None => Err(text),
             },
@@ -125,7 +137,10 @@ impl Session {
         let position = open.words.len() + open.local.len();
         let is_long = open.bytes > REQUEST_BYTES_MAX || position == COMMANDS_MAX;
         let mut bytes = Vec::new();
-        match (local_reply(name, args), &word) {
+        let selected = word.as_ref().ok().and_then(|word| word.selected_by(SELECT));
+        open.database = selected.filter(|it| *it != database).or(open.database);
+        let redundant = (selected == Some(database)).then_some(Reply::Simple("OK"));
+        match (local_reply(name, args).or(redundant), &word) {
             (Some(reply), _) => write_reply(&mut bytes, reply, context.is_third),
             // As in Redis, this does not abort the transaction.
             (None, Err(text)) if text.starts_with("NOSCRIPT") => {
@@ -178,13 +193,20 @@ impl Session {
 
     /// Records the node's response to a request. For a `WATCH`, `since` is the log index at which
     /// the watch starts.
-    pub(super) fn answered(&mut self, number: u64, since: Option<u64>) {
-        if let Some((keys, _)) = self.asked.take_if(|(_, known)| *known == Some(number))
-            && let Some(since) = since
-        {
+    /// Returns the database that the request has selected, should it have taken effect.
+    pub(super) fn answered(&mut self, number: u64, since: Option<u64>) -> Option<u8> {
+        let (keys, _) = self.asked.take_if(|(_, known)| *known == Some(number))?;
+        if let Some(since) = since {
             self.watched.extend(keys.into_iter().map(|key| (key, since)));
         }
+        self.selects.take()
     }
+}
+
+/// Returns whether an error concerns the command as a whole, and not one of its arguments.
+fn aborts(error: &str) -> bool {
+    error.starts_with("ERR wrong number of arguments")
+        || error.starts_with("ERR unknown subcommand")
 }
 
 /// Returns the reply to a command that is allowed in a transaction and does not involve the node.
@@ -192,7 +214,7 @@ pub(super) fn local_reply<'a>(name: &str, args: &[&'a [u8]]) -> Option<Reply<'a>
     match (name, args) {
         ("ping", []) => Some(Reply::Simple("PONG")),
         ("ping" | "echo", [text]) => Some(Reply::Bulk(text)),
-        ("unwatch", []) | ("select", [b"0"]) => Some(Reply::Simple("OK")),
+        ("unwatch", []) => Some(Reply::Simple("OK")),
         _ => None,
     }
 }

@@ -3,7 +3,7 @@
 
 use super::{Job, run};
 use crate::message::Word;
-use crate::redis::expiry_after;
+use crate::store::parse_ttl_ms;
 use crate::words::{Change, Expiry};
 
 /// Longer scripts are not recognized.
@@ -104,7 +104,7 @@ pub(crate) fn as_lock_command(job: Job<'_>) -> Option<Word> {
     match deed(job.source, rest.get(1).map(Vec::as_slice))? {
         Deed::Release => Some(Word::DelIfEq { key, expected }),
         Deed::Extend { adds, only_volatile } => {
-            let Expiry::After { ms, unix_ms } = expiry_after(rest.first()?).ok()? else {
+            let Expiry::After { ms, unix_ms } = parse_ttl_ms(rest.first()?).ok()? else {
                 return None;
             };
             Some(Word::Change(Change::Extend { key, expected, ms, unix_ms, adds, only_volatile }))

@@ -3,14 +3,29 @@
 
 use squall_node::binary::{put_bytes, put_u64};
 
-use super::{Store, pair};
-use crate::words::Kind;
+use super::snapshot::{join_cursor, split_cursor};
+use super::{Database, Store, pair};
+use crate::store::ValueType;
 
 /// A cursor has the number of its table above this bit, and that table's own cursor below.
 const TABLE_SHIFT: u32 = 60;
 
 /// Writes the entry at `cursor`, and returns the next cursor unless that was the last entry.
-pub(super) fn write(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
+pub(super) fn write_store(
+    view: &mut Store,
+    cursor: u64,
+    sink: &mut dyn FnMut(&[u8]),
+) -> Option<u64> {
+    let (number, cursor) = split_cursor(cursor);
+    if let Some(next) = write(view.database_mut(number), cursor, sink) {
+        return Some(join_cursor(number, next));
+    }
+    let (&next, _) = view.others.range(number + 1..).next()?;
+    sink(&[next]);
+    Some(join_cursor(next, 0))
+}
+
+fn write(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
     let (table, at) = (cursor >> TABLE_SHIFT, cursor & ((1 << TABLE_SHIFT) - 1));
     let mut row = |name: &[u8], numbers: &[u64]| {
         let mut out = Vec::new();
@@ -34,7 +49,7 @@ pub(super) fn write(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) 
         3 => view.collections.heads.at(at).map(|((key, head), next)| {
             row(key, &[head.number, head.kind as u64, head.count]);
             view.compared_lists
-                .extend((head.kind == Kind::List).then(|| head.number.to_be_bytes()));
+                .extend((head.kind == ValueType::List).then(|| head.number.to_be_bytes()));
             next
         }),
         4 => view.collections.parts.at(at).map(|((name, value), next)| {

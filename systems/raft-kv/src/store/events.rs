@@ -1,14 +1,40 @@
-//! Redis keyspace notifications, which report changes to keys to subscribed clients.
+//! `PUBLISH`, and Redis keyspace notifications, which report changes to keys to subscribed clients.
 
-use super::Store;
+use squall_node::Refusal;
+
+use super::{Database, Store, integer, no_request};
+use crate::commands::{Args, Command, Parsed, Request};
 use crate::message::Word;
-use crate::words::{Change, Classes, Expiry};
+use crate::words::added::PUBLISH;
+use crate::words::{Change, Classes, Expiry, Reply};
+
+pub(super) const COMMANDS: &[Command] =
+    &[Command::global(PUBLISH, 3, Store::publish).parsed_by(parse_publish).frees_space().level(1)];
+
+/// Appends the number of subscribers, which the state does not know.
+fn parse_publish(request: &Request<'_>) -> Parsed {
+    #[cfg(feature = "doors")]
+    let receivers = crate::redis::receivers(request.args[0]);
+    #[cfg(not(feature = "doors"))]
+    let receivers = 0;
+    Ok(request.call([receivers.to_string()]))
+}
+
+impl Store {
+    fn publish(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
+        let [channel, message, count] = args else { return Err(no_request()) };
+        self.messages.extend([Some(channel.clone()), Some(message.clone())]);
+        Ok(Reply::Number(integer(count).unwrap_or(0)))
+    }
+}
 
 /// - `classes` is part of the replicated state. The other fields are empty between entries, once
 ///   the notifications have been published.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Events {
     pub(super) classes: Classes,
+    /// The number of the database, which is part of the channels' names.
+    pub(super) database: u8,
     /// Keys that the current command has changed so far, in order.
     changed: Vec<Vec<u8>>,
     /// Channels, each followed by its message.
@@ -29,19 +55,32 @@ impl Events {
         }
         let event = event.as_bytes();
         if self.classes.has(b'K') {
-            self.messages.extend([[b"__keyspace@0__:", key].concat(), event.to_vec()].map(Some));
+            self.messages.extend(
+                [
+                    [format!("__keyspace@{}__:", self.database).as_bytes(), key].concat(),
+                    event.to_vec(),
+                ]
+                .map(Some),
+            );
         }
         if self.classes.has(b'E') {
-            self.messages.extend([[b"__keyevent@0__:", event].concat(), key.to_vec()].map(Some));
+            self.messages.extend(
+                [
+                    [format!("__keyevent@{}__:", self.database).as_bytes(), event].concat(),
+                    key.to_vec(),
+                ]
+                .map(Some),
+            );
         }
     }
 
-    pub(super) fn publish(&mut self, channel: &[u8], message: &[u8]) {
-        self.messages.extend([Some(channel.to_vec()), Some(message.to_vec())]);
+    pub(super) fn take(&mut self) -> Vec<Option<Vec<u8>>> {
+        std::mem::take(&mut self.messages)
     }
 
-    pub(super) fn take(&mut self) -> Option<Word> {
-        (!self.messages.is_empty()).then(|| Word::Values(std::mem::take(&mut self.messages)))
+    /// Forgets the keys that the current command has changed, if it queues its own notifications.
+    pub(super) fn forget_changes(&mut self) {
+        self.changed.clear();
     }
 
     /// Returns whether the current command has changed a key while notifications are enabled.
@@ -50,7 +89,7 @@ impl Events {
     }
 }
 
-impl Store {
+impl Database {
     /// Queues the notifications for the keys that a command has changed.
     pub(super) fn name_events(&mut self, command: &Word) {
         let mut keys = std::mem::take(&mut self.events.changed);

@@ -1,48 +1,50 @@
-//! The key-value state machine: keys, values and expiry times.
-//!
-//! An expired key is treated as absent, whether or not it has been removed yet.
+//! The key-value state machine: numbered databases, and the transactions and scripts that span them.
 
-mod pair;
-
+mod database;
 mod deadlines;
 mod events;
+mod pair;
 mod usage;
+mod value_type;
 mod watches;
 
 mod changes;
 mod collections;
+mod databases;
+mod expiry;
 mod float;
 mod glob;
+mod keys;
 mod questions;
 #[cfg(feature = "doors")]
 mod scripts;
+mod strings;
+mod transactions;
 
 mod canonical;
 mod snapshot;
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
-use squall_node::{Refusal, WireError, code, hash_bytes, mix};
+use squall_node::binary::Reader;
+use squall_node::{Refusal, WireError, code, mix};
 use squall_replica::groups::{Version, Versioned};
-use squall_replica::{Applied, Source, State, Table};
+use squall_replica::{Applied, Source, State};
 
+use crate::commands::Command;
 use crate::message::Word;
 use crate::words::added::SCRIPT;
-use crate::words::{Expiry, Kind, Question};
+use crate::words::{Change, Expiry, Question};
 pub(crate) use changes::integer;
 #[cfg(feature = "doors")]
-pub(crate) use collections::changes as collection_changes;
-pub(crate) use collections::waits;
-use collections::{Collections, wrong_type};
-use deadlines::Deadlines;
-use events::Events;
+pub(crate) use collections::streams::resolve_request;
+pub(crate) use database::{Database, topic_in};
+#[cfg(feature = "doors")]
+pub(crate) use expiry::parse_ttl_ms;
 #[cfg(feature = "doors")]
 pub(crate) use glob::{PATTERN_BYTES_MAX, matches};
-use pair::{LongValue, Pair, Row};
-use usage::ENTRY_BYTES;
 pub(crate) use usage::only_removes;
-use watches::Watches;
+use value_type::ValueType;
 
 /// Maximum size of a value, in bytes.
 pub const VALUE_BYTES_MAX: usize = 8 << 20;
@@ -50,19 +52,25 @@ pub const VALUE_BYTES_MAX: usize = 8 << 20;
 /// Keys and their values. Clones are cheap, both to create and to keep.
 #[derive(Clone, Debug, Default)]
 pub struct Store {
-    pairs: Table<Pair, LongValue>,
-    /// Memory used by `pairs`, in bytes.
-    text_bytes: usize,
-    collections: Collections,
-    deadlines: Deadlines,
-    watches: Watches,
-    /// The version of every key that has ever had a leaderless write, including deleted keys.
-    versions: Table<Arc<[u8]>, Version>,
-    events: Events,
-    /// Keys of lists and sorted sets that have changed since this list was last drained.
-    pub(crate) touched: Vec<Box<[u8]>>,
-    /// Only in a view that is being compared: the ids of the lists that it has visited.
-    compared_lists: BTreeSet<[u8; 8]>,
+    /// Database 0, and each other database that has ever been written to.
+    first: Database,
+    others: BTreeMap<u8, Database>,
+    /// The database of the command that is being executed. It is 0 between entries.
+    selected: u8,
+    /// Published messages and keyspace notifications: channels, each followed by its message.
+    messages: Vec<Option<Vec<u8>>>,
+}
+
+pub(crate) fn command_tables() -> impl Iterator<Item = &'static [Command]> {
+    let tables = [
+        strings::COMMANDS,
+        expiry::COMMANDS,
+        keys::COMMANDS,
+        databases::COMMANDS,
+        transactions::COMMANDS,
+        events::COMMANDS,
+    ];
+    tables.into_iter().chain(collections::command_tables())
 }
 
 pub(crate) fn no_request() -> Refusal {
@@ -79,145 +87,51 @@ fn refused(text: &str) -> Refusal {
 }
 
 impl Store {
-    /// Returns the number of keys, including expired ones that have not been removed yet.
+    /// Returns the number of keys, including expired ones that have not been removed yet. This method
+    /// and the next two concern database 0.
     #[must_use]
     pub const fn keys_count(&self) -> usize {
-        self.pairs.len()
+        self.first.pairs.len()
     }
 
     /// Returns a key's string value, with the version of its last leaderless write.
     #[must_use]
     pub fn versioned(&self, key: &[u8]) -> Versioned {
-        let value = self.text(key).unwrap_or_default().map(<[u8]>::to_vec);
+        let value = self.first.text(key).unwrap_or_default().map(<[u8]>::to_vec);
         Versioned { version: self.version(key), value }
     }
 
     /// Returns the version of a key's last leaderless write.
     #[must_use]
     pub fn version(&self, key: &[u8]) -> Version {
-        self.versions.get(key).map_or_else(Version::default, |(_, version)| *version)
+        self.first.version(key)
     }
 
     /// Updates the clock and log index before an entry is applied.
     fn hear(&mut self, at: Applied) {
-        self.deadlines.hear(at.time_ms);
-        self.watches.now = at.index.0;
-        self.collections.sweep();
+        self.databases_mut().for_each(|database| database.hear(at));
     }
 
-    /// Returns the value of a key, unless it is missing or expired.
-    fn value(&self, key: &[u8]) -> Option<&[u8]> {
-        self.row(key).map(pair::value_of)
+    /// Loads keys of database 0 into the CPU cache.
+    pub(crate) fn prefetch_keys<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
+        let hashes: Vec<u64> = keys.map(squall_node::hash_bytes).collect();
+        self.first.pairs.prefetch(&hashes, pair::Pair::prefetch);
     }
 
-    fn row(&self, key: &[u8]) -> Option<&Row> {
-        if self.deadlines.has_passed(key) {
-            return None;
-        }
-        self.pairs.find(hash_bytes(key), |pair| pair.parts().0.cmp(key))
+    fn data_bytes(&self) -> usize {
+        self.databases().map(Database::data_bytes).sum()
     }
 
-    /// Returns the value of a string key, if it exists. Fails if the key holds another type.
-    fn text(&self, key: &[u8]) -> Result<Option<&[u8]>, Refusal> {
-        match self.value(key) {
-            Some(_) if self.collections.has(key) => Err(wrong_type()),
-            value => Ok(value),
-        }
-    }
-
-    fn set(&mut self, key: &[u8], value: &[u8], expiry: Expiry) {
-        self.set_row(key, pair::row(key, value), expiry);
-    }
-
-    fn set_row(&mut self, key: &[u8], row: Row, expiry: Expiry) {
-        if self.deadlines.has_passed(key) {
-            self.events.add(b'x', "expired", key);
-        }
-        self.collections.drop_head(key);
-        self.changed(key);
-        self.deadlines.change(key, expiry);
-        self.put_row(row);
-    }
-
-    fn put_row(&mut self, row: Row) {
-        self.text_bytes += pair::size_of(&row) + ENTRY_BYTES;
-        if let Some(old) = self.pairs.insert_hashed(row.0, row.1) {
-            self.text_bytes -= pair::size_of(&old) + ENTRY_BYTES;
-        }
-    }
-
-    /// Pads a string with zeros to at least `length`, and lets `change` modify it. A long one is
-    /// not copied. Returns its new length.
-    fn edit(&mut self, key: &[u8], length: usize, change: impl FnOnce(&mut [u8])) -> usize {
-        let is_long = self.row(key).is_some_and(|(_, long)| long.is_some());
-        let long = is_long.then(|| self.pairs.get_mut(&Pair::new(key, &[]))?.as_mut()).flatten();
-        let Some(value) = long.map(Arc::make_mut) else {
-            let mut value = self.value(key).unwrap_or_default().to_vec();
-            value.resize(length.max(value.len()), 0);
-            change(&mut value);
-            self.set(key, &value, Expiry::Unchanged);
-            return value.len();
-        };
-        let (old, length) = (value.len(), length.max(value.len()));
-        if length > value.capacity() {
-            // Spare room makes appending cheap. It is small, since the memory limit ignores it.
-            value.reserve_exact(length - old + old / 16);
-        }
-        value.resize(length, 0);
-        change(value);
-        self.text_bytes += length - old;
-        self.changed(key);
-        length
-    }
-
-    /// Records a change to a collection that blocked clients may be waiting for.
-    fn touch(&mut self, key: &[u8], kind: Kind) {
-        if matches!(kind, Kind::List | Kind::SortedSet) {
-            self.touched.push(key.into());
-        }
-    }
-
-    /// Removes a key, and returns whether it existed.
-    fn remove(&mut self, key: &[u8]) -> bool {
-        let was_there = !self.deadlines.has_passed(key);
-        if !self.discard(key) {
-            return false;
-        }
-        if was_there {
-            self.changed(key);
-        } else {
-            self.watches.changed(key);
-            self.events.add(b'x', "expired", key);
-        }
-        was_there
-    }
-
-    /// Removes a key without notifying watchers or subscribers. Returns whether it was stored.
-    fn discard(&mut self, key: &[u8]) -> bool {
-        self.deadlines.change(key, Expiry::Never);
-        self.collections.drop_head(key);
-        let Some(old) = self.pairs.remove(&Pair::new(key, &[])) else { return false };
-        self.text_bytes -= pair::size_of(&old) + ENTRY_BYTES;
-        true
-    }
-
-    /// Notifies the watchers and subscribers of a key.
-    fn changed(&mut self, key: &[u8]) {
-        self.watches.changed(key);
-        self.events.changed(key);
+    /// Moves the notifications of a database to `messages`, which keeps those of all in order.
+    fn collect_events(&mut self, number: u8) {
+        let events = self.database_mut(number).events.take();
+        self.messages.extend(events);
     }
 }
 
 impl PartialEq for Store {
     fn eq(&self, other: &Self) -> bool {
-        let mut pairs = self.pairs.iter().zip(other.pairs.iter());
-        self.pairs.len() == other.pairs.len()
-            && pairs.all(|(ours, theirs)| ours.0.bytes == theirs.0.bytes && ours.1 == theirs.1)
-            && self.collections == other.collections
-            && self.deadlines.iter().eq(other.deadlines.iter())
-            && self.watches.last == other.watches.last
-            && self.versions == other.versions
-            && self.events.classes == other.events.classes
+        self.first == other.first && self.others == other.others
     }
 }
 
@@ -235,17 +149,47 @@ impl State for Store {
 
     fn apply(&mut self, at: Applied, command: &Word) -> Result<Word, Refusal> {
         self.hear(at);
-        self.execute(command)
+        let answer = self.execute(command);
+        self.selected = 0;
+        answer
+    }
+
+    fn apply_encoded(
+        &mut self,
+        at: Applied,
+        name: &str,
+        body: &[u8],
+    ) -> Option<Result<Word, Refusal>> {
+        if name != "set" || self.first.events.classes.has_channel_type() {
+            return None;
+        }
+        let mut from = Reader::new(body);
+        let (key, value) = (from.bytes().ok()?, from.bytes().ok()?);
+        let is_unconditional = from.rest() == [0];
+        is_unconditional.then(|| {
+            self.hear(at);
+            self.first.set(key, value, Expiry::Never);
+            Ok(Word::Done(true))
+        })
+    }
+
+    fn prefetch(&self, commands: &mut dyn Iterator<Item = (&str, &[u8])>) {
+        let writes = commands.filter(|(name, _)| *name == "set");
+        self.prefetch_keys(writes.filter_map(|(_, body)| Reader::new(body).bytes().ok()));
+    }
+
+    /// A watch starts at an index, so no write may have the same one. The leader evaluates a script
+    /// for an index of its own.
+    fn can_share_entry(command: &Word) -> bool {
+        !command.any(&|word| matches!(word, Word::Change(Change::Watch)) || word.is_effects())
     }
 
     fn deadline(&self) -> Option<u64> {
-        self.deadlines.next()
+        self.databases().filter_map(|database| database.deadlines.next()).min()
     }
 
     fn touched(&mut self, topics: &mut Vec<u64>) {
-        // A blocked client keeps waiting if its key has since been deleted or changed type.
-        let keys = std::mem::take(&mut self.touched);
-        topics.extend(keys.iter().filter_map(|key| Some(collections::topic(key, self.kind(key)?))));
+        self.databases_mut().for_each(|database| database.take_topics(topics));
     }
 
     fn bytes(&self) -> usize {
@@ -258,9 +202,7 @@ impl State for Store {
 
     fn prepare(&self, command: &mut Word) {
         if let Word::Exec(transaction) = command {
-            for (key, since) in &mut transaction.watched {
-                *since = self.watches.past_harmless_flush(key, *since);
-            }
+            self.prepare_watches(transaction);
         }
     }
 
@@ -283,7 +225,11 @@ impl State for Store {
     }
 
     fn is_unknown_to_older_members(command: &Word) -> bool {
-        command.is_added()
+        command.feature_level() > 0
+    }
+
+    fn feature_level(command: &Word) -> u32 {
+        Some(command.feature_level()).filter(|level| *level > 1).unwrap_or(0)
     }
 
     fn answer_bytes(answer: &Word) -> usize {
@@ -291,19 +237,22 @@ impl State for Store {
     }
 
     fn announcement(&mut self) -> Option<Word> {
-        self.events.take()
+        (!self.messages.is_empty()).then(|| Word::Values(std::mem::take(&mut self.messages)))
     }
 
     fn tick(&mut self, at: Applied) {
         self.hear(at);
-        for key in self.deadlines.passed() {
-            self.remove(&key);
+        for database in [&mut self.first].into_iter().chain(self.others.values_mut()) {
+            for key in database.deadlines.passed() {
+                database.remove(&key);
+            }
+            self.messages.extend(database.events.take());
         }
     }
 
     fn resume(&mut self, at: Applied, unix_us: u64) {
         self.hear(at);
-        self.deadlines.catch_up(unix_us / 1_000);
+        self.databases_mut().for_each(|database| database.deadlines.catch_up(unix_us / 1_000));
     }
 
     fn view(&self) -> Self {
@@ -334,11 +283,11 @@ impl State for Store {
     }
 
     fn snapshot_from(view: &mut Self, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
-        snapshot::write(view, cursor, sink)
+        snapshot::write_store(view, cursor, sink)
     }
 
     fn canonical_from(view: &mut Self, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
-        canonical::write(view, cursor, sink)
+        canonical::write_store(view, cursor, sink)
     }
 
     fn restore_from(
@@ -346,18 +295,13 @@ impl State for Store {
         cursor: u64,
         from: &mut Source<'_>,
     ) -> Result<Option<u64>, WireError> {
-        snapshot::read(state, cursor, from)
+        snapshot::read_store(state, cursor, from)
     }
 
     fn digest(&self) -> u64 {
-        let pair = |row: &Row| mix(row.0.number) ^ hash_bytes(pair::value_of(row));
-        let pairs = self.pairs.iter().map(pair).fold(0, |sum, pair| mix(sum ^ pair));
-        let version = |sum: u64, (key, it): &(Arc<[u8]>, Version)| {
-            mix(sum ^ mix(hash_bytes(key)) ^ it.time_us ^ it.tie)
+        let add = |sum: u64, database: &Database| {
+            mix(sum ^ u64::from(database.number)) ^ database.digest()
         };
-        let pairs = self.versions.iter().fold(self.collections.digest(pairs), version);
-        self.deadlines
-            .iter()
-            .fold(pairs, |sum, (key, deadline)| mix(sum ^ mix(hash_bytes(key)) ^ deadline.due_ms))
+        self.others.values().fold(self.first.digest(), add)
     }
 }

@@ -61,6 +61,21 @@ impl Pair {
         Self { number: hash_bytes(key), bytes }
     }
 
+    /// Replaces the value in place, if the new one has the same size and no view shares the pair.
+    pub(super) fn overwrite(&mut self, value: &[u8]) -> Option<()> {
+        let start =
+            self.bytes.len() - Some(self.parts().1.len()).filter(|old| *old == value.len())?;
+        Arc::get_mut(&mut self.bytes).map(|bytes| bytes[start..].copy_from_slice(value))
+    }
+
+    /// Loads the start of the pair into the CPU cache.
+    pub(super) fn prefetch(&self) {
+        let last = self.bytes.len() - 1;
+        for offset in [0, 48, 112, 176] {
+            std::hint::black_box(self.bytes[last.min(offset)]);
+        }
+    }
+
     /// Returns a lower bound for all pairs whose hash is at least `number`.
     pub(super) fn before(number: u64) -> Self {
         Self { number, ..Self::new(&[], &[]) }

@@ -3,9 +3,13 @@
 use squall_node::Refusal;
 
 use super::glob::Pattern;
-use super::{Pair, Store, refused};
+use super::keys::ONLY_STREAMS;
+use super::pair::Pair;
+use super::{Database, no_request, refused};
+use crate::commands::{Handler, split_call};
 use crate::message::Word;
-use crate::words::{Kind, Only, Question, Reply};
+use crate::store::ValueType;
+use crate::words::{Only, Question, Reply};
 
 /// Approximate maximum size of a response, which matches the limit for requests.
 pub(super) const ANSWER_BYTES_MAX: usize = 12 << 20;
@@ -24,7 +28,7 @@ pub(super) fn too_long() -> Refusal {
     refused("the reply would be too long: request fewer elements")
 }
 
-impl Store {
+impl Database {
     pub(super) fn answer(&self, question: &Question) -> Result<Word, Refusal> {
         Ok(match question {
             Question::Get(key) => Word::Value(self.text(key)?.map(<[u8]>::to_vec)),
@@ -41,11 +45,16 @@ impl Store {
                 Word::Changed((self.pairs.len() - self.deadlines.passed_count()) as u64)
             }
             Question::Type(key) => match self.kind(key) {
-                Some(kind) if kind != Kind::Text => Word::Reply(Reply::Type(kind)),
-                kind => Word::Type(kind.is_some()),
+                kind @ (None | Some(ValueType::String)) => Word::Type(kind.is_some()),
+                Some(kind) => Word::Reply(kind.kind().map_or_else(
+                    || Reply::encoded(format!("+{}\r\n", kind.name()).into()),
+                    Reply::Type,
+                )),
             },
             Question::Call(words) => {
-                let reply = self.look(words)?;
+                let (command, args) = split_call(words).ok_or_else(no_request)?;
+                let Handler::Query(query) = command.handler else { return Err(no_request()) };
+                let reply = query(self, command.name, args)?;
                 if reply.size() > ANSWER_BYTES_MAX {
                     return Err(too_long());
                 }
@@ -55,12 +64,15 @@ impl Store {
             Question::Scan { cursor, pattern, count, kind } => {
                 let pattern = Pattern::new(pattern.as_deref())?;
                 let is_of_kind = |key: &[u8]| match kind {
-                    Only::None => false,
+                    Only::None => {
+                        count & ONLY_STREAMS != 0 && self.kind(key) == Some(ValueType::Stream)
+                    }
                     Only::All => true,
-                    Only::Of(kind) => self.kind(key) == Some(*kind),
+                    Only::Of(kind) => self.kind(key).and_then(ValueType::kind) == Some(*kind),
                 };
-                let page =
-                    self.scan(*cursor, *count, |key| pattern.matches(key) && is_of_kind(key));
+                let page = self.scan(*cursor, count & !ONLY_STREAMS, |key| {
+                    pattern.matches(key) && is_of_kind(key)
+                });
                 pattern.finish(page)?
             }
             Question::ExpireTime(key) => {

@@ -4,14 +4,15 @@ use squall_node::{Duration, Wire};
 use squall_replica::{Applied, Evaluation, Progress};
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
-use super::changes::TRANSACTION_GROWTH_MAX;
+use super::transactions::TRANSACTION_GROWTH_MAX;
 use super::{Store, only_removes};
-use crate::command_table::keys_of;
+use crate::commands::{Context, keys_of, split_call};
 use crate::message::Word;
 use crate::redis::{Script, Subscribers, translate_for_script, write_result};
 use crate::script::{Runner, in_background, run, run_briefly};
 use crate::slots::slot;
-use crate::words::added::{PUBLISH, SCRIPT};
+use crate::words::added::SCRIPT;
+use crate::words::databases::SELECT;
 use crate::words::{Change, Question};
 
 impl Store {
@@ -74,14 +75,18 @@ impl Store {
                 || store.data_bytes() > before.data_bytes() + TRANSACTION_GROWTH_MAX
         };
         let mut commands = |words: Vec<Vec<u8>>| {
-            let word = match translate(script, &words) {
+            let mut word = match translate(script, &words, self.selected) {
                 Ok(_) if is_too_much(self, bytes) => return error("ERR too many writes"),
                 Ok(word) => word,
                 Err(reply) => return reply,
             };
+            if self.others.is_empty() && self.selected == 0 {
+                word.widen_flush();
+            }
+            let is_redundant = word.selected_by(SELECT) == Some(self.selected);
             let (result, mut reply) = (self.execute_nested(&word), Vec::new());
             write_result(&mut reply, &result);
-            if !is_read(&word) {
+            if !is_redundant && (!is_read(&word) || word.selected_by(SELECT).is_some()) {
                 let mut encoded = Vec::new();
                 word.encode(&mut encoded);
                 bytes += encoded.len() + WRITE_BYTES;
@@ -97,6 +102,7 @@ impl Store {
             true => Err("the size of its writes and its reply".to_owned()),
             false => Ok(reply),
         });
+        self.selected = before.selected;
         budget.took = Duration(budget.took.0 + u64::try_from(took.as_nanos()).unwrap_or(0));
         Some(match outcome {
             Ok(reply) => {
@@ -130,13 +136,17 @@ fn error(text: &str) -> Vec<u8> {
     out
 }
 
-const fn is_read(word: &Word) -> bool {
-    matches!(word, Word::Get(_) | Word::Ask(_) | Word::Change(Change::Ttl { .. }))
+fn is_read(word: &Word) -> bool {
+    match word {
+        Word::Change(Change::Call(words)) => split_call(words).is_some_and(|(it, _)| !it.is_write),
+        _ => matches!(word, Word::Get(_) | Word::Ask(_) | Word::Change(Change::Ttl { .. })),
+    }
 }
 
 /// Translates a script's command. Returns the reply instead if it does not involve the state.
-fn translate(script: &Script<'_>, words: &[Vec<u8>]) -> Result<Word, Vec<u8>> {
-    let word = translate_for_script(words)?;
+fn translate(script: &Script<'_>, words: &[Vec<u8>], database: u8) -> Result<Word, Vec<u8>> {
+    let context = Context { is_third: false, is_in_cluster: script.is_in_cluster, database };
+    let word = translate_for_script(words, context)?;
     let is_on_all_keys = matches!(
         word,
         Word::Ask(Question::DbSize | Question::Keys(_) | Question::Scan { .. })
@@ -146,7 +156,7 @@ fn translate(script: &Script<'_>, words: &[Vec<u8>]) -> Result<Word, Vec<u8>> {
     let is_foreign = || is_on_all_keys || keys_of(words).iter().any(|key| Some(slot(key)) != own);
     if script.is_readonly && !is_read(&word) {
         Err(error("ERR Write commands are not allowed from read-only scripts."))
-    } else if script.is_in_cluster && (is_foreign() || word.call(PUBLISH).is_some()) {
+    } else if script.is_in_cluster && is_foreign() {
         Err(error("ERR Script attempted to access a non local key in a cluster node"))
     } else {
         Ok(word)

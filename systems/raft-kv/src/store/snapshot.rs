@@ -1,16 +1,19 @@
 //! The snapshot format: the number of pairs, followed by the pairs. Optional sections, such as
 //! deadlines and watches, come first, each behind a marker that older versions read as a truncated
 //! snapshot. Those versions then stop, rather than keep keys that the other members expire.
+//!
+//! Database 0 comes last. Each other one precedes it in the same format, behind its number.
 
 use squall_node::WireError;
 use squall_node::binary::{put_bytes, put_u64};
 use squall_replica::Source;
 use squall_replica::groups::Version;
 
-use super::Store;
 use super::deadlines::Deadline;
 use super::pair;
+use super::{Database, Store};
 use crate::words::Classes;
+use crate::words::databases::DATABASES;
 
 /// Marker in place of the pair count: a section of deadlines follows.
 const WITH_DEADLINES: u64 = u64::MAX;
@@ -22,6 +25,15 @@ const WITH_WATCHES: u64 = u64::MAX - 1;
 const WITH_COLLECTIONS: u64 = u64::MAX - 2;
 /// Marker that precedes all others: the notification classes and key versions follow.
 const WITH_VERSIONS: u64 = u64::MAX - 3;
+/// Marker at the start of a database other than 0: its number follows.
+const WITH_DATABASE: u64 = u64::MAX - 4;
+/// A store's cursor has a database's number from this bit on, and that database's cursor around it.
+const DATABASE_SHIFT: u32 = 52;
+/// The cursor for the start of a database after the first.
+const NEXT_DATABASE: u64 = 1 << 58;
+/// One step reads this many pairs, but stops after a value that is not small.
+const PAIRS_PER_READ: u64 = 64;
+const SMALL_VALUE_BYTES: usize = 4 << 10;
 /// Cursor flag for the section of deadlines.
 const DEADLINES: u64 = 1 << 63;
 /// Cursor flags for the sections of collection elements and collection keys.
@@ -32,8 +44,56 @@ const BEHIND: u64 = 1 << 60;
 /// Cursor flag for the section of versions.
 const VERSIONS: u64 = 1 << 59;
 
+pub(super) const fn split_cursor(cursor: u64) -> (u8, u64) {
+    let mask = (DATABASES as u64 - 1) << DATABASE_SHIFT;
+    (((cursor & mask) >> DATABASE_SHIFT).to_le_bytes()[0], cursor & !mask)
+}
+
+pub(super) const fn join_cursor(database: u8, cursor: u64) -> u64 {
+    (database as u64) << DATABASE_SHIFT | cursor
+}
+
 /// Writes one entry of a view to `sink`, and returns the next cursor.
-pub(super) fn write(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
+pub(super) fn write_store(
+    view: &mut Store,
+    cursor: u64,
+    sink: &mut dyn FnMut(&[u8]),
+) -> Option<u64> {
+    let cursor = cursor & !NEXT_DATABASE;
+    let Some(mut other) = view.others.first_entry() else {
+        return write(&mut view.first, cursor, sink);
+    };
+    if cursor == 0 {
+        sink(&[WITH_DATABASE, u64::from(*other.key())].map(u64::to_le_bytes).concat());
+    }
+    write(other.get_mut(), cursor, sink).or_else(|| {
+        other.remove();
+        Some(NEXT_DATABASE)
+    })
+}
+
+/// Reads one entry, and returns the next cursor.
+pub(super) fn read_store(
+    state: &mut Store,
+    cursor: u64,
+    from: &mut Source<'_>,
+) -> Result<Option<u64>, WireError> {
+    let ((mut number, cursor), mut first) = (split_cursor(cursor & !NEXT_DATABASE), None);
+    if cursor == 0 {
+        first = Some(from.u64()?).filter(|first| *first != WITH_DATABASE);
+        if first.is_none() {
+            let valid = u8::try_from(from.u64()?).ok().filter(|it| (1..DATABASES).contains(it));
+            number =
+                valid.ok_or_else(|| WireError::Malformed("invalid database number".to_owned()))?;
+        }
+    }
+    Ok(match read(state.database_mut(number), cursor, first, from)? {
+        Some(next) => Some(join_cursor(number, next)),
+        None => (number > 0).then_some(NEXT_DATABASE),
+    })
+}
+
+fn write(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
     let mut out = Vec::new();
     if cursor == 0 && (!view.versions.is_empty() || view.events.classes != Classes::default()) {
         let begin = [WITH_VERSIONS, view.events.classes.0.into(), view.versions.len() as u64];
@@ -55,14 +115,15 @@ pub(super) fn write(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) 
 }
 
 /// Writes one entry of the sections after the versions, and returns the next cursor.
-fn write_keys(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
+fn write_keys(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
     let mut out = Vec::new();
     if cursor == 0 && view.watches.are_on {
         put_u64(&mut out, WITH_WATCHES);
-        put_u64(&mut out, view.watches.last.len() as u64);
-        for (group, changed) in view.watches.last.iter() {
-            put_u64(&mut out, *group);
-            put_u64(&mut out, *changed);
+        let buckets = view.watches.buckets();
+        put_u64(&mut out, buckets.len() as u64);
+        for (group, changed) in buckets {
+            put_u64(&mut out, group);
+            put_u64(&mut out, changed);
         }
     }
     if cursor == 0 && !view.collections.is_unused() {
@@ -111,9 +172,11 @@ fn write_keys(view: &mut Store, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Opt
 }
 
 /// Reads one entry. The cursor holds the number of entries remaining in the current section.
-pub(super) fn read(
-    state: &mut Store,
+/// `first` is the database's first number, if the caller has already read it.
+fn read(
+    state: &mut Database,
     cursor: u64,
+    first: Option<u64>,
     from: &mut Source<'_>,
 ) -> Result<Option<u64>, WireError> {
     if cursor & PARTS != 0 {
@@ -134,7 +197,7 @@ pub(super) fn read(
     }
     let cursor = cursor & !VERSIONS;
     if cursor == 0 || cursor == DEADLINES || cursor == BEHIND {
-        let mut count = from.u64()?;
+        let mut count = first.map_or_else(|| from.u64(), Ok)?;
         if cursor == 0 && count == WITH_VERSIONS {
             state.events.classes = Classes(u16::try_from(from.u64()?).unwrap_or(0));
             return Ok(Some(from.u64()? | VERSIONS));
@@ -161,7 +224,17 @@ pub(super) fn read(
         state.deadlines.put(key.into(), deadline);
         return Ok(Some(cursor - 1));
     }
-    let value = from.bytes()?;
+    let (mut key, mut value) = (key, from.bytes()?);
     state.put_row(pair::row(&key, &value));
-    Ok(Some(cursor - 1).filter(|&left| left > 0))
+    let (count, mut left) = (cursor.min(PAIRS_PER_READ), cursor - 1);
+    for _ in 1..count {
+        if key.len() + value.len() > SMALL_VALUE_BYTES {
+            break;
+        }
+        from.bytes_into(&mut key)?;
+        from.bytes_into(&mut value)?;
+        state.put_row(pair::row(&key, &value));
+        left -= 1;
+    }
+    Ok(Some(left).filter(|&left| left > 0))
 }

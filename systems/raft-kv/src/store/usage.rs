@@ -2,43 +2,14 @@
 
 use squall_replica::Table;
 
-use super::{Store, VALUE_BYTES_MAX};
+use super::{Database, Store, VALUE_BYTES_MAX};
+use crate::commands::{keys_of, split_call};
 use crate::message::Word;
 use crate::words::Change;
+use crate::words::databases::{IN_DATABASE, SELECT, START_IN};
 
 /// Estimated overhead of one table entry: pointers, reference counts and allocator headers.
 pub(super) const ENTRY_BYTES: usize = 96;
-
-/// Commands on collections that add no data.
-const REMOVALS: &[&str] = &[
-    "blmove",
-    "blmpop",
-    "bzmpop",
-    "lmpop",
-    "publish",
-    "zmpop",
-    "blpop",
-    "brpop",
-    "brpoplpush",
-    "bzpopmax",
-    "bzpopmin",
-    "hdel",
-    "lmove",
-    "lpop",
-    "lrem",
-    "ltrim",
-    "rpop",
-    "rpoplpush",
-    "smove",
-    "spop",
-    "srem",
-    "zpopmax",
-    "zpopmin",
-    "zrem",
-    "zremrangebylex",
-    "zremrangebyrank",
-    "zremrangebyscore",
-];
 
 /// The size of each collection, by id. It is derived from the data and is not stored in snapshots.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -69,7 +40,7 @@ pub(crate) fn only_removes(request: &Word) -> bool {
     match request {
         Word::Del(_) | Word::DelIfEq { .. } | Word::Get(_) | Word::Ask(_) | Word::Refuse(_) => true,
         Word::Change(Change::Call(words)) => {
-            words.first().is_some_and(|name| REMOVALS.iter().any(|it| it.as_bytes() == name))
+            split_call(words).is_some_and(|(command, _)| command.frees_space)
         }
         Word::Change(Change::Merge { new, .. }) => new.value.is_none(),
         Word::Change(change) => matches!(
@@ -87,31 +58,44 @@ pub(crate) fn only_removes(request: &Word) -> bool {
     }
 }
 
-/// Returns whether a command stores a result that can be as large as its source keys.
-fn copies(words: &[Vec<u8>]) -> bool {
-    words.first().is_some_and(|it| it.ends_with(b"store") || it == b"copy" || it == b"bitop")
+impl Store {
+    /// Returns how much memory a request can add beyond its own size.
+    pub(super) fn growth_by(&self, request: &Word) -> usize {
+        let Word::Exec(transaction) = request else { return self.first.growth_by(request) };
+        let mut selected = 0;
+        let growth = |word: &Word| {
+            selected = [IN_DATABASE, START_IN, SELECT]
+                .iter()
+                .find_map(|name| word.selected_by(name))
+                .unwrap_or(selected);
+            self.database(selected).unwrap_or(&self.first).growth_by(word)
+        };
+        transaction.words.iter().map(growth).sum()
+    }
 }
 
-impl Store {
+impl Database {
     pub(super) fn data_bytes(&self) -> usize {
         let others = self.versions.len() + self.collections.heads.len();
         self.text_bytes + self.collections.sizes.total + others * ENTRY_BYTES
     }
 
     /// Returns how much memory a command can add beyond its own size.
-    pub(super) fn growth_by(&self, command: &Word) -> usize {
+    fn growth_by(&self, command: &Word) -> usize {
         match command {
-            Word::Exec(transaction) => transaction.words.iter().map(|it| self.growth_by(it)).sum(),
             Word::Change(Change::SetRange { key, offset, .. }) => {
                 let end = usize::try_from(*offset).ok().filter(|end| *end <= VALUE_BYTES_MAX);
                 end.unwrap_or(0).saturating_sub(self.value(key).map_or(0, <[u8]>::len))
             }
-            Word::Change(Change::Call(words)) if copies(words) => {
-                let size = |key: &Vec<u8>| match self.collections.head(key) {
+            Word::Change(Change::Call(words))
+                if split_call(words).is_some_and(|(command, _)| command.copies) =>
+            {
+                let size = |key: &[u8]| match self.collections.head(key) {
                     Some(head) => self.collections.sizes.of(head.number),
                     None => self.value(key).map_or(0, <[u8]>::len),
                 };
-                words.iter().skip(if words[0] == b"copy" { 1 } else { 2 }).map(size).sum()
+                // The destination counts too, which overestimates the growth.
+                keys_of(words).into_iter().map(size).sum()
             }
             // A bit offset can extend a value to its maximum size.
             _ if command.call("setbit").or_else(|| command.call("bitfield")).is_some() => {

@@ -1,11 +1,11 @@
-//! The requests of feature level 1. The public enums cannot gain variants, so these are carried by
+//! The requests of feature levels 1 and 3. The public enums cannot gain variants, so these are carried by
 //! [`Change::Call`] and [`Question::Call`], under names that clients cannot send.
 
-use squall_node::WireError;
 use squall_node::binary::Reader;
+use squall_node::{Refusal, WireError};
 
 use super::{Change, Question, Reply, Transaction};
-use crate::command_table::is_added;
+use crate::commands::{Blocking, split_call};
 use crate::message::Word;
 
 /// A script for the leader to run: its flags, its source, the number of keys, the keys and the
@@ -13,13 +13,29 @@ use crate::message::Word;
 pub(crate) const SCRIPT: &str = "sq.script";
 /// The effects of a script: its encoded reply, and its writes as a transaction.
 pub(crate) const EFFECTS: &str = "sq.effects";
+/// Like [`EFFECTS`], but with writes of feature level 3.
+pub(crate) const EFFECTS_LEVEL_3: &str = "sq.effects.3";
 /// `PUBLISH`: the channel, the message and the number to reply with.
 pub(crate) const PUBLISH: &str = "publish";
 
 /// The cursor that marks a [`Reply::Page`] as an encoded reply. Real cursors have 53 bits.
 const ENCODED: u64 = u64::MAX;
 
+/// The cursors that mark the first element of a [`Reply::List`] whose other elements are keys, each
+/// followed by its value. In RESP2, a map is a flat array, and the pairs are arrays of their own.
+pub(crate) const MAP: u64 = u64::MAX - 1;
+pub(crate) const PAIRS: u64 = u64::MAX - 2;
+
 impl Reply {
+    /// Returns a map of the form [`MAP`] or [`PAIRS`].
+    pub(crate) fn map<K: Into<Vec<u8>>>(
+        form: u64,
+        entries: impl IntoIterator<Item = (K, Self)>,
+    ) -> Self {
+        let entries = entries.into_iter().flat_map(|(key, value)| [Self::Value(key.into()), value]);
+        Self::List([Self::Page(form, Vec::new())].into_iter().chain(entries).collect())
+    }
+
     /// Returns a reply that is sent to the client as it is.
     pub(crate) fn encoded(bytes: Vec<u8>) -> Self {
         Self::Page(ENCODED, vec![bytes])
@@ -42,7 +58,42 @@ impl Word {
     /// a script may be much larger than the `EXEC` or `EVALSHA` that produced it.
     #[must_use]
     pub fn is_plain(&self) -> bool {
-        !matches!(self, Self::Exec(_)) && self.call(SCRIPT).is_none()
+        let (_, request) = self.split_database();
+        !matches!(request, Self::Exec(_)) && request.call(SCRIPT).is_none()
+    }
+
+    /// Returns whether this is a read whose cost depends on the size of a collection or a database.
+    #[must_use]
+    pub fn is_slow_read(&self) -> bool {
+        matches!(
+            self.split_database().1,
+            Self::Ask(Question::Call(_) | Question::Keys(_) | Question::Scan { .. })
+        )
+    }
+
+    /// Returns whether this request, or a part of this transaction, is a `PUBLISH`.
+    #[must_use]
+    pub fn publishes(&self) -> bool {
+        self.any(&|word| word.call(PUBLISH).is_some())
+    }
+
+    pub(crate) fn is_effects(&self) -> bool {
+        self.call(EFFECTS).or_else(|| self.call(EFFECTS_LEVEL_3)).is_some()
+    }
+
+    /// Returns the name and arguments of a call, whether it is a read or a write.
+    pub(crate) fn call_words(&self) -> Option<&[Vec<u8>]> {
+        if let Self::Change(Change::Call(words)) | Self::Ask(Question::Call(words)) = self {
+            Some(words)
+        } else {
+            None
+        }
+    }
+
+    /// Returns the condition that this request waits for, if it blocks.
+    pub(crate) fn blocking(&self) -> Result<Option<Blocking>, Refusal> {
+        let Some((command, args)) = self.call_words().and_then(split_call) else { return Ok(None) };
+        command.blocks.map_or(Ok(None), |blocks| blocks(command.name, args))
     }
 
     /// Returns whether this request, or a part of this transaction, satisfies `test`.
@@ -54,21 +105,24 @@ impl Word {
         }
     }
 
-    /// Returns whether members at feature level 0 lack some part of this request.
-    pub(crate) fn is_added(&self) -> bool {
-        self.any(&|word| match word {
-            Self::Change(Change::Call(words)) | Self::Ask(Question::Call(words)) => {
-                words.first().is_some_and(|name| name.starts_with(b"sq.") || is_added(name))
-            }
-            _ => false,
-        })
+    /// Returns the feature level that members need for this request.
+    pub(crate) fn feature_level(&self) -> u32 {
+        if let Self::Exec(transaction) = self {
+            return transaction.words.iter().map(Self::feature_level).max().unwrap_or(0);
+        }
+        self.call_words().and_then(split_call).map_or(0, |(command, _)| command.level)
     }
 
     #[cfg(feature = "doors")]
     pub(crate) fn effects(reply: Vec<u8>, words: Vec<Self>) -> Self {
+        let name = if words.iter().any(|word| word.feature_level() > 1) {
+            EFFECTS_LEVEL_3
+        } else {
+            EFFECTS
+        };
         let mut writes = Vec::new();
         Transaction { watched: Vec::new(), words }.encode(&mut writes);
-        Self::Change(Change::Call(vec![EFFECTS.into(), reply, writes]))
+        Self::Change(Change::Call(vec![name.into(), reply, writes]))
     }
 }
 

@@ -5,6 +5,7 @@
 pub(crate) mod added;
 mod change;
 mod classes;
+pub(crate) mod databases;
 mod question;
 mod reply;
 mod transaction;

@@ -166,6 +166,11 @@ impl Reply {
         if digits == TIME_DIGITS || command == "ttl" && self.text.starts_with(':') && digits > 0 {
             self.text.replace_range(1.., "masked");
         }
+        // The time of `XCLAIM … TIME` is converted to the group clock and back, which rounds it.
+        let is_claim_time = |ms: i64| ms.abs_diff(55_000_000) < 1_000;
+        if command == "xinfo" && self.text[1..].parse().is_ok_and(is_claim_time) {
+            self.text.replace_range(1.., "masked");
+        }
         // Redis names the script's line even after a tail call.
         if let Some(end) = self.text.find(" script: ") {
             self.text.truncate(end);

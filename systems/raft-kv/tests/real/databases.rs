@@ -105,7 +105,8 @@ const RULES: Rules = &[
             "HGET <key> f",
             "SCARD <key>",
             "XREAD STREAMS <key> 0",
-            "XREADGROUP GROUP g c STREAMS <key> >",
+            // Redis truncates a key in an error message at its first zero byte.
+            "XREADGROUP GROUP g c STREAMS a >",
         ],
     ),
     // Some names resemble a key with a database prefix.

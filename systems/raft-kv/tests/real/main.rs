@@ -15,6 +15,7 @@ mod stream_rules;
 
 mod backup;
 mod backup_contents;
+mod batches;
 mod blocking;
 mod databases;
 mod differential;

@@ -3,11 +3,31 @@
 use squall_node::Refusal;
 
 use super::super::float::{self, FloatError};
-use super::super::{Store, no_request, refused};
+use super::super::{Database, no_request, refused};
 use super::{Args, flag, integer, number, scan_options};
-use crate::words::{Kind, Reply};
+use crate::commands::Command;
+use crate::store::ValueType;
+use crate::words::Reply;
 
-impl Store {
+pub(super) const COMMANDS: &[Command] = &[
+    Command::update("hdel", -3, Database::change_hash).frees_space(),
+    Command::query("hexists", 3, Database::look_at_hash),
+    Command::query("hget", 3, Database::look_at_hash),
+    Command::query("hgetall", 2, Database::look_at_hash),
+    Command::update("hincrby", 4, Database::change_hash),
+    Command::update("hincrbyfloat", 4, Database::change_hash),
+    Command::query("hkeys", 2, Database::look_at_hash),
+    Command::query("hlen", 2, Database::look_at_hash),
+    Command::query("hmget", -3, Database::look_at_hash),
+    Command::update("hmset", -4, Database::change_hash),
+    Command::query("hscan", -3, Database::look_at_hash),
+    Command::update("hset", -4, Database::change_hash),
+    Command::update("hsetnx", 4, Database::change_hash),
+    Command::query("hstrlen", 3, Database::look_at_hash),
+    Command::query("hvals", 2, Database::look_at_hash),
+];
+
+impl Database {
     pub(super) fn change_hash(&mut self, name: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let (key, args) = args.split_first().ok_or_else(no_request)?;
         Ok(match (name, args) {
@@ -17,7 +37,7 @@ impl Store {
                     let text = format!("wrong number of arguments for '{name}' command");
                     return Err(refused(&text));
                 }
-                let mut head = self.opened(key, Kind::Hash)?;
+                let mut head = self.opened(key, ValueType::Hash)?;
                 let before = head.count;
                 for [field, value] in pairs {
                     head.count += u64::from(self.collections.put(head, field, value));
@@ -27,7 +47,7 @@ impl Store {
                 if name == "hset" { Reply::Number(new) } else { Reply::Done }
             }
             ("hsetnx", [field, value]) => {
-                let mut head = self.opened(key, Kind::Hash)?;
+                let mut head = self.opened(key, ValueType::Hash)?;
                 let is_new = self.collections.get(head, field).is_none();
                 if is_new {
                     self.collections.put(head, field, value);
@@ -37,7 +57,7 @@ impl Store {
                 flag(is_new)
             }
             ("hdel", fields) => {
-                let Some(mut head) = self.collection(key, Kind::Hash)? else {
+                let Some(mut head) = self.collection(key, ValueType::Hash)? else {
                     return Ok(flag(false));
                 };
                 let before = head.count;
@@ -78,12 +98,12 @@ impl Store {
     }
 
     fn field(&self, key: &[u8], field: &[u8]) -> Result<Option<Vec<u8>>, Refusal> {
-        let head = self.collection(key, Kind::Hash)?;
+        let head = self.collection(key, ValueType::Hash)?;
         Ok(head.and_then(|head| self.collections.get(head, field)).map(<[u8]>::to_vec))
     }
 
     fn set_field(&mut self, key: &[u8], field: &[u8], value: &[u8]) -> Result<(), Refusal> {
-        let mut head = self.opened(key, Kind::Hash)?;
+        let mut head = self.opened(key, ValueType::Hash)?;
         head.count += u64::from(self.collections.put(head, field, value));
         self.keep(key, head);
         Ok(())
@@ -91,7 +111,7 @@ impl Store {
 
     pub(super) fn look_at_hash(&self, name: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let (key, args) = args.split_first().ok_or_else(no_request)?;
-        let head = self.collection(key, Kind::Hash)?;
+        let head = self.collection(key, ValueType::Hash)?;
         let value = |field: &Vec<u8>| head.and_then(|head| self.collections.get(head, field));
         let reply =
             |value: Option<&[u8]>| value.map_or(Reply::Nothing, |it| Reply::Value(it.into()));

@@ -6,9 +6,30 @@ use std::sync::Arc;
 
 use squall_node::Refusal;
 
-use super::super::{Store, no_request, refused};
+use super::super::{Database, no_request, refused};
 use super::{Args, Head, SYNTAX, integer, places};
-use crate::words::{Kind, Reply};
+use crate::commands::{Command, Keys};
+use crate::store::ValueType;
+use crate::words::Reply;
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command::query("lindex", 3, Database::look_at_list),
+    Command::update("linsert", 5, Database::change_list),
+    Command::query("llen", 2, Database::look_at_list),
+    Command::update("lmove", 5, Database::change_list).keys(Keys::TWO).frees_space(),
+    Command::update("lpop", -2, Database::change_list).frees_space(),
+    Command::query("lpos", -3, Database::look_at_list),
+    Command::update("lpush", -3, Database::change_list),
+    Command::update("lpushx", -3, Database::change_list),
+    Command::query("lrange", 4, Database::look_at_list),
+    Command::update("lrem", 4, Database::change_list).frees_space(),
+    Command::update("lset", 4, Database::change_list),
+    Command::update("ltrim", 4, Database::change_list).frees_space(),
+    Command::update("rpop", -2, Database::change_list).frees_space(),
+    Command::update("rpoplpush", 3, Database::change_list).keys(Keys::TWO).frees_space(),
+    Command::update("rpush", -3, Database::change_list),
+    Command::update("rpushx", -3, Database::change_list),
+];
 
 /// Encodes a position so that byte order matches numeric order.
 fn name(place: i64) -> [u8; 8] {
@@ -40,16 +61,16 @@ pub(super) fn is_left(side: &[u8]) -> Result<bool, Refusal> {
     }
 }
 
-impl Store {
+impl Database {
     pub(super) fn change_list(&mut self, command: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let (key, args) = args.split_first().ok_or_else(no_request)?;
         let at_left = command.starts_with('l');
         Ok(match (command, args) {
             ("lpush" | "rpush" | "lpushx" | "rpushx", values) => {
-                if command.ends_with('x') && self.collection(key, Kind::List)?.is_none() {
+                if command.ends_with('x') && self.collection(key, ValueType::List)?.is_none() {
                     return Ok(Reply::Number(0));
                 }
-                let mut head = self.opened(key, Kind::List)?;
+                let mut head = self.opened(key, ValueType::List)?;
                 values.iter().for_each(|value| self.push(&mut head, at_left, value));
                 self.keep(key, head);
                 length(Some(head))
@@ -75,7 +96,7 @@ impl Store {
                 self.moved(key, to, from_left, to_left)?
             }
             ("lset", [at, value]) => {
-                let head = self.collection(key, Kind::List)?;
+                let head = self.collection(key, ValueType::List)?;
                 let head = head.ok_or_else(|| refused("no such key"))?;
                 let place = head.place(integer(at)?);
                 let place = place.ok_or_else(|| refused("index out of range"))?;
@@ -85,7 +106,7 @@ impl Store {
             }
             ("ltrim", [first, last]) => {
                 let (first, last) = (integer(first)?, integer(last)?);
-                if let Some(mut head) = self.collection(key, Kind::List)? {
+                if let Some(mut head) = self.collection(key, ValueType::List)? {
                     let kept = places(first, last, head.len());
                     for _ in kept.end..head.len() {
                         self.pop(&mut head, false);
@@ -115,7 +136,9 @@ impl Store {
             b"after" => false,
             _ => return Err(refused(SYNTAX)),
         };
-        let Some(head) = self.collection(key, Kind::List)? else { return Ok(Reply::Number(0)) };
+        let Some(head) = self.collection(key, ValueType::List)? else {
+            return Ok(Reply::Number(0));
+        };
         let Some(at) = self.collections.rows(head).position(|(_, it)| **it == *pivot) else {
             return Ok(Reply::Number(-1));
         };
@@ -144,7 +167,7 @@ impl Store {
         at_left: bool,
         count: usize,
     ) -> Result<Option<Vec<Vec<u8>>>, Refusal> {
-        let Some(mut head) = self.collection(key, Kind::List)? else { return Ok(None) };
+        let Some(mut head) = self.collection(key, ValueType::List)? else { return Ok(None) };
         let count = count.min(head.len());
         let values = (0..count).map(|_| self.pop(&mut head, at_left)).collect();
         if count > 0 {
@@ -160,14 +183,16 @@ impl Store {
         from_left: bool,
         to_left: bool,
     ) -> Result<Reply, Refusal> {
-        let Some(mut from) = self.collection(key, Kind::List)? else { return Ok(Reply::Nothing) };
+        let Some(mut from) = self.collection(key, ValueType::List)? else {
+            return Ok(Reply::Nothing);
+        };
         if key == to {
             let value = self.pop(&mut from, from_left);
             self.push(&mut from, to_left, &value);
             self.keep(key, from);
             return Ok(Reply::Value(value));
         }
-        let mut head = self.opened(to, Kind::List)?;
+        let mut head = self.opened(to, ValueType::List)?;
         let value = self.pop(&mut from, from_left);
         self.push(&mut head, to_left, &value);
         self.keep(to, head);
@@ -215,7 +240,9 @@ impl Store {
     /// Removes the first `count` elements that equal `value`, or the last ones if `count` is
     /// negative.
     fn remove_equal(&mut self, key: &[u8], count: i64, value: &[u8]) -> Result<Reply, Refusal> {
-        let Some(head) = self.collection(key, Kind::List)? else { return Ok(Reply::Number(0)) };
+        let Some(head) = self.collection(key, ValueType::List)? else {
+            return Ok(Reply::Number(0));
+        };
         let count_max = usize::try_from(count.unsigned_abs()).ok().filter(|count| *count > 0);
         let found = self.matches(head, value, count < 0, usize::MAX);
         let gone: BTreeSet<usize> = found.take(count_max.unwrap_or(usize::MAX)).collect();
@@ -236,7 +263,7 @@ impl Store {
         let value = |value: &[u8]| Reply::Value(value.into());
         if let ("lrange", [first, last]) = (command, args) {
             let (first, last) = (integer(first)?, integer(last)?);
-            let Some(head) = self.collection(key, Kind::List)? else {
+            let Some(head) = self.collection(key, ValueType::List)? else {
                 return Ok(Reply::List(Vec::new()));
             };
             let wanted = places(first, last, head.len());
@@ -244,7 +271,7 @@ impl Store {
             let all = self.collections.from(head, &begin).take(wanted.len());
             return Ok(Reply::List(all.map(|(_, it)| value(it)).collect()));
         }
-        let head = self.collection(key, Kind::List)?;
+        let head = self.collection(key, ValueType::List)?;
         Ok(match (command, args) {
             ("llen", []) => length(head),
             ("lindex", [at]) => {
@@ -287,7 +314,7 @@ impl Store {
         if !rest.is_empty() {
             return Err(refused(SYNTAX));
         }
-        let head = self.collection(key, Kind::List)?;
+        let head = self.collection(key, ValueType::List)?;
         let length_max = if length_max == 0 { usize::MAX } else { length_max };
         let found = head.into_iter().flat_map(|it| self.matches(it, value, rank < 0, length_max));
         let skipped = usize::try_from(rank.unsigned_abs()).unwrap_or(usize::MAX) - 1;

@@ -1,16 +1,18 @@
-//! Lists, hashes, sets and sorted sets.
+//! Lists, hashes, sets, sorted sets and streams.
 //!
 //! A key that holds a collection also has an empty entry in the string table, so it is looked up,
-//! renamed and expired like any other key. A collection is deleted when it becomes empty.
+//! renamed and expired like any other key. Except for a stream, a collection is deleted when it
+//! becomes empty.
 
 mod added;
 mod hashes;
 mod lists;
 mod sets;
 mod sorted;
+pub(super) mod streams;
 mod waiting;
 
-mod commands;
+mod dump;
 mod parts;
 mod random;
 mod scan;
@@ -18,17 +20,25 @@ mod scan;
 use squall_node::Refusal;
 
 use super::questions::{ANSWER_BYTES_MAX, too_long};
-use super::{Store, refused};
-use crate::command_table::is_added;
-use crate::words::{Expiry, Kind, Reply};
-#[cfg(feature = "doors")]
-pub(crate) use commands::changes;
+use super::{Database, refused};
+use crate::commands::{Args, Command};
+use crate::store::ValueType;
+use crate::words::{Expiry, Reply};
+pub(super) use dump::KeyDump;
 pub(super) use parts::{Collections, Head};
 pub(super) use waiting::topic;
-pub(crate) use waiting::waits;
 
-/// The arguments of a command, excluding its name.
-type Args<'a> = &'a [Vec<u8>];
+pub(super) fn command_tables() -> impl Iterator<Item = &'static [Command]> {
+    let tables = [
+        hashes::COMMANDS,
+        lists::COMMANDS,
+        sets::COMMANDS,
+        sorted::COMMANDS,
+        waiting::COMMANDS,
+        added::COMMANDS,
+    ];
+    tables.into_iter().chain(streams::COMMAND_TABLES)
+}
 
 /// Error messages, worded as in Redis.
 const WRONG_TYPE: &str = "WRONGTYPE Operation against a key holding the wrong kind of value";
@@ -76,40 +86,15 @@ fn places(first: i64, last: i64, count: usize) -> std::ops::Range<usize> {
     usize_of(first)..usize_of(end.max(first))
 }
 
-impl Store {
-    /// Executes a command that modifies a collection.
-    pub(super) fn call(&mut self, words: &[Vec<u8>]) -> Result<Reply, Refusal> {
-        let (name, args) = name_of(words)?;
-        match name.as_bytes()[0] {
-            _ if is_added(name.as_bytes()) => self.change_added(&name, args),
-            b'b' => self.take_waiting(&name, args),
-            b'h' => self.change_hash(&name, args),
-            b's' => self.change_set(&name, args),
-            b'z' => self.change_sorted(&name, args),
-            _ => self.change_list(&name, args),
-        }
-    }
-
-    /// Executes a read-only command on a collection.
-    pub(super) fn look(&self, words: &[Vec<u8>]) -> Result<Reply, Refusal> {
-        let (name, args) = name_of(words)?;
-        match name.as_bytes()[0] {
-            _ if is_added(name.as_bytes()) => self.look_at_added(&name, args),
-            b'h' => self.look_at_hash(&name, args),
-            b's' => self.look_at_set(&name, args),
-            b'z' => self.look_at_sorted(&name, args),
-            _ => self.look_at_list(&name, args),
-        }
-    }
-
+impl Database {
     /// Returns the type of a key's value.
-    pub(super) fn kind(&self, key: &[u8]) -> Option<Kind> {
+    pub(super) fn kind(&self, key: &[u8]) -> Option<ValueType> {
         self.value(key)?;
-        Some(self.collections.head(key).map_or(Kind::Text, |head| head.kind))
+        Some(self.collections.head(key).map_or(ValueType::String, |head| head.kind))
     }
 
     /// Returns the collection at `key`, if any. Fails if the key holds another type.
-    fn collection(&self, key: &[u8], kind: Kind) -> Result<Option<Head>, Refusal> {
+    fn collection(&self, key: &[u8], kind: ValueType) -> Result<Option<Head>, Refusal> {
         if self.value(key).is_none() {
             return Ok(None);
         }
@@ -119,7 +104,7 @@ impl Store {
 
     /// Returns the collection at `key` for modification, or a new one that exists only after
     /// [`keep`](Self::keep) is called.
-    fn opened(&mut self, key: &[u8], kind: Kind) -> Result<Head, Refusal> {
+    fn opened(&mut self, key: &[u8], kind: ValueType) -> Result<Head, Refusal> {
         if let Some(head) = self.collection(key, kind)? {
             return Ok(head);
         }
@@ -130,7 +115,7 @@ impl Store {
 
     /// Stores a modified collection, or deletes its key if it is empty.
     fn keep(&mut self, key: &[u8], head: Head) {
-        if head.count == 0 {
+        if head.count == 0 && head.kind != ValueType::Stream {
             self.remove(key);
             return;
         }
@@ -141,13 +126,6 @@ impl Store {
         self.touch(key, head.kind);
         self.collections.put_head(key, head);
     }
-}
-
-fn name_of(words: &[Vec<u8>]) -> Result<(String, Args<'_>), Refusal> {
-    let (name, args) = words.split_first().ok_or_else(super::no_request)?;
-    let name = String::from_utf8_lossy(name).to_lowercase();
-    let is_known = (commands::is_known(&name) || is_added(name.as_bytes())) && !args.is_empty();
-    is_known.then_some((name, args)).ok_or_else(super::no_request)
 }
 
 /// Parses the cursor, pattern and count of `HSCAN`, `SSCAN` or `ZSCAN`.

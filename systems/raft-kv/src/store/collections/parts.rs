@@ -8,7 +8,7 @@ use squall_replica::{Source, Span, Table};
 
 use super::super::usage::{ENTRY_BYTES, Sizes};
 use super::scan::ScanIndex;
-use crate::words::Kind;
+use crate::store::ValueType;
 
 /// Number of elements of deleted collections freed per log entry, so that deleting a large
 /// collection does not stall the member.
@@ -25,7 +25,7 @@ pub(super) type Rows<'s> = Span<'s, Arc<[u8]>, Arc<[u8]>>;
 pub(in crate::store) struct Head {
     /// The collection's unique id, which is never reused.
     pub(in crate::store) number: u64,
-    pub(in crate::store) kind: Kind,
+    pub(in crate::store) kind: ValueType,
     pub(in crate::store) count: u64,
     /// The position of a list's first element. The others follow consecutively.
     pub(in crate::store) first: i64,
@@ -78,7 +78,7 @@ impl Collections {
         self.heads.get(key).map(|(_, head)| *head)
     }
 
-    pub(super) fn begin(&mut self, kind: Kind) -> Head {
+    pub(super) fn begin(&mut self, kind: ValueType) -> Head {
         self.last += 1;
         Head { number: self.last, kind, count: 0, first: 0 }
     }
@@ -255,7 +255,7 @@ impl Collections {
     ) -> Result<Option<u64>, WireError> {
         let Some(left) = left.checked_sub(1) else { return Ok(None) };
         let (key, number) = (from.bytes()?, from.u64()?);
-        let kind = Kind::of(u8::try_from(from.u64()?).unwrap_or(u8::MAX))?;
+        let kind = ValueType::decode(from.u64()?)?;
         let (count, first) = (from.u64()?, from.u64()?.cast_signed());
         let head = Head { number, kind, count, first };
         self.heads.insert(key.into(), head);

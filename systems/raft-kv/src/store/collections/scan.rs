@@ -9,7 +9,7 @@ use squall_replica::Table;
 use super::super::glob::Pattern;
 use super::parts::{Collections, Head, Part, name};
 use super::sorted::BY_MEMBER;
-use crate::words::Kind;
+use crate::store::ValueType;
 
 /// A collection is indexed from this size on. Each page of a smaller one visits all its elements.
 const INDEXED_MIN: u64 = 256;
@@ -39,8 +39,8 @@ impl Eq for ScanIndex {}
 /// Returns the name under which a scan returns the element with this key, if it does.
 fn scanned_name(head: Head, key: &[u8]) -> Option<&[u8]> {
     match head.kind {
-        Kind::SortedSet => name(key).strip_prefix(&[BY_MEMBER]),
-        Kind::List => None,
+        ValueType::SortedSet => name(key).strip_prefix(&[BY_MEMBER]),
+        ValueType::List | ValueType::Stream => None,
         _ => Some(name(key)),
     }
 }
@@ -57,7 +57,9 @@ impl ScanIndex {
     }
 
     fn covers(&self, head: Head) -> bool {
-        head.kind != Kind::List && !self.0.is_empty() && self.from(head.number, 0).next().is_some()
+        head.kind != ValueType::List
+            && !self.0.is_empty()
+            && self.from(head.number, 0).next().is_some()
     }
 
     pub(super) fn remove(&mut self, head: Head, key: &Arc<[u8]>) {
@@ -86,7 +88,7 @@ impl Collections {
     }
 
     pub(super) fn index_if_large(&mut self, head: Head) {
-        if head.count >= INDEXED_MIN && head.kind != Kind::List {
+        if head.count >= INDEXED_MIN && !matches!(head.kind, ValueType::List | ValueType::Stream) {
             for entry in self.sorted_entries(head) {
                 self.scan_index.0.insert(entry, ());
             }

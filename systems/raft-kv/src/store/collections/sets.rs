@@ -4,11 +4,32 @@ use std::collections::BTreeSet;
 
 use squall_node::{Refusal, mix};
 
-use super::super::{Store, no_request, refused};
+use super::super::{Database, no_request, refused};
 use super::parts::name;
 use super::random::{REPEATS_MAX, sample};
 use super::{Args, Head, flag, integer, number, scan_options};
-use crate::words::{Kind, Reply};
+use crate::commands::{Command, Keys, with_seed};
+use crate::store::ValueType;
+use crate::words::Reply;
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command::update("sadd", -3, Database::change_set),
+    Command::query("scard", 2, Database::look_at_set),
+    Command::query("sdiff", -2, Database::look_at_set).keys(Keys::ALL),
+    Command::update("sdiffstore", -3, Database::change_set).keys(Keys::ALL).copies(),
+    Command::query("sinter", -2, Database::look_at_set).keys(Keys::ALL),
+    Command::update("sinterstore", -3, Database::change_set).keys(Keys::ALL).copies(),
+    Command::query("sismember", 3, Database::look_at_set),
+    Command::query("smembers", 2, Database::look_at_set),
+    Command::query("smismember", -3, Database::look_at_set),
+    Command::update("smove", 4, Database::change_set).keys(Keys::TWO).frees_space(),
+    Command::update("spop", -2, Database::change_set).frees_space(),
+    Command::query("srandmember", -2, Database::look_at_set).parsed_by(with_seed),
+    Command::update("srem", -3, Database::change_set).frees_space(),
+    Command::query("sscan", -3, Database::look_at_set),
+    Command::query("sunion", -2, Database::look_at_set).keys(Keys::ALL),
+    Command::update("sunionstore", -3, Database::change_set).keys(Keys::ALL).copies(),
+];
 
 /// A set operation: intersection, union or difference.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,12 +49,12 @@ impl SetOperation {
     }
 }
 
-impl Store {
+impl Database {
     pub(super) fn change_set(&mut self, command: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let (key, args) = args.split_first().ok_or_else(no_request)?;
         Ok(match (command, args) {
             ("sadd", members) => {
-                let mut head = self.opened(key, Kind::Set)?;
+                let mut head = self.opened(key, ValueType::Set)?;
                 let before = head.count;
                 for member in members {
                     head.count += u64::from(self.collections.put(head, member, &[]));
@@ -44,7 +65,7 @@ impl Store {
                 Reply::Number((head.count - before).cast_signed())
             }
             ("srem", members) => {
-                let Some(mut head) = self.collection(key, Kind::Set)? else {
+                let Some(mut head) = self.collection(key, ValueType::Set)? else {
                     return Ok(flag(false));
                 };
                 let before = head.count;
@@ -66,16 +87,16 @@ impl Store {
                 Reply::Set(self.drawn(key, count.ok_or_else(|| refused(text))?)?)
             }
             ("smove", [to, member]) => {
-                let Some(mut from) = self.collection(key, Kind::Set)? else {
+                let Some(mut from) = self.collection(key, ValueType::Set)? else {
                     return Ok(flag(false));
                 };
-                self.collection(to, Kind::Set)?;
+                self.collection(to, ValueType::Set)?;
                 if key == to || self.collections.get(from, member).is_none() {
                     return Ok(flag(self.collections.get(from, member).is_some()));
                 }
                 self.collections.remove(from, member);
                 from.count -= 1;
-                let mut head = self.opened(to, Kind::Set)?;
+                let mut head = self.opened(to, ValueType::Set)?;
                 if self.collections.put(head, member, &[]) {
                     head.count += 1;
                     self.keep(to, head);
@@ -87,7 +108,7 @@ impl Store {
                 let members = self.joined(SetOperation::of(command), keys)?;
                 self.remove(key);
                 if !members.is_empty() {
-                    let mut head = self.opened(key, Kind::Set)?;
+                    let mut head = self.opened(key, ValueType::Set)?;
                     for member in &members {
                         head.count += u64::from(self.collections.put(head, member, &[]));
                     }
@@ -102,7 +123,7 @@ impl Store {
     /// Removes random elements. The choice is seeded by the log index, so all replicas remove the
     /// same ones.
     fn drawn(&mut self, key: &[u8], count: i64) -> Result<Vec<Vec<u8>>, Refusal> {
-        let Some(mut head) = self.collection(key, Kind::Set)? else { return Ok(Vec::new()) };
+        let Some(mut head) = self.collection(key, ValueType::Set)? else { return Ok(Vec::new()) };
         let seed = self.watches.now ^ mix(head.count);
         let gone = sample(self.collections.rows(head), head.count, count, seed);
         let gone: Vec<Vec<u8>> = gone.into_iter().map(|(key, _)| name(key).to_vec()).collect();
@@ -121,7 +142,7 @@ impl Store {
     }
 
     fn joined(&self, how: SetOperation, keys: &[Vec<u8>]) -> Result<BTreeSet<Vec<u8>>, Refusal> {
-        let heads = keys.iter().map(|key| self.collection(key, Kind::Set));
+        let heads = keys.iter().map(|key| self.collection(key, ValueType::Set));
         let mut heads: Vec<Option<Head>> = heads.collect::<Result<_, _>>()?;
         // Skip repeated sets, which would add cost without changing the result.
         let (mut seen, mut is_first) = (BTreeSet::new(), true);
@@ -154,7 +175,7 @@ impl Store {
             ));
         }
         let (key, args) = args.split_first().ok_or_else(no_request)?;
-        let head = self.collection(key, Kind::Set)?;
+        let head = self.collection(key, ValueType::Set)?;
         let has = |member: &Vec<u8>| {
             flag(head.is_some_and(|head| self.collections.get(head, member).is_some()))
         };

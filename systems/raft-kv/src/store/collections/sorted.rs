@@ -5,10 +5,37 @@ use std::ops::Bound;
 
 use squall_node::Refusal;
 
-use super::super::{Store, no_request, refused};
+use super::super::{Database, no_request, refused};
 use super::parts::{self, Row, Rows};
 use super::{Args, Head, NO_FLOAT, SYNTAX, flag, float, integer, number, places, scan_options};
-use crate::words::{Kind, Reply, Score};
+use crate::commands::Command;
+use crate::store::ValueType;
+use crate::words::{Reply, Score};
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command::update("zadd", -4, Database::change_sorted),
+    Command::query("zcard", 2, Database::look_at_sorted),
+    Command::query("zcount", 4, Database::look_at_sorted),
+    Command::update("zincrby", 4, Database::change_sorted),
+    Command::query("zlexcount", 4, Database::look_at_sorted),
+    Command::query("zmscore", -3, Database::look_at_sorted),
+    Command::update("zpopmax", -2, Database::change_sorted).frees_space(),
+    Command::update("zpopmin", -2, Database::change_sorted).frees_space(),
+    Command::query("zrange", -4, Database::look_at_sorted),
+    Command::query("zrangebylex", -4, Database::look_at_sorted),
+    Command::query("zrangebyscore", -4, Database::look_at_sorted),
+    Command::query("zrank", 3, Database::look_at_sorted),
+    Command::update("zrem", -3, Database::change_sorted).frees_space(),
+    Command::update("zremrangebylex", 4, Database::change_sorted).frees_space(),
+    Command::update("zremrangebyrank", 4, Database::change_sorted).frees_space(),
+    Command::update("zremrangebyscore", 4, Database::change_sorted).frees_space(),
+    Command::query("zrevrange", -4, Database::look_at_sorted),
+    Command::query("zrevrangebylex", -4, Database::look_at_sorted),
+    Command::query("zrevrangebyscore", -4, Database::look_at_sorted),
+    Command::query("zrevrank", 3, Database::look_at_sorted),
+    Command::query("zscan", -3, Database::look_at_sorted),
+    Command::query("zscore", 3, Database::look_at_sorted),
+];
 
 pub(super) const BY_MEMBER: u8 = 0;
 const BY_SCORE: u8 = 1;
@@ -158,7 +185,7 @@ impl Rules {
     }
 }
 
-impl Store {
+impl Database {
     pub(super) fn change_sorted(&mut self, name: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let (key, args) = args.split_first().ok_or_else(no_request)?;
         Ok(match (name, args) {
@@ -170,7 +197,7 @@ impl Store {
                 self.add_scores(key, Rules { adds: true, ..Rules::default() }, pair)?
             }
             ("zrem", members) => {
-                let Some(head) = self.collection(key, Kind::SortedSet)? else {
+                let Some(head) = self.collection(key, ValueType::SortedSet)? else {
                     return Ok(flag(false));
                 };
                 number(self.remove_members(key, head, members.iter()))
@@ -180,7 +207,7 @@ impl Store {
                 let count = count.ok().and_then(|count| usize::try_from(count).ok());
                 let text = "value is out of range, must be positive";
                 let count = count.ok_or_else(|| refused(text))?;
-                let Some(head) = self.collection(key, Kind::SortedSet)? else {
+                let Some(head) = self.collection(key, ValueType::SortedSet)? else {
                     return Ok(Reply::List(Vec::new()));
                 };
                 let window = Window { is_reversed: name == "zpopmax", skipped: 0, count };
@@ -199,7 +226,7 @@ impl Store {
                     "zremrangebyscore" => Span::Scores(score_bound(first)?, score_bound(last)?),
                     _ => text_span(first, last)?,
                 };
-                let Some(head) = self.collection(key, Kind::SortedSet)? else {
+                let Some(head) = self.collection(key, ValueType::SortedSet)? else {
                     return Ok(flag(false));
                 };
                 let found = self.between(head, &span, Window::ALL);
@@ -213,8 +240,10 @@ impl Store {
     pub(super) fn store_sorted(&mut self, key: &[u8], members: &[Scored]) -> Reply {
         self.remove(key);
         if !members.is_empty() {
-            let head =
-                Head { count: members.len() as u64, ..self.collections.begin(Kind::SortedSet) };
+            let head = Head {
+                count: members.len() as u64,
+                ..self.collections.begin(ValueType::SortedSet)
+            };
             for (member, score) in members {
                 self.collections.put(head, &by_score(member, *score), &[]);
                 self.collections.put(head, &by_member(member), &score.bytes());
@@ -229,11 +258,11 @@ impl Store {
         let pairs = pairs.iter().map(|[score, member]| Some((float(score)?, member)));
         let pairs: Option<Vec<(f64, &Vec<u8>)>> = pairs.collect();
         let pairs = pairs.ok_or_else(|| refused(NO_FLOAT))?;
-        let found = self.collection(key, Kind::SortedSet)?;
+        let found = self.collection(key, ValueType::SortedSet)?;
         if found.is_none() && rules.only_old {
             return Ok(if rules.adds { Reply::Nothing } else { flag(false) });
         }
-        let mut head = self.opened(key, Kind::SortedSet)?;
+        let mut head = self.opened(key, ValueType::SortedSet)?;
         let (before, mut changed, mut last) = (head.count, 0, None);
         for (given, member) in pairs {
             let old = self.score(head, member);
@@ -364,14 +393,14 @@ impl Store {
                 "zcount" => Span::Scores(score_bound(first)?, score_bound(last)?),
                 _ => text_span(first, last)?,
             };
-            let head = self.collection(key, Kind::SortedSet)?;
+            let head = self.collection(key, ValueType::SortedSet)?;
             let count = |head| match self.rows_in(head, &span) {
                 Some(rows) => rows.count(),
                 None => self.between(head, &span, Window::ALL).len(),
             };
             return Ok(number(head.map_or(0, count)));
         }
-        let head = self.collection(key, Kind::SortedSet)?;
+        let head = self.collection(key, ValueType::SortedSet)?;
         let score = |member: &Vec<u8>| {
             let score = head.and_then(|head| self.score(head, member));
             score.map_or(Reply::Nothing, Reply::Score)
@@ -445,7 +474,7 @@ impl Store {
         } else {
             Span::Places(integer(first)?, integer(last)?)
         };
-        let head = self.collection(key, Kind::SortedSet)?;
+        let head = self.collection(key, ValueType::SortedSet)?;
         // A negative offset selects nothing, and a negative count everything.
         let [skipped, count] = <[i64; 2]>::from(limit.unwrap_or((0, -1)))
             .map(|number| usize::try_from(number).unwrap_or(usize::MAX));

@@ -4,31 +4,54 @@
 use squall_node::{Refusal, hash_bytes};
 use squall_replica::not_yet;
 
-use super::super::{Store, no_request, refused};
+use super::super::{Database, no_request, refused};
 use super::added::MultiPop;
 use super::lists::is_left;
-use super::{Args, float, name_of};
-use crate::words::{Kind, Reply};
+use super::{Args, float};
+use crate::commands::{Blocking, Command, Keys};
+use crate::store::ValueType;
+use crate::words::Reply;
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command::update("blmove", 6, Database::take_waiting)
+        .keys(Keys::TWO)
+        .frees_space()
+        .blocks(blocking_pop),
+    Command::update("blpop", -3, Database::take_waiting)
+        .keys(Keys::BUT_LAST)
+        .frees_space()
+        .blocks(blocking_pop),
+    Command::update("brpop", -3, Database::take_waiting)
+        .keys(Keys::BUT_LAST)
+        .frees_space()
+        .blocks(blocking_pop),
+    Command::update("brpoplpush", 4, Database::take_waiting)
+        .keys(Keys::TWO)
+        .frees_space()
+        .blocks(blocking_pop),
+    Command::update("bzpopmax", -3, Database::take_waiting)
+        .keys(Keys::BUT_LAST)
+        .frees_space()
+        .blocks(blocking_pop),
+    Command::update("bzpopmin", -3, Database::take_waiting)
+        .keys(Keys::BUT_LAST)
+        .frees_space()
+        .blocks(blocking_pop),
+];
 
 /// Longer timeouts are clamped to this value. The group limits any wait to an hour anyway.
 const WAIT_MS_MAX: f64 = 1e9;
 
-/// Returns the topics and timeout of a blocking command, or `None` if the command does not block.
-///
-/// # Errors
-/// Fails if the last argument is not a valid timeout.
-pub(crate) fn waits(words: &[Vec<u8>]) -> Result<Option<(Vec<u64>, u64)>, Refusal> {
-    let (keys, seconds, kind) = match words {
-        [name, seconds, rest @ ..] if name == b"blmpop" || name == b"bzmpop" => {
-            let pop = MultiPop::parse(name == b"bzmpop", rest)?;
+/// Returns the condition that a blocking pop waits for. Fails if its timeout is invalid.
+pub(super) fn blocking_pop(name: &str, args: Args<'_>) -> Result<Option<Blocking>, Refusal> {
+    let (keys, seconds, kind) = match args {
+        [seconds, rest @ ..] if name.ends_with("mpop") => {
+            let pop = MultiPop::parse(name == "bzmpop", rest)?;
             (pop.keys, seconds, pop.kind)
         }
-        [name, rest @ .., seconds] if name.starts_with(b"b") && !name.starts_with(b"bit") => {
-            let (name, _) = name_of(&words[..words.len() - 1])?;
-            let keys = if takes_keys(&name) { rest } else { rest.get(..1).unwrap_or_default() };
-            (keys, seconds, awaited(&name))
-        }
-        _ => return Ok(None),
+        [keys @ .., seconds] if takes_keys(name) => (keys, seconds, awaited(name)),
+        [key, .., seconds] => (std::slice::from_ref(key), seconds, awaited(name)),
+        _ => return Err(no_request()),
     };
     let seconds = float(seconds).filter(|seconds| seconds.is_finite());
     let seconds = seconds.ok_or_else(|| refused("timeout is not a float or out of range"))?;
@@ -37,17 +60,17 @@ pub(crate) fn waits(words: &[Vec<u8>]) -> Result<Option<(Vec<u64>, u64)>, Refusa
     }
     let wait_ms = if seconds == 0.0 { WAIT_MS_MAX } else { (seconds * 1e3).ceil() };
     let wait_ms = std::time::Duration::from_secs_f64(wait_ms.min(WAIT_MS_MAX) / 1e3);
-    let wait_ms = u64::try_from(wait_ms.as_millis()).unwrap_or(u64::MAX);
-    Ok(Some((keys.iter().map(|key| topic(key, kind)).collect(), wait_ms)))
+    let timeout_ms = u64::try_from(wait_ms.as_millis()).unwrap_or(u64::MAX);
+    Ok(Some(Blocking { topics: keys.iter().map(|key| topic(key, kind)).collect(), timeout_ms }))
 }
 
 /// Returns the topic for clients that wait for `key` to hold this type.
-pub(in crate::store) fn topic(key: &[u8], kind: Kind) -> u64 {
+pub(in crate::store) fn topic(key: &[u8], kind: ValueType) -> u64 {
     hash_bytes(key) ^ hash_bytes(kind.name().as_bytes())
 }
 
-fn awaited(command: &str) -> Kind {
-    if command.starts_with("bz") { Kind::SortedSet } else { Kind::List }
+fn awaited(command: &str) -> ValueType {
+    if command.starts_with("bz") { ValueType::SortedSet } else { ValueType::List }
 }
 
 /// Returns whether all arguments before the timeout are keys.
@@ -55,7 +78,7 @@ fn takes_keys(name: &str) -> bool {
     name.ends_with("pop") || name.starts_with("bz")
 }
 
-impl Store {
+impl Database {
     /// Attempts a blocking command once. The last element of `args` is the timeout.
     pub(super) fn take_waiting(&mut self, name: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let (_, args) = args.split_last().ok_or_else(no_request)?;
@@ -63,7 +86,7 @@ impl Store {
         if !takes_keys(name) {
             let (key, args) = args.split_first().ok_or_else(no_request)?;
             args.iter().skip(1).try_for_each(|side| is_left(side).map(drop))?;
-            if self.collection(key, Kind::List)?.is_none() {
+            if self.collection(key, ValueType::List)?.is_none() {
                 return Err(not_yet());
             }
             let words = [std::slice::from_ref(key), args].concat();
@@ -77,7 +100,7 @@ impl Store {
             let key = std::slice::from_ref(key);
             let mut found = vec![Reply::Value(key[0].clone())];
             match kind {
-                Kind::List => found.push(self.change_list(own, key)?),
+                ValueType::List => found.push(self.change_list(own, key)?),
                 _ => match self.change_sorted(own, key)? {
                     Reply::List(scored) => found.extend(scored),
                     _ => return Err(no_request()),

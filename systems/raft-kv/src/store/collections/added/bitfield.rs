@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use squall_node::Refusal;
 
-use super::super::super::{Store, refused};
+use super::super::super::{Database, refused};
 use super::super::{Args, SYNTAX, integer};
 use super::bits::{bit, offset};
 use super::is;
@@ -119,7 +119,7 @@ fn reply(number: Option<i128>) -> Reply {
     number.and_then(|number| number.try_into().ok()).map_or(Reply::Nothing, Reply::Number)
 }
 
-impl Store {
+impl Database {
     pub(super) fn read_fields(&self, key: &[u8], args: Args<'_>) -> Result<Reply, Refusal> {
         let fields = parse(args)?;
         if !fields.iter().all(|field| matches!(field.action, Action::Get)) {

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use squall_node::Refusal;
 
-use super::super::super::{Store, VALUE_BYTES_MAX, refused};
+use super::super::super::{Database, VALUE_BYTES_MAX, refused};
 use super::super::{Args, SYNTAX, flag, integer, number};
 use super::is;
 use crate::words::{Expiry, Reply};
@@ -51,7 +51,7 @@ fn masks(bits: Range<usize>) -> impl Iterator<Item = (usize, u8)> {
     })
 }
 
-impl Store {
+impl Database {
     pub(super) fn get_bit(&self, key: &[u8], at: &[u8]) -> Result<Reply, Refusal> {
         let at = offset(at, 1)?;
         Ok(flag(bit(self.text(key)?.unwrap_or_default(), at)))

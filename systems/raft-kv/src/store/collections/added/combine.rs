@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 
 use squall_node::Refusal;
 
-use super::super::super::{Store, no_request, refused};
+use super::super::super::{Database, no_request, refused};
 use super::super::sorted::{Scored, member_of};
 use super::super::{Args, Head, SYNTAX, float, integer, number, parts, wrong_type};
 use super::{at_least, is};
-use crate::words::{Kind, Reply, Score};
+use crate::store::ValueType;
+use crate::words::{Reply, Score};
 
 /// Maximum total number of members in the operands. More would stall the other clients.
 const MEMBERS_MAX: u64 = 10_000_000;
@@ -60,7 +61,7 @@ impl Options {
     }
 }
 
-impl Store {
+impl Database {
     /// Parses `numkeys key…`, and returns those sets and the remaining arguments.
     fn operands<'a>(
         &self,
@@ -84,8 +85,8 @@ impl Store {
         let (keys, rest) = split.ok_or_else(|| refused(too_many))?;
         let head = |key: &Vec<u8>| match self.kind(key) {
             None => Ok(None),
-            Some(Kind::Set) => Ok(self.collections.head(key)),
-            Some(Kind::SortedSet) if !is_plain => Ok(self.collections.head(key)),
+            Some(ValueType::Set) => Ok(self.collections.head(key)),
+            Some(ValueType::SortedSet) if !is_plain => Ok(self.collections.head(key)),
             Some(_) => Err(wrong_type()),
         };
         let heads = keys.iter().map(head).collect::<Result<Vec<_>, _>>()?;
@@ -98,7 +99,7 @@ impl Store {
     fn scores(&self, head: Option<Head>) -> Vec<(Vec<u8>, f64)> {
         match head {
             None => Vec::new(),
-            Some(head) if head.kind == Kind::Set => {
+            Some(head) if head.kind == ValueType::Set => {
                 self.collections.from(head, &[]).map(|(member, _)| (member.to_vec(), 1.0)).collect()
             }
             Some(head) => {
@@ -109,7 +110,7 @@ impl Store {
 
     fn score_in(&self, head: Option<Head>, member: &[u8]) -> Option<f64> {
         match head? {
-            head if head.kind == Kind::Set => self.collections.get(head, member).map(|_| 1.0),
+            head if head.kind == ValueType::Set => self.collections.get(head, member).map(|_| 1.0),
             head => self.score(head, member).map(Score::number),
         }
     }
@@ -174,7 +175,7 @@ impl Store {
         let is_common =
             |member: &&[u8]| heads[1..].iter().all(|head| self.score_in(*head, member).is_some());
         let members = heads[0].into_iter().flat_map(|head| {
-            let is_plain = head.kind == Kind::Set;
+            let is_plain = head.kind == ValueType::Set;
             let rows = if is_plain { self.collections.rows(head) } else { self.by_rank(head) };
             rows.map(move |(key, _)| if is_plain { parts::name(key) } else { member_of(key) })
         });

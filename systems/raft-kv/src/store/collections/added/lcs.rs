@@ -3,7 +3,7 @@
 use squall_node::Refusal;
 use squall_wire::resp::{Reply as Resp, write_reply};
 
-use super::super::super::{Store, refused};
+use super::super::super::{Database, refused};
 use super::super::{Args, SYNTAX, integer, number};
 use super::is;
 use crate::words::Reply;
@@ -60,7 +60,7 @@ fn indexes(runs: &[[usize; 3]], total: usize, with_lengths: bool, is_third: bool
     Reply::encoded(out)
 }
 
-impl Store {
+impl Database {
     pub(super) fn lcs(
         &self,
         keys: [&[u8]; 2],

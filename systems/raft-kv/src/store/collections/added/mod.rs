@@ -8,13 +8,79 @@ mod lcs;
 use squall_node::Refusal;
 use squall_replica::not_yet;
 
-use super::super::{Store, no_request, refused};
+use super::super::{Database, no_request, refused};
 use super::lists::is_left;
 use super::parts::{Row, name};
 use super::random::{REPEATS_MAX, sample};
 use super::sorted::{member_of, scored};
-use super::{Args, Head, SYNTAX, check_size, flag, integer};
-use crate::words::{Expiry, Kind, Reply};
+use super::waiting::blocking_pop;
+use super::{Args, SYNTAX, check_size, flag, integer};
+use crate::commands::{Command, Keys, with_seed_and_protocol};
+use crate::store::ValueType;
+use crate::store::databases::parse_copy;
+use crate::words::Reply;
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command::query("bitcount", -2, Database::look_at_added).level(1),
+    Command::update("bitfield", -2, Database::change_added).level(1),
+    Command::query("bitfield_ro", -2, Database::look_at_added).level(1),
+    Command::update("bitop", -4, Database::change_added).keys(Keys::FROM_SECOND).copies().level(1),
+    Command::query("bitpos", -3, Database::look_at_added).level(1),
+    Command::update("blmpop", -5, Database::change_added)
+        .keys(Keys::NONE)
+        .counted_keys(2)
+        .frees_space()
+        .blocks(blocking_pop)
+        .level(1),
+    Command::update("bzmpop", -5, Database::change_added)
+        .keys(Keys::NONE)
+        .counted_keys(2)
+        .frees_space()
+        .blocks(blocking_pop)
+        .level(1),
+    Command::update("copy", -3, Database::change_added)
+        .keys(Keys::TWO)
+        .copies()
+        .parsed_by(parse_copy)
+        .level(1),
+    Command::query("getbit", 3, Database::look_at_added).level(1),
+    Command::query("hrandfield", -2, Database::look_at_added)
+        .parsed_by(with_seed_and_protocol)
+        .level(1),
+    Command::query("lcs", -3, Database::look_at_added)
+        .keys(Keys::TWO)
+        .parsed_by(with_seed_and_protocol)
+        .level(1),
+    Command::update("lmpop", -4, Database::change_added)
+        .keys(Keys::NONE)
+        .counted_keys(1)
+        .frees_space()
+        .level(1),
+    Command::update("setbit", 4, Database::change_added).level(1),
+    Command::query("sintercard", -3, Database::look_at_added)
+        .keys(Keys::NONE)
+        .counted_keys(1)
+        .level(1),
+    Command::query("zdiff", -3, Database::look_at_added).keys(Keys::NONE).counted_keys(1).level(1),
+    Command::update("zdiffstore", -4, Database::change_added).counted_keys(2).copies().level(1),
+    Command::query("zinter", -3, Database::look_at_added).keys(Keys::NONE).counted_keys(1).level(1),
+    Command::query("zintercard", -3, Database::look_at_added)
+        .keys(Keys::NONE)
+        .counted_keys(1)
+        .level(1),
+    Command::update("zinterstore", -4, Database::change_added).counted_keys(2).copies().level(1),
+    Command::update("zmpop", -4, Database::change_added)
+        .keys(Keys::NONE)
+        .counted_keys(1)
+        .frees_space()
+        .level(1),
+    Command::query("zrandmember", -2, Database::look_at_added)
+        .parsed_by(with_seed_and_protocol)
+        .level(1),
+    Command::update("zrangestore", -5, Database::change_added).keys(Keys::TWO).copies().level(1),
+    Command::query("zunion", -3, Database::look_at_added).keys(Keys::NONE).counted_keys(1).level(1),
+    Command::update("zunionstore", -4, Database::change_added).counted_keys(2).copies().level(1),
+];
 
 fn is(word: &[u8], option: &str) -> bool {
     word.eq_ignore_ascii_case(option.as_bytes())
@@ -29,7 +95,7 @@ fn at_least(min: usize, text: &[u8], error: &str) -> Result<usize, Refusal> {
 /// The arguments of `LMPOP` and `ZMPOP`.
 pub(super) struct MultiPop<'a> {
     pub(super) keys: Args<'a>,
-    pub(super) kind: Kind,
+    pub(super) kind: ValueType,
     /// The command that pops from one key, and its count.
     command: &'static str,
     count: usize,
@@ -44,10 +110,10 @@ impl<'a> MultiPop<'a> {
             return Err(refused(SYNTAX));
         };
         let (kind, command) = match is_sorted {
-            true if is(end, "min") => (Kind::SortedSet, "zpopmin"),
-            true if is(end, "max") => (Kind::SortedSet, "zpopmax"),
+            true if is(end, "min") => (ValueType::SortedSet, "zpopmin"),
+            true if is(end, "max") => (ValueType::SortedSet, "zpopmax"),
             true => return Err(refused(SYNTAX)),
-            false => (Kind::List, if is_left(end)? { "lpop" } else { "rpop" }),
+            false => (ValueType::List, if is_left(end)? { "lpop" } else { "rpop" }),
         };
         let count = match options {
             [] => 1,
@@ -60,7 +126,7 @@ impl<'a> MultiPop<'a> {
     }
 }
 
-impl Store {
+impl Database {
     pub(super) fn change_added(&mut self, name: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         match (name, args) {
             ("setbit", [key, offset, bit]) => self.set_bit(key, offset, bit),
@@ -94,7 +160,8 @@ impl Store {
             ("bitfield_ro", [key, rest @ ..]) => self.read_fields(key, rest),
             ("lcs", [a, b, options @ .., _, version]) => self.lcs([a, b], options, version == b"3"),
             ("hrandfield" | "zrandmember", [key, options @ .., seed, version]) => {
-                let kind = if name == "hrandfield" { Kind::Hash } else { Kind::SortedSet };
+                let kind =
+                    if name == "hrandfield" { ValueType::Hash } else { ValueType::SortedSet };
                 self.sample((key, kind), options, integer(seed)?.cast_unsigned(), version == b"3")
             }
             ("sintercard" | "zintercard", _) => self.count_common(name, args),
@@ -146,29 +213,17 @@ impl Store {
             return Err(refused("source and destination objects are the same"));
         }
         let is_allowed = replaces || self.value(to).is_none();
-        let Some(value) = self.value(key).filter(|_| is_allowed).map(<[u8]>::to_vec) else {
+        let Some(dump) = is_allowed.then(|| self.dump_key(key)).flatten() else {
             return Ok(flag(false));
         };
-        self.set(to, &value, Expiry::Never);
-        if let Some(source) = self.collections.head(key) {
-            let head = Head { number: self.collections.begin(source.kind).number, ..source };
-            let parts =
-                self.collections.from(source, &[]).map(|(name, it)| (name.to_vec(), it.to_vec()));
-            for (name, value) in parts.collect::<Vec<_>>() {
-                self.collections.put(head, &name, &value);
-            }
-            self.keep(to, head);
-        }
-        if let Some(deadline) = self.deadlines.of(key) {
-            self.deadlines.put(to.into(), deadline);
-        }
+        self.restore_key(to, dump);
         Ok(flag(true))
     }
 
     /// Executes `HRANDFIELD` or `ZRANDMEMBER`.
     fn sample(
         &self,
-        (key, kind): (&[u8], Kind),
+        (key, kind): (&[u8], ValueType),
         options: Args<'_>,
         seed: u64,
         is_third: bool,
@@ -176,26 +231,32 @@ impl Store {
         let wanted = options.first().map_or(Ok(1), |count| integer(count))?;
         let has_values = match options {
             [] | [_] => false,
-            [_, it] if is(it, if kind == Kind::Hash { "withvalues" } else { "withscores" }) => true,
+            [_, it]
+                if is(it, if kind == ValueType::Hash { "withvalues" } else { "withscores" }) =>
+            {
+                true
+            }
             _ => return Err(refused(SYNTAX)),
         };
         let found = match self.collection(key, kind)? {
             None => Vec::new(),
             Some(_) if wanted < -REPEATS_MAX => return Err(refused("value is out of range")),
-            Some(head) if kind == Kind::Hash => {
+            Some(head) if kind == ValueType::Hash => {
                 sample(self.collections.rows(head), head.count, wanted, seed)
             }
             Some(head) => sample(self.by_rank(head), head.count, wanted, seed),
         };
         check_size(found.iter().flat_map(|(key, value)| match kind {
-            Kind::Hash => [name(key), if has_values { value } else { &[] }],
+            ValueType::Hash => [name(key), if has_values { value } else { &[] }],
             _ => [member_of(key), &[]],
         }))?;
         let mut found = found
             .into_iter()
             .map(|row: &Row| match kind {
-                Kind::Hash if has_values => (name(&row.0).to_vec(), Reply::Value(row.1.to_vec())),
-                Kind::Hash => (name(&row.0).to_vec(), Reply::Nothing),
+                ValueType::Hash if has_values => {
+                    (name(&row.0).to_vec(), Reply::Value(row.1.to_vec()))
+                }
+                ValueType::Hash => (name(&row.0).to_vec(), Reply::Nothing),
                 _ => (member_of(&row.0).to_vec(), Reply::Score(scored(row).1)),
             })
             .map(|(name, value)| (Reply::Value(name), value));

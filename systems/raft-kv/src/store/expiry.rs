@@ -3,40 +3,32 @@
 //! The group has its own clock, but clients may specify a Unix timestamp. The member that receives
 //! the command therefore uses its local clock to convert the timestamp into a duration.
 
-use std::time::SystemTime;
+use squall_node::Refusal;
 
-use super::commands::{Asked, SYNTAX, number};
+use super::deadlines::Deadline;
+use super::{Database, no_request};
+use crate::commands::{Command, Parsed, Request, SYNTAX, parse_integer, unix_ms};
 use crate::message::Word;
 use crate::words::{Change, Expiry, Question, When};
 
-pub(super) fn asked(name: &str, args: &[&[u8]]) -> Option<Asked> {
-    Some(match (name, args) {
-        ("set", [key, value, options @ ..]) => set(key, value, options),
-        ("setex" | "psetex", [key, time, value]) => {
-            let unit = if name == "setex" { Unit::SECONDS } else { Unit::MILLISECONDS };
-            positive(name, unit, time).map(|expiry| {
-                let (key, value) = (key.to_vec(), value.to_vec());
-                let change = Change::Set { key, value, only_if: None, expiry, gives_old: false };
-                Word::Change(change)
-            })
-        }
-        ("getex", [key]) => Ok(Word::Get(key.to_vec())),
-        ("getex", [key, options @ ..]) => getex(key, options),
-        ("expire" | "pexpire" | "expireat" | "pexpireat", [key, time, options @ ..]) => {
-            expire(name, key, time, options)
-        }
-        ("persist", [key]) => {
-            let (key, expiry, when) = (key.to_vec(), Expiry::Never, When::Always);
-            Ok(Word::Change(Change::Expire { key, expiry, when }))
-        }
-        ("ttl" | "pttl", [key]) => {
-            Ok(Word::Change(Change::Ttl { key: key.to_vec(), in_ms: name == "pttl" }))
-        }
-        ("expiretime", [key]) => Ok(Word::Ask(Question::ExpireTime(key.to_vec()))),
-        ("pexpiretime", [key]) => Ok(Word::Ask(Question::PExpireTime(key.to_vec()))),
-        _ => return None,
-    })
-}
+pub(super) const COMMANDS: &[Command] = &[
+    Command::write("expire", -3, parse_expire),
+    Command::write("expireat", -3, parse_expire),
+    Command::read("expiretime", 2, |it| Ok(Word::Ask(Question::ExpireTime(it.bytes(0))))),
+    Command::write("getex", -2, |it| parse_getex(it.args[0], &it.args[1..])),
+    Command::write("persist", 2, |it| {
+        let (expiry, when) = (Expiry::Never, When::Always);
+        Ok(Word::Change(Change::Expire { key: it.bytes(0), expiry, when }))
+    }),
+    Command::write("pexpire", -3, parse_expire),
+    Command::write("pexpireat", -3, parse_expire),
+    Command::read("pexpiretime", 2, |it| Ok(Word::Ask(Question::PExpireTime(it.bytes(0))))),
+    Command::write("psetex", 4, |it| parse_setex(it, Unit::MILLISECONDS)),
+    Command::read("pttl", 2, |it| Ok(Word::Change(Change::Ttl { key: it.bytes(0), in_ms: true }))),
+    Command::write("set", -3, |it| parse_set(it.args[0], it.args[1], &it.args[2..])),
+    Command::write("setex", 4, |it| parse_setex(it, Unit::SECONDS)),
+    Command::read("ttl", 2, |it| Ok(Word::Change(Change::Ttl { key: it.bytes(0), in_ms: false }))),
+];
 
 /// The unit and origin of a time argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +55,7 @@ impl Unit {
     /// Converts a time argument to an expiry, or returns `None` on overflow.
     fn expiry(self, time: i64) -> Option<Expiry> {
         let ms = if self.in_seconds { time.checked_mul(1_000)? } else { time };
-        let now_ms = now_ms();
+        let now_ms = unix_ms();
         let unix_ms = if self.since_1970 { ms } else { ms.checked_add(now_ms)? };
         let since_now = |ms: i64| u64::try_from(ms).unwrap_or(0);
         let ms = since_now(if self.since_1970 { ms.saturating_sub(now_ms) } else { ms });
@@ -71,14 +63,9 @@ impl Unit {
     }
 }
 
-/// Returns the time in milliseconds since the Unix epoch.
-fn now_ms() -> i64 {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    now.map_or(0, |now| i64::try_from(now.as_millis()).unwrap_or(i64::MAX))
-}
-
 /// Parses an expiry given in milliseconds from now.
-pub(crate) fn after(time: &[u8]) -> Result<Expiry, String> {
+#[cfg(feature = "doors")]
+pub(crate) fn parse_ttl_ms(time: &[u8]) -> Result<Expiry, String> {
     positive("pexpire", Unit::MILLISECONDS, time)
 }
 
@@ -88,12 +75,12 @@ fn invalid(name: &str) -> String {
 
 /// Parses a time argument that must be positive.
 fn positive(name: &str, unit: Unit, time: &[u8]) -> Result<Expiry, String> {
-    let time = Some(number(time)?).filter(|&time| time > 0);
+    let time = Some(parse_integer(time)?).filter(|&time| time > 0);
     time.and_then(|time| unit.expiry(time)).ok_or_else(|| invalid(name))
 }
 
 /// Parses `SET key value [NX|XX] [GET] [KEEPTTL|EX seconds|PX …|EXAT …|PXAT …]`.
-fn set(key: &[u8], value: &[u8], mut options: &[&[u8]]) -> Asked {
+fn parse_set(key: &[u8], value: &[u8], mut options: &[&[u8]]) -> Parsed {
     let (mut only_if, mut gives_old, mut keeps, mut time) = (None, false, false, None);
     while let [option, rest @ ..] = options {
         options = rest;
@@ -124,9 +111,10 @@ fn set(key: &[u8], value: &[u8], mut options: &[&[u8]]) -> Asked {
 }
 
 /// Parses `GETEX key [PERSIST|EX seconds|PX …|EXAT …|PXAT …]`.
-fn getex(key: &[u8], options: &[&[u8]]) -> Asked {
+fn parse_getex(key: &[u8], options: &[&[u8]]) -> Parsed {
     let name = options.first().map(|option| option.to_ascii_lowercase()).unwrap_or_default();
     let expiry = match (options, Unit::find(&name)) {
+        ([], _) => return Ok(Word::Get(key.to_vec())),
         ([_], None) if name == b"persist" => Expiry::Never,
         ([_, time], Some(unit)) => positive("getex", unit, time)?,
         _ => return Err(SYNTAX.to_owned()),
@@ -134,7 +122,9 @@ fn getex(key: &[u8], options: &[&[u8]]) -> Asked {
     Ok(Word::Change(Change::GetEx { key: key.to_vec(), expiry }))
 }
 
-fn expire(name: &str, key: &[u8], time: &[u8], options: &[&[u8]]) -> Asked {
+fn parse_expire(request: &Request<'_>) -> Parsed {
+    let (name, key, time, options) =
+        (request.command.name, request.args[0], request.args[1], &request.args[2..]);
     let has = |wanted: &str| options.iter().any(|it| it.eq_ignore_ascii_case(wanted.as_bytes()));
     let is_known = |option: &&&[u8]| {
         ["nx", "xx", "gt", "lt"].iter().any(|known| option.eq_ignore_ascii_case(known.as_bytes()))
@@ -159,6 +149,70 @@ fn expire(name: &str, key: &[u8], time: &[u8], options: &[&[u8]]) -> Asked {
         _ => When::Always,
     };
     let unit = Unit { in_seconds: !name.starts_with('p'), since_1970: name.ends_with("at") };
-    let expiry = unit.expiry(number(time)?).ok_or_else(|| invalid(name))?;
+    let expiry = unit.expiry(parse_integer(time)?).ok_or_else(|| invalid(name))?;
     Ok(Word::Change(Change::Expire { key: key.to_vec(), expiry, when }))
+}
+
+fn parse_setex(request: &Request<'_>, unit: Unit) -> Parsed {
+    let expiry = positive(request.command.name, unit, request.args[1])?;
+    let (key, value) = (request.bytes(0), request.bytes(2));
+    Ok(Word::Change(Change::Set { key, value, only_if: None, expiry, gives_old: false }))
+}
+
+impl Database {
+    pub(super) fn expire(&mut self, key: &[u8], expiry: Expiry, when: When) -> Word {
+        let before = self.deadlines.of(key);
+        let is_meant = self.value(key).is_some()
+            && is_then(when, before, self.deadlines.after(key, expiry))
+            && (before.is_some() || expiry != Expiry::Never);
+        if is_meant {
+            self.changed(key);
+            self.deadlines.change(key, expiry);
+        }
+        Word::Changed(u64::from(is_meant))
+    }
+
+    /// Executes [`Change::Extend`].
+    pub(super) fn extend(&mut self, change: &Change) -> Result<Word, Refusal> {
+        let Change::Extend { key, expected, ms, unix_ms, adds, only_volatile } = change else {
+            return Err(no_request());
+        };
+        let deadline = self.deadlines.of(key);
+        let is_meant = self.text(key)? == Some(expected) && (deadline.is_some() || !*only_volatile);
+        if is_meant {
+            let left = deadline.map_or(0, |it| it.due_ms.saturating_sub(self.deadlines.now_ms));
+            let more = if *adds { left } else { 0 };
+            let [ms, unix_ms] = [ms, unix_ms].map(|time| time.saturating_add(more));
+            self.changed(key);
+            self.deadlines.change(key, Expiry::After { ms, unix_ms });
+        }
+        Ok(Word::Changed(u64::from(is_meant)))
+    }
+
+    /// Returns a key's remaining time to live.
+    pub(super) fn left(&self, key: &[u8], in_ms: bool) -> i64 {
+        let Some(deadline) = self.deadlines.of(key) else { return self.without_deadline(key) };
+        let left_ms = deadline.due_ms - self.deadlines.now_ms;
+        let left = if in_ms { left_ms } else { left_ms.saturating_add(500) / 1_000 };
+        i64::try_from(left).unwrap_or(i64::MAX)
+    }
+}
+
+/// Returns whether changing a deadline from `before` to `after` satisfies `when`. Deadlines are
+/// compared on the group's clock, but equal Unix timestamps count as equal regardless of command
+/// latency.
+fn is_then(when: When, before: Option<Deadline>, after: Option<Deadline>) -> bool {
+    let is_same = |a: Deadline, b: Deadline| a.unix_ms == b.unix_ms;
+    let is_sooner = |a: Option<Deadline>, b: Option<Deadline>| match (a, b) {
+        (Some(a), Some(b)) => a.due_ms < b.due_ms && !is_same(a, b),
+        (a, b) => a.is_some() && b.is_none(),
+    };
+    match when {
+        When::Always => true,
+        When::IsPersistent => before.is_none(),
+        When::IsVolatile => before.is_some(),
+        When::IsLater => is_sooner(before, after),
+        When::IsSooner => is_sooner(after, before),
+        When::IsVolatileAndSooner => before.is_some() && is_sooner(after, before),
+    }
 }

@@ -1,0 +1,131 @@
+//! A map by client name that evicts the least recently active client.
+
+use alloc::collections::btree_map::Entry;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+
+use squall_node::hash_text;
+use squall_raft::Index;
+
+use crate::sessions::SESSIONS_MAX;
+
+/// Entries are found by the hash of the name. If two names collide, one evicts the other.
+///
+/// - `by_age` has one item for each entry, at its `listed` index.
+/// - An entry's `listed` is at most its `active`. It is brought up to date only when the entry is
+///   about to be evicted, so that a command need not reorder anything.
+#[derive(Clone, Debug)]
+pub(crate) struct Recent<T> {
+    clients: BTreeMap<u64, Client<T>>,
+    by_age: BTreeSet<(Index, u64)>,
+}
+
+#[derive(Clone, Debug)]
+struct Client<T> {
+    name: String,
+    /// The index of the client's last command.
+    active: Index,
+    listed: Index,
+    value: T,
+}
+
+impl<T> Recent<T> {
+    pub(crate) const fn new() -> Self {
+        Self { clients: BTreeMap::new(), by_age: BTreeSet::new() }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.clients.len()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.clients.is_empty()
+    }
+
+    /// Iterates over the clients' names, the indexes of their last commands, and their values.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, Index, &T)> {
+        self.clients.values().map(|client| (&*client.name, client.active, &client.value))
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<&T> {
+        self.find(name).map(|client| &client.value)
+    }
+
+    pub(crate) fn get_by_hash(&self, hash: u64) -> Option<&T> {
+        self.clients.get(&hash).map(|client| &client.value)
+    }
+
+    fn find(&self, name: &str) -> Option<&Client<T>> {
+        if self.is_empty() {
+            return None;
+        }
+        self.clients.get(&hash_text(name)).filter(|client| client.name == name)
+    }
+
+    /// Copies a client's entry from `other`, unless it already has one here.
+    pub(crate) fn borrow_from(&mut self, other: &Self, name: &str)
+    where
+        T: Clone,
+    {
+        if let (None, Some(client)) = (self.find(name), other.find(name)) {
+            self.put(name, client.active, client.value.clone());
+        }
+    }
+
+    pub(crate) fn take(&mut self, name: &str) -> Option<T> {
+        let hash = hash_text(name);
+        self.find(name)?;
+        let client = self.clients.remove(&hash)?;
+        self.by_age.remove(&(client.listed, hash));
+        Some(client.value)
+    }
+
+    pub(crate) fn put(&mut self, name: &str, active: Index, value: T) {
+        let hash = hash_text(name);
+        match self.clients.entry(hash) {
+            Entry::Occupied(entry) => {
+                let client = entry.into_mut();
+                (client.active, client.value) = (active, value);
+                if client.name != name {
+                    client.name = name.into();
+                }
+            }
+            Entry::Vacant(entry) => {
+                entry.insert(Client { name: name.into(), active, listed: active, value });
+                self.by_age.insert((active, hash));
+                self.evict();
+            }
+        }
+    }
+
+    fn evict(&mut self) {
+        while self.clients.len() > SESSIONS_MAX {
+            let (_, hash) = self.by_age.pop_first().expect("every client is listed");
+            let client = self.clients.get_mut(&hash).expect("only existing clients are listed");
+            if client.listed == client.active {
+                self.clients.remove(&hash);
+            } else {
+                client.listed = client.active;
+                self.by_age.insert((client.listed, hash));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::ToString;
+
+    use super::*;
+
+    #[test]
+    fn evicts_the_least_recently_active_client() {
+        let mut recent = Recent::new();
+        let count = SESSIONS_MAX as u64;
+        (0..count).for_each(|n| recent.put(&n.to_string(), Index(n), n));
+        recent.put("0", Index(count), 0);
+        recent.put("new", Index(count + 1), count);
+        assert_eq!(recent.len(), SESSIONS_MAX);
+        assert_eq!(["0", "1", "2"].map(|name| recent.get(name).copied()), [Some(0), None, Some(2)]);
+    }
+}

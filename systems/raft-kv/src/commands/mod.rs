@@ -1,0 +1,195 @@
+//! The table of commands on keys. Each entry is declared beside its implementation.
+//!
+//! A command is either *typed*, if [`Word`](crate::message::Word) has a variant for it, or a *call*, which is logged as
+//! its name and arguments. Commands about the connection, such as `PING`, are not in the table.
+
+mod keys;
+mod request;
+
+use std::sync::LazyLock;
+
+use squall_node::{Refusal, hash_bytes};
+
+pub(crate) use self::keys::Keys;
+pub use self::keys::keys_of;
+pub(crate) use self::request::{
+    Context, Parsed, Request, SYNTAX, parse_integer, unix_ms, with_seed, with_seed_and_protocol,
+    with_time, wrong_arity,
+};
+use crate::store::{self, Database, Store};
+use crate::words::Reply;
+
+/// The arguments of a call, excluding its name.
+pub(crate) type Args<'a> = &'a [Vec<u8>];
+
+type Parser = fn(&Request<'_>) -> Parsed;
+type Query = fn(&Database, &str, Args<'_>) -> Result<Reply, Refusal>;
+type Update<T> = fn(&mut T, &str, Args<'_>) -> Result<Reply, Refusal>;
+type Blocks = fn(&str, Args<'_>) -> Result<Option<Blocking>, Refusal>;
+
+/// The condition that a blocking command waits for.
+#[derive(Clone, Debug)]
+pub(crate) struct Blocking {
+    pub(crate) topics: Vec<u64>,
+    pub(crate) timeout_ms: u64,
+}
+
+/// How the state machine executes a call.
+#[derive(Clone, Copy)]
+pub(crate) enum Handler {
+    /// The command is never logged as a call.
+    None,
+    Query(Query),
+    Update(Update<Database>),
+    /// The command is not confined to the selected database.
+    Global(Update<Store>),
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Command {
+    /// The name in lowercase. Clients cannot send those that start with `sq.`.
+    pub(crate) name: &'static str,
+    /// The number of words including the name, or the negated minimum, as in Redis.
+    pub(crate) arity: i64,
+    pub(crate) parse: Parser,
+    pub(crate) handler: Handler,
+    pub(crate) keys: Keys,
+    /// Whether clients see it as a write. Reads that need the time are logged too.
+    pub(crate) is_write: bool,
+    /// Whether a call adds no data, and is therefore accepted when memory or disks are full.
+    pub(crate) frees_space: bool,
+    /// Whether a call stores a result that can be as large as its source keys.
+    pub(crate) copies: bool,
+    pub(crate) blocks: Option<Blocks>,
+    /// The [feature level](squall_node::FEATURE_LEVEL) that members need for a call.
+    pub(crate) level: u32,
+    /// How cluster clients route the command and combine its replies.
+    pub(crate) tips: &'static [&'static str],
+}
+
+impl Command {
+    /// Declares a typed read of one key.
+    pub(crate) const fn read(name: &'static str, arity: i64, parse: Parser) -> Self {
+        Self {
+            name,
+            arity,
+            parse,
+            handler: Handler::None,
+            keys: Keys::ONE,
+            is_write: false,
+            frees_space: false,
+            copies: false,
+            blocks: None,
+            level: 0,
+            tips: &[],
+        }
+    }
+
+    /// Declares a typed write to one key.
+    pub(crate) const fn write(name: &'static str, arity: i64, parse: Parser) -> Self {
+        Self { is_write: true, ..Self::read(name, arity, parse) }
+    }
+
+    /// Declares a call that reads one key.
+    pub(crate) const fn query(name: &'static str, arity: i64, query: Query) -> Self {
+        Self {
+            handler: Handler::Query(query),
+            ..Self::read(name, arity, |request| Ok(request.call([])))
+        }
+    }
+
+    /// Declares a call that modifies one key.
+    pub(crate) const fn update(name: &'static str, arity: i64, update: Update<Database>) -> Self {
+        Self {
+            handler: Handler::Update(update),
+            ..Self::write(name, arity, |request| Ok(request.call([])))
+        }
+    }
+
+    /// Declares a call without keys that is applied to the whole store.
+    pub(crate) const fn global(name: &'static str, arity: i64, update: Update<Store>) -> Self {
+        let command = Self::write(name, arity, |request| Ok(request.call([])));
+        Self { handler: Handler::Global(update), keys: Keys::NONE, ..command }
+    }
+
+    pub(crate) const fn parsed_by(self, parse: Parser) -> Self {
+        Self { parse, ..self }
+    }
+
+    pub(crate) const fn keys(self, keys: Keys) -> Self {
+        Self { keys, ..self }
+    }
+
+    /// Adds the keys that follow their count, which is the word at `position`.
+    pub(crate) const fn counted_keys(self, position: usize) -> Self {
+        self.keys(self.keys.and_counted(position))
+    }
+
+    pub(crate) const fn readonly(self) -> Self {
+        Self { is_write: false, frees_space: true, ..self }
+    }
+
+    pub(crate) const fn frees_space(self) -> Self {
+        Self { frees_space: true, ..self }
+    }
+
+    pub(crate) const fn copies(self) -> Self {
+        Self { copies: true, ..self }
+    }
+
+    pub(crate) const fn blocks(self, blocks: Blocks) -> Self {
+        Self { blocks: Some(blocks), ..self }
+    }
+
+    pub(crate) const fn level(self, level: u32) -> Self {
+        Self { level, ..self }
+    }
+
+    pub(crate) const fn tips(self, tips: &'static [&'static str]) -> Self {
+        Self { tips, ..self }
+    }
+
+    pub(crate) fn is_internal(&self) -> bool {
+        self.name.starts_with("sq.")
+    }
+
+    /// Returns whether the command can have this many arguments.
+    pub(crate) fn accepts(&self, count: usize) -> bool {
+        let words = i64::try_from(count + 1).unwrap_or(i64::MAX);
+        words == self.arity || self.arity < 0 && words >= -self.arity
+    }
+
+    /// Translates a client's arguments to a request for the node.
+    pub(crate) fn translate(&'static self, args: &[&[u8]], context: Context) -> Parsed {
+        if self.accepts(args.len()) {
+            (self.parse)(&Request { command: self, args, context })
+        } else {
+            Err(wrong_arity(self.name))
+        }
+    }
+}
+
+pub(crate) fn all() -> impl Iterator<Item = &'static Command> {
+    let tables = store::command_tables();
+    #[cfg(feature = "doors")]
+    let tables = tables.chain([crate::redis::SCRIPT_COMMANDS]);
+    tables.flatten()
+}
+
+/// Looks up a command by its name in lowercase.
+pub(crate) fn find(name: &[u8]) -> Option<&'static Command> {
+    static BY_HASH: LazyLock<Vec<(u64, &Command)>> = LazyLock::new(|| {
+        let mut index: Vec<_> = all().map(|it| (hash_bytes(it.name.as_bytes()), it)).collect();
+        index.sort_unstable_by_key(|(hash, _)| *hash);
+        assert!(index.is_sorted_by(|a, b| a.0 < b.0), "each command has one entry");
+        index
+    });
+    let position = BY_HASH.binary_search_by_key(&hash_bytes(name), |(hash, _)| *hash).ok()?;
+    Some(BY_HASH[position].1).filter(|command| command.name.as_bytes() == name)
+}
+
+/// Splits a call into its command and its arguments.
+pub(crate) fn split_call(words: &[Vec<u8>]) -> Option<(&'static Command, Args<'_>)> {
+    let (name, args) = words.split_first()?;
+    Some((find(name).or_else(|| find(&name.to_ascii_lowercase()))?, args))
+}

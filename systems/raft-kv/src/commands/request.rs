@@ -1,0 +1,86 @@
+//! A command as a client sends it, and helpers for translating it to a request for the node.
+//!
+//! The state machine has neither a wall clock nor randomness, so the member that receives a command
+//! appends them to its arguments.
+
+use std::hash::{BuildHasher, Hasher, RandomState};
+use std::time::SystemTime;
+
+use super::{Command, Handler};
+use crate::message::Word;
+use crate::store::integer;
+use crate::words::{Change, Question};
+
+pub(crate) const SYNTAX: &str = "ERR syntax error";
+
+/// A request for the node, or the error to send to the client.
+pub(crate) type Parsed = Result<Word, String>;
+
+/// The properties of a connection that some requests depend on.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Context {
+    pub(crate) is_third: bool,
+    pub(crate) is_in_cluster: bool,
+    pub(crate) database: u8,
+}
+
+/// A command whose number of arguments has been checked.
+pub(crate) struct Request<'r> {
+    pub(crate) command: &'static Command,
+    pub(crate) args: &'r [&'r [u8]],
+    pub(crate) context: Context,
+}
+
+impl Request<'_> {
+    pub(crate) fn bytes(&self, index: usize) -> Vec<u8> {
+        self.args[index].to_vec()
+    }
+
+    pub(crate) fn integer(&self, index: usize) -> Result<i64, String> {
+        parse_integer(self.args[index])
+    }
+
+    pub(crate) fn all(&self) -> Vec<Vec<u8>> {
+        self.args.iter().map(|arg| arg.to_vec()).collect()
+    }
+
+    /// Returns the request as a call, with `appended` after the client's arguments.
+    pub(crate) fn call<const N: usize>(&self, appended: [String; N]) -> Word {
+        let args = self.args.iter().map(|arg| arg.to_vec()).chain(appended.map(String::into_bytes));
+        let words = std::iter::once(self.command.name.into()).chain(args).collect();
+        match self.command.handler {
+            Handler::Query(_) => Word::Ask(Question::Call(words)),
+            _ => Word::Change(Change::Call(words)),
+        }
+    }
+}
+
+pub(crate) fn with_seed(request: &Request<'_>) -> Parsed {
+    Ok(request.call([seed()]))
+}
+
+pub(crate) fn with_seed_and_protocol(request: &Request<'_>) -> Parsed {
+    Ok(request.call([seed(), if request.context.is_third { "3" } else { "2" }.to_owned()]))
+}
+
+pub(crate) fn with_time(request: &Request<'_>) -> Parsed {
+    Ok(request.call([unix_ms().to_string()]))
+}
+
+fn seed() -> String {
+    RandomState::new().build_hasher().finish().cast_signed().to_string()
+}
+
+/// Returns the time in milliseconds since the Unix epoch.
+pub(crate) fn unix_ms() -> i64 {
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
+    now.map_or(0, |now| i64::try_from(now.as_millis()).unwrap_or(i64::MAX))
+}
+
+pub(crate) fn parse_integer(text: &[u8]) -> Result<i64, String> {
+    integer(text).ok_or_else(|| "ERR value is not an integer or out of range".to_owned())
+}
+
+pub(crate) fn wrong_arity(name: &str) -> String {
+    format!("ERR wrong number of arguments for '{name}' command")
+}

@@ -1,0 +1,279 @@
+//! The protocol adapters, which connect a member's event loop to its Redis connections.
+
+use std::fmt;
+use std::sync::Arc;
+
+use squall_node::{Field, Outgoing, Refusal, View, code};
+use squall_replica::Message;
+use squall_tcp::{Door, Step, Takes};
+use squall_wire::resp::{Reply, write_reply};
+
+use super::pipeline::Followup;
+use super::{Dialect, replies, subscribers};
+use crate::message::Word;
+use crate::words::{Question, Reply as Told};
+
+/// The protocol adapter for Redis clients.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Redis;
+
+/// The Redis adapter with password authentication.
+#[derive(Clone)]
+pub struct Guarded {
+    /// The password check.
+    pub knows: Arc<Knows>,
+}
+
+/// A function that returns whether a password is valid.
+pub type Knows = dyn Fn(&[u8]) -> bool + Send + Sync;
+
+impl fmt::Debug for Guarded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Guarded").finish_non_exhaustive()
+    }
+}
+
+impl Door for Guarded {
+    type Message = Message<Word>;
+    type Client = Dialect;
+
+    fn decode(&self, client: &mut Dialect, bytes: &[u8]) -> Step<Message<Word>> {
+        client.decode(bytes, Some(&*self.knows))
+    }
+
+    fn encode(&self, client: &Dialect, answer: Result<Message<Word>, Refusal>, out: &mut Vec<u8>) {
+        Redis.encode(client, answer, out);
+    }
+
+    fn is_direct(&self, request: &Message<Word>) -> bool {
+        Redis.is_direct(request)
+    }
+
+    fn is_slow(&self, request: &Message<Word>) -> bool {
+        Redis.is_slow(request)
+    }
+
+    fn transcode(
+        &self,
+        client: &mut Dialect,
+        number: u64,
+        response: &Outgoing,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        Redis.transcode(client, number, response, out)
+    }
+
+    fn asked(&self, client: &mut Dialect, number: u64) {
+        Redis.asked(client, number);
+    }
+
+    fn answer(
+        &self,
+        client: &mut Dialect,
+        number: u64,
+        answer: Result<Message<Word>, Refusal>,
+        out: &mut Vec<u8>,
+    ) -> Option<Message<Word>> {
+        Redis.answer(client, number, answer, out)
+    }
+
+    fn takes(&self, client: &Dialect) -> Takes {
+        Redis.takes(client)
+    }
+
+    fn announce(&self, client: &Dialect, news: &Message<Word>, out: &mut Vec<u8>) {
+        Redis.announce(client, news, out);
+    }
+
+    fn shared_version(&self) -> u64 {
+        Redis.shared_version()
+    }
+
+    fn share(&self, out: &mut Vec<u8>) {
+        Redis.share(out);
+    }
+
+    fn hear_shared(&self, member: usize, data: &[u8]) {
+        Redis.hear_shared(member, data);
+    }
+
+    fn full(&self) -> Vec<u8> {
+        Redis.full()
+    }
+
+    fn overflow(&self) -> Vec<u8> {
+        Redis.overflow()
+    }
+
+    fn serves_half_closed(&self) -> bool {
+        Redis.serves_half_closed()
+    }
+
+    fn summary(&self, node: &View) -> Option<String> {
+        Redis.summary(node)
+    }
+
+    fn show(&self, client: &Dialect, node: &View, out: &mut Vec<u8>) {
+        Redis.show(client, node, out);
+    }
+}
+
+impl Door for Redis {
+    type Message = Message<Word>;
+    type Client = Dialect;
+
+    fn decode(&self, client: &mut Dialect, bytes: &[u8]) -> Step<Message<Word>> {
+        client.decode(bytes, None)
+    }
+
+    fn encode(&self, client: &Dialect, answer: Result<Message<Word>, Refusal>, out: &mut Vec<u8>) {
+        match answer {
+            Ok(Message::Client(word)) => replies::write(out, &word, client.is_third),
+            Ok(_) => {
+                let text = "ERR unexpected response from the node";
+                write_reply(out, Reply::Error(text), client.is_third);
+            }
+            // The blocking command timed out.
+            Err(refusal) if refusal.code == code::NOT_YET => {
+                replies::write(out, &Word::Reply(Told::NoList), client.is_third);
+            }
+            Err(refusal) => {
+                write_reply(out, Reply::Error(&replies::refused(&refusal)), client.is_third);
+            }
+        }
+    }
+
+    fn is_direct(&self, request: &Message<Word>) -> bool {
+        matches!(request, Message::Client(word) if word.is_plain())
+    }
+
+    fn is_slow(&self, request: &Message<Word>) -> bool {
+        matches!(request, Message::Client(word) if word.is_slow_read())
+    }
+
+    fn transcode(
+        &self,
+        client: &mut Dialect,
+        number: u64,
+        response: &Outgoing,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        let is_done =
+            !client.pipeline.has_followups() && replies::transcode(out, response, client.is_third);
+        if is_done {
+            client.transaction.answered(number, None);
+            client.pipeline.answered(number);
+        }
+        is_done
+    }
+
+    fn asked(&self, client: &mut Dialect, number: u64) {
+        client.transaction.asked(number);
+        client.pipeline.asked(number);
+    }
+
+    fn answer(
+        &self,
+        client: &mut Dialect,
+        number: u64,
+        answer: Result<Message<Word>, Refusal>,
+        out: &mut Vec<u8>,
+    ) -> Option<Message<Word>> {
+        let since = match &answer {
+            Ok(Message::Client(Word::Watched(since))) => Some(*since),
+            _ => None,
+        };
+        let selected = client.transaction.answered(number, since);
+        if let (Some(number), Ok(Message::Client(Word::Results(Some(_))))) = (selected, &answer) {
+            client.database = number;
+        }
+        match (client.pipeline.answered(number), answer) {
+            (Some(Followup::Fallback(read)), Err(refusal))
+                if refusal.code == code::TEMPORARILY_UNAVAILABLE =>
+            {
+                return Some(Message::Anyway(read));
+            }
+            (Some(Followup::Merge(local)), Ok(Message::Client(Word::Results(Some(results))))) => {
+                replies::write_results(out, &results, &local, client.is_third);
+            }
+            (Some(Followup::Resolve), Ok(Message::Client(Word::Reply(Told::Page(_, words))))) => {
+                client.transaction.wait();
+                return Some(Message::Client(
+                    Word::Ask(Question::Call(words)).in_database(client.database),
+                ));
+            }
+            (_, answer) => self.encode(client, answer, out),
+        }
+        None
+    }
+
+    fn takes(&self, client: &Dialect) -> Takes {
+        let waits = client.transaction.waits() || client.pipeline.is_draining();
+        if waits { Takes::Later } else { Takes::Next }
+    }
+
+    fn overflow(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        let text = "ERR the pipeline is too long: the remaining commands were not executed";
+        write_reply(&mut out, Reply::Error(text), false);
+        out
+    }
+
+    fn serves_half_closed(&self) -> bool {
+        true
+    }
+
+    fn announce(&self, client: &Dialect, news: &Message<Word>, out: &mut Vec<u8>) {
+        if let Message::Client(Word::Values(messages)) = news {
+            client.subscriptions.tell(messages, client.is_third, out);
+        }
+    }
+
+    fn shared_version(&self) -> u64 {
+        subscribers::version()
+    }
+
+    fn share(&self, out: &mut Vec<u8>) {
+        subscribers::encode(out);
+    }
+
+    fn hear_shared(&self, member: usize, data: &[u8]) {
+        subscribers::hear(member, data);
+    }
+
+    fn full(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        write_reply(&mut out, Reply::Error("ERR max number of clients reached"), false);
+        out
+    }
+
+    fn summary(&self, node: &View) -> Option<String> {
+        squall_replica::summary(node)
+    }
+
+    fn show(&self, client: &Dialect, node: &View, out: &mut Vec<u8>) {
+        let mut text =
+            format!("# Server\r\nredis_version:7.0.15\r\nredis_mode:{}\r\n", client.mode());
+        text.push_str(concat!("squall_version:", env!("CARGO_PKG_VERSION"), "\r\n"));
+        // Every member accepts writes, so each reports itself as a primary.
+        text.push_str("# Replication\r\nrole:master\r\nconnected_slaves:0\r\n");
+        text.push_str("# Memory\r\nmaxmemory_policy:noeviction\r\n");
+        text.push_str("# Persistence\r\nloading:0\r\n# Cluster\r\n");
+        text.push_str(&format!("cluster_enabled:{}\r\n", u8::from(client.is_in_cluster)));
+        if client.is_in_cluster {
+            return write_reply(out, Reply::Bulk(text.as_bytes()), client.is_third);
+        }
+        text.push_str("# Raft\r\n");
+        for (name, field) in &node.fields {
+            let value = match field {
+                Field::Int(n) => n.to_string(),
+                Field::Count(n) => n.to_string(),
+                Field::Text(text) => text.clone(),
+                Field::Flag(flag) => flag.to_string(),
+                Field::Gone => continue,
+            };
+            text.push_str(&format!("raft_{name}:{value}\r\n"));
+        }
+        write_reply(out, Reply::Bulk(text.as_bytes()), client.is_third);
+    }
+}

@@ -1,0 +1,187 @@
+//! `XCLAIM` and `XAUTOCLAIM`, by which a consumer takes over the pending entries of another.
+
+use squall_node::Refusal;
+
+use super::id::Id;
+use super::storage::{Group, Pending, entry_reply, pending_prefix, row_id};
+use super::{LEVEL, is_option, no_key_or_group, quoted, split_time};
+use crate::commands::{Args, Command, with_time};
+use crate::store::collections::{Head, SYNTAX, check_size};
+use crate::store::{Database, integer, no_request, refused};
+use crate::words::Reply;
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command::update("xautoclaim", -6, Database::xautoclaim).frees_space().level(LEVEL),
+    Command::update("xclaim", -6, Database::xclaim).parsed_by(with_time).frees_space().level(LEVEL),
+];
+
+/// `XAUTOCLAIM` examines at most this many pending entries for each that it may return.
+const ATTEMPTS_PER_ENTRY: usize = 10;
+const DEFAULT_COUNT: usize = 100;
+
+/// The terms on which a consumer claims entries.
+struct Claim<'a> {
+    key: &'a [u8],
+    group: &'a [u8],
+    consumer: &'a [u8],
+    min_idle_ms: i64,
+    /// The idle time and the number of deliveries that a claimed entry is given.
+    idle_ms: i64,
+    deliveries: Option<u64>,
+    /// Whether entries that are not pending are claimed too.
+    is_forced: bool,
+    only_ids: bool,
+    last_delivered: Id,
+}
+
+fn parse_number(text: &[u8], what: &str, command: &str) -> Result<i64, Refusal> {
+    integer(text).ok_or_else(|| refused(&format!("Invalid {what} argument for {command}")))
+}
+
+impl<'a> Claim<'a> {
+    /// Parses `key group consumer min-idle-time`.
+    fn parse(args: Args<'a>, command: &str) -> Result<(Self, Args<'a>), Refusal> {
+        let [key, group, consumer, min_idle, rest @ ..] = args else { return Err(no_request()) };
+        let min_idle_ms = parse_number(min_idle, "min-idle-time", command)?;
+        let claim = Self {
+            key,
+            group,
+            consumer,
+            min_idle_ms,
+            idle_ms: 0,
+            deliveries: None,
+            is_forced: false,
+            only_ids: false,
+            last_delivered: Id::ZERO,
+        };
+        Ok((claim, rest))
+    }
+
+    fn parse_options(&mut self, mut args: Args<'_>, unix_ms: i64) -> Result<(), Refusal> {
+        while let [name, rest @ ..] = args {
+            let number = |what: &str| parse_number(&rest[0], what, "XCLAIM");
+            args = rest.get(1..).unwrap_or_default();
+            match &name.to_ascii_lowercase()[..] {
+                b"force" => (self.is_forced, args) = (true, rest),
+                b"justid" => (self.only_ids, args) = (true, rest),
+                b"idle" if !rest.is_empty() => self.idle_ms = number("IDLE option")?,
+                b"time" if !rest.is_empty() => {
+                    self.idle_ms = unix_ms.saturating_sub(number("TIME option")?);
+                }
+                b"retrycount" if !rest.is_empty() => {
+                    self.deliveries = u64::try_from(number("RETRYCOUNT option")?).ok();
+                }
+                b"lastid" if !rest.is_empty() => self.last_delivered = Id::parse(&rest[0])?,
+                _ => return Err(refused(&format!("Unrecognized XCLAIM option {}", quoted(name)))),
+            }
+        }
+        // As in Redis, a delivery in the future or before 1970 counts as one now.
+        if !(0..=unix_ms).contains(&self.idle_ms) {
+            self.idle_ms = 0;
+        }
+        Ok(())
+    }
+}
+
+impl Database {
+    pub(super) fn stream_group(&self, key: &[u8], name: &[u8]) -> Result<(Head, Group), Refusal> {
+        let found = self
+            .stream(key)?
+            .and_then(|it| Some((it.head, self.collections.group(it.head, name)?)));
+        found.ok_or_else(|| no_key_or_group(key, name, ""))
+    }
+
+    fn xclaim(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
+        let (args @ [key, name, ..], unix_ms) = split_time(args)? else { return Err(no_request()) };
+        let (head, group) = self.stream_group(key, name)?;
+        let (mut claim, rest) = Claim::parse(args, "XCLAIM")?;
+        let ids: Vec<Id> = rest.iter().map_while(|id| Id::parse(id).ok()).collect();
+        claim.parse_options(&rest[ids.len()..], unix_ms)?;
+        self.check_claim_size(head, &claim, &ids)?;
+        let last_delivered = group.last_delivered.max(claim.last_delivered);
+        self.collections.put_group(head, name, Group { last_delivered, ..group });
+        Ok(Reply::List(ids.into_iter().filter_map(|id| self.claim(head, &claim, id)).collect()))
+    }
+
+    fn xautoclaim(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
+        let (mut claim, [start, options @ ..]) = Claim::parse(args, "XAUTOCLAIM")? else {
+            return Err(no_request());
+        };
+        let (start, mut options, mut count) = (Id::parse_start(start)?, options, DEFAULT_COUNT);
+        while !options.is_empty() {
+            options = match options {
+                [name, value, rest @ ..] if is_option(name, "count") => {
+                    let valid = integer(value)
+                        .filter(|it| (1..=i64::MAX / 16).contains(it))
+                        .and_then(|it| usize::try_from(it).ok());
+                    count = valid.ok_or_else(|| refused("COUNT must be > 0"))?;
+                    rest
+                }
+                [name, rest @ ..] if is_option(name, "justid") => {
+                    claim.only_ids = true;
+                    rest
+                }
+                _ => return Err(refused(SYNTAX)),
+            };
+        }
+        let (head, _) = self.stream_group(claim.key, claim.group)?;
+        let mut pending = self
+            .collections
+            .id_range(head, &pending_prefix(claim.group, None), start, Id::MAX)
+            .map(row_id);
+        let is_deleted = |id: &Id| self.collections.entry(head, *id).is_none();
+        let attempts = pending.by_ref().take(count.saturating_mul(ATTEMPTS_PER_ENTRY));
+        let found =
+            attempts.filter(|id| is_deleted(id) || self.claimable(head, &claim, *id).is_some());
+        let (deleted, claimed): (Vec<_>, Vec<_>) = found.take(count).partition(is_deleted);
+        let cursor = pending.next().unwrap_or(Id::ZERO);
+        self.check_claim_size(head, &claim, &claimed)?;
+        for &id in &deleted {
+            self.collections.remove_pending(head, claim.group, id);
+        }
+        let claimed = claimed.into_iter().filter_map(|id| self.claim(head, &claim, id)).collect();
+        Ok(Reply::List(vec![
+            cursor.reply(),
+            Reply::List(claimed),
+            Reply::List(deleted.into_iter().map(Id::reply).collect()),
+        ]))
+    }
+
+    fn check_claim_size(&self, head: Head, claim: &Claim<'_>, ids: &[Id]) -> Result<(), Refusal> {
+        check_size(
+            ids.iter()
+                .filter(|_| !claim.only_ids)
+                .filter_map(|id| self.collections.entry(head, *id)),
+        )
+    }
+
+    /// Returns the number of deliveries so far, if an entry may be claimed.
+    fn claimable(&self, head: Head, claim: &Claim<'_>, id: Id) -> Option<u64> {
+        match self.collections.pending(head, claim.group, id) {
+            Some(pending) => (self.now_ms() - pending.delivered_ms >= claim.min_idle_ms)
+                .then_some(pending.deliveries),
+            None => claim.is_forced.then_some(1),
+        }
+    }
+
+    /// Claims an entry if the terms allow it. One that was deleted stops being pending instead.
+    fn claim(&mut self, head: Head, claim: &Claim<'_>, id: Id) -> Option<Reply> {
+        let Some(value) = self.collections.entry(head, id) else {
+            self.collections.remove_pending(head, claim.group, id);
+            return None;
+        };
+        let deliveries =
+            self.claimable(head, claim, id)?.saturating_add(u64::from(!claim.only_ids));
+        let reply = if claim.only_ids { id.reply() } else { entry_reply(id, value) };
+        let (delivered_ms, deliveries) =
+            (self.now_ms() - claim.idle_ms, claim.deliveries.unwrap_or(deliveries));
+        self.see_consumer(claim.key, head, claim.group, claim.consumer);
+        self.collections.put_pending(
+            head,
+            claim.group,
+            id,
+            &Pending { consumer: claim.consumer.into(), delivered_ms, deliveries },
+        );
+        Some(reply)
+    }
+}

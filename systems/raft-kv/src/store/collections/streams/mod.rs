@@ -1,0 +1,94 @@
+//! Streams: append-only logs of entries, which consumer groups share out and acknowledge.
+//!
+//! Idle times are measured on the group clock, so commands that report them are logged like writes.
+
+mod claims;
+mod entries;
+mod groups;
+mod id;
+mod info;
+mod read;
+mod storage;
+mod trim;
+
+use squall_node::Refusal;
+
+#[cfg(feature = "doors")]
+pub(crate) use self::read::resolve_request;
+use super::{Args, integer};
+use crate::commands::{Command, Request, wrong_arity};
+use crate::store::{no_request, refused};
+use crate::words::Reply;
+
+pub(super) const COMMAND_TABLES: [&[Command]; 6] = [
+    entries::COMMANDS,
+    trim::COMMANDS,
+    read::COMMANDS,
+    groups::COMMANDS,
+    claims::COMMANDS,
+    info::COMMANDS,
+];
+
+/// The feature level of all stream commands.
+const LEVEL: u32 = 3;
+
+fn is_option(word: &[u8], option: &str) -> bool {
+    word.eq_ignore_ascii_case(option.as_bytes())
+}
+
+fn count_reply(count: u64) -> Reply {
+    Reply::Number(count.cast_signed())
+}
+
+/// Parses a `COUNT`. A negative one is 0.
+fn parse_count(text: &[u8]) -> Result<usize, Refusal> {
+    Ok(usize::try_from(integer(text)?).unwrap_or(0))
+}
+
+/// Splits off the Unix time that the receiving member has appended.
+fn split_time(args: Args<'_>) -> Result<(Args<'_>, i64), Refusal> {
+    let (time, args) = args.split_last().ok_or_else(no_request)?;
+    Ok((args, integer(time)?))
+}
+
+/// Returns a client's text for an error message.
+fn quoted(text: &[u8]) -> String {
+    format!("'{}'", String::from_utf8_lossy(&text[..text.len().min(128)]))
+}
+
+fn no_key_or_group(key: &[u8], group: &[u8], context: &str) -> Refusal {
+    refused(&format!(
+        "NOGROUP No such key {} or consumer group {}{context}",
+        quoted(key),
+        quoted(group)
+    ))
+}
+
+fn no_group(key: &[u8], group: &[u8]) -> Refusal {
+    refused(&format!(
+        "NOGROUP No such consumer group {} for key name {}",
+        quoted(group),
+        quoted(key)
+    ))
+}
+
+fn bad_subcommand(command: &str, subcommand: &[u8]) -> Refusal {
+    refused(&format!(
+        "unknown subcommand or wrong number of arguments for {}. Try {command} HELP.",
+        quoted(subcommand)
+    ))
+}
+
+/// Checks a subcommand and its number of words against `known`, which holds each one's arity.
+fn check_subcommand(request: &Request<'_>, known: &[(&str, i64)]) -> Result<(), String> {
+    let (command, given) = (request.command, request.args[0]);
+    let Some(&(name, arity)) = known.iter().find(|(name, _)| is_option(given, name)) else {
+        return Err(format!(
+            "ERR unknown subcommand {}. Try {} HELP.",
+            quoted(given),
+            command.name.to_uppercase()
+        ));
+    };
+    let is_valid = Command { arity, ..*command }.accepts(request.args.len());
+    if is_valid { Ok(()) } else { Err(wrong_arity(&format!("{}|{name}", command.name))) }
+}

@@ -1,0 +1,359 @@
+//! `XREAD` and `XREADGROUP`, which can wait for new entries.
+
+use std::ops::Range;
+
+use squall_node::{Refusal, hash_bytes, mix};
+use squall_replica::not_yet;
+
+use super::id::Id;
+use super::storage::{ENTRIES, GROUPS, Pending, Stream, entry_reply, row_id};
+use super::{LEVEL, is_option, no_key_or_group, parse_count};
+use crate::commands::{Args, Blocking, Command, Keys};
+use crate::store::collections::{SYNTAX, topic};
+use crate::store::questions::ANSWER_BYTES_MAX;
+use crate::store::{Database, Store, ValueType, integer, refused};
+use crate::words::Reply;
+use crate::words::added::PAIRS;
+
+/// Takes the arguments of `XREAD`, and returns that call with each `$` replaced by an ID.
+const RESOLVE: &str = "sq.resolve";
+
+const STREAM_KEYS: Keys = Keys::found_by(key_range);
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command::query("xread", -4, Database::xread)
+        .keys(STREAM_KEYS)
+        .blocks(blocking_read)
+        .level(LEVEL),
+    Command::update("xreadgroup", -7, Database::xreadgroup)
+        .keys(STREAM_KEYS)
+        .blocks(blocking_read)
+        .frees_space()
+        .level(LEVEL),
+    Command::query(RESOLVE, -4, Database::resolve).keys(STREAM_KEYS).level(LEVEL),
+];
+
+/// The size of an entry in a reply beyond its stored value, as an upper bound.
+const REPLY_OVERHEAD_BYTES: usize = 64;
+
+/// The arguments of a read.
+#[derive(Default)]
+struct Read<'a> {
+    /// The names of the group and the consumer.
+    group: Option<(&'a [u8], &'a [u8])>,
+    /// The maximum number of entries per stream, or 0 for no maximum.
+    count: usize,
+    timeout_ms: Option<u64>,
+    no_ack: bool,
+    keys: Args<'a>,
+    ids: Args<'a>,
+}
+
+impl<'a> Read<'a> {
+    fn parse(mut args: Args<'a>, is_grouped: bool) -> Result<Self, Refusal> {
+        let mut read = Self::default();
+        let only_grouped = |option: &str| {
+            refused(&format!(
+                "The {option} option is only supported by XREADGROUP. You called XREAD instead."
+            ))
+        };
+        while read.keys.is_empty() {
+            args = match args {
+                [name, value, rest @ ..] if is_option(name, "block") => {
+                    let ms = integer(value)
+                        .ok_or_else(|| refused("timeout is not an integer or out of range"))?;
+                    read.timeout_ms =
+                        Some(u64::try_from(ms).map_err(|_| refused("timeout is negative"))?);
+                    rest
+                }
+                [name, value, rest @ ..] if is_option(name, "count") => {
+                    read.count = parse_count(value)?;
+                    rest
+                }
+                [name, rest @ ..] if is_option(name, "streams") && !rest.is_empty() => {
+                    if !rest.len().is_multiple_of(2) {
+                        return Err(refused(
+                            "Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
+                        ));
+                    }
+                    (read.keys, read.ids) = rest.split_at(rest.len() / 2);
+                    &[]
+                }
+                [name, group, consumer, rest @ ..] if is_option(name, "group") => {
+                    read.group = Some(
+                        is_grouped
+                            .then_some((&group[..], &consumer[..]))
+                            .ok_or_else(|| only_grouped("GROUP"))?,
+                    );
+                    rest
+                }
+                [name, rest @ ..] if is_option(name, "noack") => {
+                    read.no_ack =
+                        is_grouped.then_some(true).ok_or_else(|| only_grouped("NOACK"))?;
+                    rest
+                }
+                _ => return Err(refused(SYNTAX)),
+            };
+        }
+        if is_grouped && read.group.is_none() {
+            return Err(refused("Missing GROUP option for XREADGROUP"));
+        }
+        Ok(read)
+    }
+
+    const fn limit(&self) -> usize {
+        if self.count == 0 { usize::MAX } else { self.count }
+    }
+
+    fn reply(&self, streams: Vec<(Vec<u8>, Reply)>) -> Result<Reply, Refusal> {
+        match self.timeout_ms {
+            _ if !streams.is_empty() => Ok(Reply::map(PAIRS, streams)),
+            Some(_) => Err(not_yet()),
+            None => Ok(Reply::NoList),
+        }
+    }
+}
+
+/// The room that is left in a reply. A read that exhausts it returns fewer entries.
+struct Budget(usize);
+
+impl Budget {
+    /// Returns whether an entry fits. The first always does.
+    const fn admits(&mut self, value: &[u8]) -> bool {
+        // A field takes one byte more in a reply than its length takes in the stored value.
+        let size = value.len() + value.len() / 4 + REPLY_OVERHEAD_BYTES;
+        let fits = size <= self.0 || self.0 == ANSWER_BYTES_MAX;
+        self.0 = self.0.saturating_sub(size);
+        fits
+    }
+}
+
+fn key_range(args: Args<'_>) -> Range<usize> {
+    let read = Read::parse(args, true).or_else(|_| Read::parse(args, false));
+    let count = read.map_or(0, |read| read.keys.len());
+    args.len() - 2 * count..args.len() - count
+}
+
+/// Each group has its own topic, because a change wakes only one blocked command per topic.
+fn group_topic(key: &[u8], group: &[u8]) -> u64 {
+    mix(topic(key, ValueType::Stream)) ^ hash_bytes(group)
+}
+
+fn blocking_read(name: &str, args: Args<'_>) -> Result<Option<Blocking>, Refusal> {
+    let read = Read::parse(args, name == "xreadgroup")?;
+    let topic_of = |key: &Vec<u8>| {
+        read.group
+            .map_or_else(|| topic(key, ValueType::Stream), |(group, _)| group_topic(key, group))
+    };
+    Ok(read.timeout_ms.map(|ms| Blocking {
+        topics: read.keys.iter().map(topic_of).collect(),
+        timeout_ms: if ms == 0 { u32::MAX.into() } else { ms.min(u32::MAX.into()) },
+    }))
+}
+
+/// If a blocking `XREAD` has the ID `$`, turns it into the request that resolves that ID, and
+/// returns `true`. Otherwise each retry would skip the entry that caused it.
+#[cfg(feature = "doors")]
+pub(crate) fn resolve_request(request: &mut crate::message::Word) -> bool {
+    use crate::words::Question;
+    let crate::message::Word::Ask(Question::Call(words)) = request else { return false };
+    let is_needed =
+        Read::parse(&words[1..], false).is_ok_and(|read| read.ids.iter().any(|id| id == b"$"));
+    if is_needed {
+        words[0] = RESOLVE.into();
+    }
+    is_needed
+}
+
+impl Store {
+    /// Returns the error for a blocked `XREADGROUP` whose stream or group has been removed.
+    pub(crate) fn unblock_consumer(&self, number: u8, args: Args<'_>, refusal: Refusal) -> Refusal {
+        let is_stream = |key: &Vec<u8>| {
+            self.database(number).is_some_and(|it| matches!(it.stream(key), Ok(Some(_))))
+        };
+        if !["NOGROUP ", "WRONGTYPE "].iter().any(|it| refusal.text.starts_with(it)) {
+            refusal
+        } else if args[key_range(args)].iter().all(is_stream) {
+            refused("NOGROUP the consumer group this client was blocked on no longer exists")
+        } else {
+            refused("UNBLOCKED the stream key no longer exists")
+        }
+    }
+}
+
+impl Database {
+    /// Wakes a blocked consumer in each group of the stream at `key`, if there is one.
+    pub(in crate::store) fn wake_stream_groups(&mut self, key: &[u8]) {
+        if let Some(head) = self.collections.head(key).filter(|head| head.kind == ValueType::Stream)
+        {
+            self.woken.extend(
+                self.collections.named(head, GROUPS).map(|(group, _)| group_topic(key, group)),
+            );
+        }
+    }
+
+    pub(super) fn wake_group(&mut self, key: &[u8], group: &[u8]) {
+        self.woken.push(group_topic(key, group));
+    }
+
+    /// Returns each stream of an `XREAD`, and the ID after which it is read.
+    fn read_positions(&self, read: &Read<'_>) -> Result<Vec<(Option<Stream>, Id)>, Refusal> {
+        let position = |(key, id): (&Vec<u8>, &Vec<u8>)| {
+            let stream = self.stream(key)?;
+            Ok((
+                stream,
+                match &id[..] {
+                    b"$" => stream.map_or(Id::ZERO, |stream| stream.last_id),
+                    b">" => {
+                        return Err(refused(
+                            "The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
+                        ));
+                    }
+                    id => Id::parse(id)?,
+                },
+            ))
+        };
+        read.keys.iter().zip(read.ids).map(position).collect()
+    }
+
+    fn resolve(&self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
+        let positions = self.read_positions(&Read::parse(args, false)?)?;
+        let mut words = [&[b"xread".to_vec()], &args[..args.len() - positions.len()]].concat();
+        words.extend(positions.iter().map(|(_, id)| id.to_string().into_bytes()));
+        Ok(Reply::Page(0, words))
+    }
+
+    /// Returns the entries after `after` that the read and the reply have room for.
+    fn entries_after(
+        &self,
+        stream: Stream,
+        after: Id,
+        read: &Read<'_>,
+        budget: &mut Budget,
+    ) -> Vec<(Id, Reply)> {
+        let rows = after
+            .next()
+            .into_iter()
+            .flat_map(|first| self.collections.id_range(stream.head, ENTRIES, first, Id::MAX));
+        let rows = rows.take(read.limit()).take_while(|(_, value)| budget.admits(value));
+        rows.map(|row| (row_id(row), entry_reply(row_id(row), &row.1))).collect()
+    }
+
+    fn xread(&self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
+        let (read, mut budget, mut streams) =
+            (Read::parse(args, false)?, Budget(ANSWER_BYTES_MAX), Vec::new());
+        for (key, (stream, after)) in read.keys.iter().zip(self.read_positions(&read)?) {
+            let entries = stream
+                .map_or_else(Vec::new, |it| self.entries_after(it, after, &read, &mut budget));
+            if !entries.is_empty() {
+                streams.push((
+                    key.clone(),
+                    Reply::List(entries.into_iter().map(|(_, entry)| entry).collect()),
+                ));
+            }
+        }
+        read.reply(streams)
+    }
+
+    fn xreadgroup(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
+        let read = Read::parse(args, true)?;
+        let (group, consumer) = read.group.unwrap_or_default();
+        let position = |(key, id): (&Vec<u8>, &Vec<u8>)| {
+            let stream =
+                self.stream(key)?.filter(|it| self.collections.group(it.head, group).is_some());
+            let stream = stream
+                .ok_or_else(|| no_key_or_group(key, group, " in XREADGROUP with GROUP option"))?;
+            Ok((
+                stream,
+                match &id[..] {
+                    b"$" => {
+                        return Err(refused(
+                            "The $ ID is meaningless in the context of XREADGROUP: you want to read the history \
+                     of this consumer by specifying a proper ID, or use the > ID to get new messages. \
+                     The $ ID would just return an empty result set.",
+                        ));
+                    }
+                    b">" => Id::MAX,
+                    id => Id::parse(id)?,
+                },
+            ))
+        };
+        let positions: Vec<_> =
+            read.keys.iter().zip(read.ids).map(position).collect::<Result<_, _>>()?;
+        let (mut budget, mut streams) = (Budget(ANSWER_BYTES_MAX), Vec::new());
+        for (key, (stream, after)) in read.keys.iter().zip(positions) {
+            let entries = match after.next() {
+                Some(first) => self.deliver_again(stream, first, &read, &mut budget),
+                None => self.deliver_new(key, stream, &read, &mut budget),
+            };
+            if after < Id::MAX || !entries.is_empty() {
+                self.see_consumer(key, stream.head, group, consumer);
+                streams.push((key.clone(), Reply::List(entries)));
+            }
+        }
+        read.reply(streams)
+    }
+
+    /// Delivers the entries that the group has not seen.
+    fn deliver_new(
+        &mut self,
+        key: &[u8],
+        stream: Stream,
+        read: &Read<'_>,
+        budget: &mut Budget,
+    ) -> Vec<Reply> {
+        let (name, consumer) = read.group.unwrap_or_default();
+        let Some(mut group) = self.collections.group(stream.head, name) else { return Vec::new() };
+        let entries = self.entries_after(stream, group.last_delivered, read, budget);
+        let pending =
+            Pending { consumer: consumer.into(), delivered_ms: self.now_ms(), deliveries: 1 };
+        for &(id, _) in &entries {
+            group = self.advance_group(stream, group, id);
+            if !read.no_ack {
+                self.collections.put_pending(stream.head, name, id, &pending);
+            }
+        }
+        if !entries.is_empty() {
+            self.collections.put_group(stream.head, name, group);
+            if group.last_delivered < stream.last_id {
+                self.wake_group(key, name);
+            }
+        }
+        entries.into_iter().map(|(_, entry)| entry).collect()
+    }
+
+    /// Delivers the consumer's pending entries from `first` on. A deleted one has no fields.
+    fn deliver_again(
+        &mut self,
+        stream: Stream,
+        first: Id,
+        read: &Read<'_>,
+        budget: &mut Budget,
+    ) -> Vec<Reply> {
+        let ((group, consumer), head) = (read.group.unwrap_or_default(), stream.head);
+        let all = self
+            .collections
+            .pending_range(head, group, Some(consumer), [first, Id::MAX])
+            .take(read.limit());
+        let all: Vec<_> = all
+            .take_while(|(id, _)| {
+                budget.admits(self.collections.entry(head, *id).unwrap_or_default())
+            })
+            .collect();
+        let deliver = |(id, pending): (Id, Pending)| {
+            let Some(reply) = self.collections.entry(head, id).map(|value| entry_reply(id, value))
+            else {
+                return Reply::List(vec![id.reply(), Reply::NoList]);
+            };
+            let (delivered_ms, deliveries) = (self.now_ms(), pending.deliveries.saturating_add(1));
+            self.collections.put_pending(
+                head,
+                group,
+                id,
+                &Pending { delivered_ms, deliveries, ..pending },
+            );
+            reply
+        };
+        all.into_iter().map(deliver).collect()
+    }
+}

@@ -1,0 +1,242 @@
+//! One numbered database: its keys, values and expiry times.
+//!
+//! An expired key is treated as absent, whether or not it has been removed yet.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use squall_node::{Refusal, hash_bytes, mix};
+use squall_replica::groups::Version;
+use squall_replica::{Applied, Table};
+
+use super::ValueType;
+use super::collections::{self, Collections, wrong_type};
+use super::deadlines::Deadlines;
+use super::events::Events;
+use super::pair::{self, LongValue, Pair, Row};
+use super::usage::ENTRY_BYTES;
+use super::watches::Watches;
+use crate::words::Expiry;
+
+/// Clones are cheap, both to create and to keep.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Database {
+    pub(super) number: u8,
+    pub(super) pairs: Table<Pair, LongValue>,
+    /// Memory used by `pairs`, in bytes.
+    pub(super) text_bytes: usize,
+    pub(super) collections: Collections,
+    pub(super) deadlines: Deadlines,
+    pub(super) watches: Watches,
+    /// The version of every key that has ever had a leaderless write, including deleted keys.
+    pub(super) versions: Table<Arc<[u8]>, Version>,
+    pub(super) events: Events,
+    /// The keys that blocked clients may be waiting for, and that have changed since the last call of
+    /// [`Database::take_topics`]. `woken` holds the topics of stream groups.
+    pub(super) touched: Vec<Box<[u8]>>,
+    pub(super) woken: Vec<u64>,
+    /// Only in a view that is being compared: the ids of the lists that it has visited.
+    pub(super) compared_lists: BTreeSet<[u8; 8]>,
+}
+
+/// Returns the topic in the database `number` that corresponds to one in database 0.
+pub(crate) const fn topic_in(number: u8, topic: u64) -> u64 {
+    topic.wrapping_add(number as u64)
+}
+
+impl Database {
+    /// Returns an empty database with the same clock and settings.
+    pub(super) fn sibling(&self, number: u8) -> Self {
+        let mut new = Self { number, ..Self::default() };
+        (new.deadlines.now_ms, new.watches.now) = (self.deadlines.now_ms, self.watches.now);
+        (new.events.classes, new.events.database) = (self.events.classes, number);
+        new
+    }
+
+    /// Returns the version of a key's last leaderless write.
+    pub(super) fn version(&self, key: &[u8]) -> Version {
+        self.versions.get(key).map_or_else(Version::default, |(_, version)| *version)
+    }
+
+    /// Appends the topics that have changed since the last call.
+    pub(super) fn take_topics(&mut self, topics: &mut Vec<u64>) {
+        for key in std::mem::take(&mut self.touched) {
+            // A blocked client keeps waiting if its key has since been deleted or changed type.
+            self.woken.extend(self.kind(&key).map(|kind| collections::topic(&key, kind)));
+            self.wake_stream_groups(&key);
+        }
+        topics.extend(self.woken.drain(..).map(|topic| topic_in(self.number, topic)));
+    }
+
+    /// Removes all keys.
+    pub(super) fn flush(&mut self) {
+        let heads = self.collections.heads.clone();
+        heads
+            .iter()
+            .filter(|(_, head)| head.kind == ValueType::Stream)
+            .for_each(|(key, _)| self.wake_stream_groups(key));
+        let pairs = std::mem::take(&mut self.pairs);
+        self.text_bytes = 0;
+        self.collections.clear();
+        self.deadlines.clear();
+        self.watches.all_changed(pairs.iter().map(|(pair, _)| pair.parts().0));
+    }
+
+    /// Updates the clock and log index before an entry is applied.
+    pub(super) fn hear(&mut self, at: Applied) {
+        self.deadlines.hear(at.time_ms);
+        self.watches.now = at.index.0;
+        self.collections.sweep();
+    }
+
+    /// Returns the value of a key, unless it is missing or expired.
+    pub(super) fn value(&self, key: &[u8]) -> Option<&[u8]> {
+        self.row(key).map(pair::value_of)
+    }
+
+    pub(super) fn row(&self, key: &[u8]) -> Option<&Row> {
+        if self.deadlines.has_passed(key) {
+            return None;
+        }
+        self.pairs.find(hash_bytes(key), |pair| pair.parts().0.cmp(key))
+    }
+
+    /// Returns the value of a string key, if it exists. Fails if the key holds another type.
+    pub(super) fn text(&self, key: &[u8]) -> Result<Option<&[u8]>, Refusal> {
+        match self.value(key) {
+            Some(_) if self.collections.has(key) => Err(wrong_type()),
+            value => Ok(value),
+        }
+    }
+
+    pub(super) fn set(&mut self, key: &[u8], value: &[u8], expiry: Expiry) {
+        self.prepare_to_set(key, expiry);
+        let overwrite = |pair: &mut Pair, long: &mut LongValue| {
+            if long.is_none() { pair.overwrite(value) } else { None }
+        };
+        if self.pairs.update(hash_bytes(key), |pair| pair.parts().0.cmp(key), overwrite).is_none() {
+            self.put_row(pair::row(key, value));
+        }
+    }
+
+    pub(super) fn set_row(&mut self, key: &[u8], row: Row, expiry: Expiry) {
+        self.prepare_to_set(key, expiry);
+        self.put_row(row);
+    }
+
+    fn prepare_to_set(&mut self, key: &[u8], expiry: Expiry) {
+        if self.deadlines.has_passed(key) {
+            self.events.add(b'x', "expired", key);
+        }
+        self.drop_collection(key);
+        self.changed(key);
+        self.deadlines.change(key, expiry);
+    }
+
+    pub(super) fn put_row(&mut self, row: Row) {
+        self.text_bytes += pair::size_of(&row) + ENTRY_BYTES;
+        if let Some(old) = self.pairs.insert_hashed(row.0, row.1) {
+            self.text_bytes -= pair::size_of(&old) + ENTRY_BYTES;
+        }
+    }
+
+    /// Pads a string with zeros to at least `length`, and lets `change` modify it. A long one is
+    /// not copied. Returns its new length.
+    pub(super) fn edit(
+        &mut self,
+        key: &[u8],
+        length: usize,
+        change: impl FnOnce(&mut [u8]),
+    ) -> usize {
+        let is_long = self.row(key).is_some_and(|(_, long)| long.is_some());
+        let long = is_long.then(|| self.pairs.get_mut(&Pair::new(key, &[]))?.as_mut()).flatten();
+        let Some(value) = long.map(Arc::make_mut) else {
+            let mut value = self.value(key).unwrap_or_default().to_vec();
+            value.resize(length.max(value.len()), 0);
+            change(&mut value);
+            self.set(key, &value, Expiry::Unchanged);
+            return value.len();
+        };
+        let (old, length) = (value.len(), length.max(value.len()));
+        if length > value.capacity() {
+            // Spare room makes appending cheap. It is small, since the memory limit ignores it.
+            value.reserve_exact(length - old + old / 16);
+        }
+        value.resize(length, 0);
+        change(value);
+        self.text_bytes += length - old;
+        self.changed(key);
+        length
+    }
+
+    /// Records a change to a collection that blocked clients may be waiting for.
+    pub(super) fn touch(&mut self, key: &[u8], kind: ValueType) {
+        if matches!(kind, ValueType::List | ValueType::SortedSet | ValueType::Stream) {
+            self.touched.push(key.into());
+        }
+    }
+
+    /// Removes a key, and returns whether it existed.
+    pub(super) fn remove(&mut self, key: &[u8]) -> bool {
+        let was_there = !self.deadlines.has_passed(key);
+        if !self.discard(key) {
+            return false;
+        }
+        if was_there {
+            self.changed(key);
+        } else {
+            self.watches.changed(key);
+            self.events.add(b'x', "expired", key);
+        }
+        was_there
+    }
+
+    /// Removes a key without notifying watchers or subscribers. Returns whether it was stored.
+    pub(super) fn discard(&mut self, key: &[u8]) -> bool {
+        self.deadlines.change(key, Expiry::Never);
+        self.drop_collection(key);
+        let Some(old) = self.pairs.remove(&Pair::new(key, &[])) else { return false };
+        self.text_bytes -= pair::size_of(&old) + ENTRY_BYTES;
+        true
+    }
+
+    fn drop_collection(&mut self, key: &[u8]) {
+        if !self.collections.heads.is_empty() {
+            self.wake_stream_groups(key);
+            self.collections.drop_head(key);
+        }
+    }
+
+    /// Notifies the watchers and subscribers of a key.
+    pub(super) fn changed(&mut self, key: &[u8]) {
+        self.watches.changed(key);
+        self.events.changed(key);
+    }
+
+    pub(super) fn digest(&self) -> u64 {
+        let pair = |row: &Row| mix(row.0.number) ^ hash_bytes(pair::value_of(row));
+        let pairs = self.pairs.iter().map(pair).fold(0, |sum, pair| mix(sum ^ pair));
+        let version = |sum: u64, (key, it): &(Arc<[u8]>, Version)| {
+            mix(sum ^ mix(hash_bytes(key)) ^ it.time_us ^ it.tie)
+        };
+        let pairs = self.versions.iter().fold(self.collections.digest(pairs), version);
+        self.deadlines
+            .iter()
+            .fold(pairs, |sum, (key, deadline)| mix(sum ^ mix(hash_bytes(key)) ^ deadline.due_ms))
+    }
+}
+
+impl PartialEq for Database {
+    fn eq(&self, other: &Self) -> bool {
+        let mut pairs = self.pairs.iter().zip(other.pairs.iter());
+        self.pairs.len() == other.pairs.len()
+            && pairs.all(|(ours, theirs)| ours.0.bytes == theirs.0.bytes && ours.1 == theirs.1)
+            && self.collections == other.collections
+            && self.deadlines.iter().eq(other.deadlines.iter())
+            && self.watches.buckets() == other.watches.buckets()
+            && self.versions == other.versions
+            && self.events.classes == other.events.classes
+    }
+}
+
+impl Eq for Database {}

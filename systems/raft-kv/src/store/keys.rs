@@ -1,0 +1,100 @@
+//! Commands on keys of any type.
+
+use squall_node::{Refusal, code};
+
+use super::pair::{self, Pair};
+use super::{Database, ValueType};
+use crate::commands::{Command, Keys, Parsed, Request, SYNTAX, parse_integer};
+use crate::message::Word;
+use crate::words::{Change, Expiry, Kind, Only, Question};
+
+const SUMMED: &[&str] = &["request_policy:multi_shard", "response_policy:agg_sum"];
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command::read("dbsize", 1, |_| Ok(Word::Ask(Question::DbSize)))
+        .keys(Keys::NONE)
+        .tips(&["request_policy:all_shards", "response_policy:agg_sum"]),
+    Command::write("del", -2, |it| Ok(Word::Del(it.all()))).keys(Keys::ALL).tips(SUMMED),
+    Command::read("exists", -2, parse_exists).keys(Keys::ALL).tips(SUMMED),
+    Command::read("keys", 2, |it| Ok(Word::Ask(Question::Keys(it.bytes(0)))))
+        .keys(Keys::NONE)
+        .tips(&["request_policy:all_shards"]),
+    Command::write("rename", 3, |it| parse_rename(it, false)).keys(Keys::TWO),
+    Command::write("renamenx", 3, |it| parse_rename(it, true)).keys(Keys::TWO),
+    Command::read("scan", -2, |it| parse_scan(it.args[0], &it.args[1..]))
+        .keys(Keys::NONE)
+        .tips(&["request_policy:special"]),
+    Command::read("touch", -2, parse_exists).keys(Keys::ALL).tips(SUMMED),
+    Command::read("type", 2, |it| Ok(Word::Ask(Question::Type(it.bytes(0))))),
+    Command::write("unlink", -2, |it| Ok(Word::Del(it.all()))).keys(Keys::ALL).tips(SUMMED),
+];
+
+/// [`Only`] cannot name streams, so a scan for them has [`Only::None`] and this bit in its count.
+pub(super) const ONLY_STREAMS: u64 = 1 << 63;
+
+fn parse_exists(request: &Request<'_>) -> Parsed {
+    Ok(Word::Ask(Question::Exists(request.all())))
+}
+
+fn parse_rename(request: &Request<'_>, only_new: bool) -> Parsed {
+    Ok(Word::Change(Change::Rename { key: request.bytes(0), to: request.bytes(1), only_new }))
+}
+
+fn parse_scan(cursor: &[u8], options: &[&[u8]]) -> Parsed {
+    let cursor = std::str::from_utf8(cursor).ok().and_then(|it| it.parse().ok());
+    let cursor = cursor.ok_or_else(|| "ERR invalid cursor".to_owned())?;
+    let (mut pattern, mut count, mut kind, mut flag) = (None, 10, Only::All, 0);
+    let (options, rest) = options.as_chunks::<2>();
+    for [option, value] in options {
+        match option.to_ascii_lowercase().as_slice() {
+            b"match" => pattern = Some(value.to_vec()),
+            b"count" => {
+                count = u64::try_from(parse_integer(value)?).unwrap_or(0);
+                if count == 0 {
+                    return Err(SYNTAX.to_owned());
+                }
+            }
+            b"type" => {
+                kind = Kind::find(value).map_or(Only::None, Only::Of);
+                let is_stream = value.eq_ignore_ascii_case(ValueType::Stream.name().as_bytes());
+                flag = if is_stream { ONLY_STREAMS } else { 0 };
+            }
+            _ => return Err(SYNTAX.to_owned()),
+        }
+    }
+    if !rest.is_empty() {
+        return Err(SYNTAX.to_owned());
+    }
+    Ok(Word::Ask(Question::Scan { cursor, pattern, count: count | flag, kind }))
+}
+
+impl Database {
+    pub(super) fn rename(
+        &mut self,
+        key: &[u8],
+        to: &[u8],
+        only_new: bool,
+    ) -> Result<Word, Refusal> {
+        let renamed = |(pair, long): &pair::Row| (Pair::new(to, pair.parts().1), long.clone());
+        let Some(row) = self.row(key).map(renamed) else {
+            let text = "no such key".to_owned();
+            return Err(Refusal { code: code::KEY_DOES_NOT_EXIST, text });
+        };
+        let is_meant = !only_new || self.value(to).is_none();
+        if is_meant && key != to {
+            let deadline = self.deadlines.of(key);
+            self.wake_stream_groups(key);
+            let head = self.collections.take(key);
+            self.remove(key);
+            self.set_row(to, row, Expiry::Never);
+            if let Some(head) = head {
+                self.collections.put_head(to, head);
+                self.touch(to, head.kind);
+            }
+            if let Some(deadline) = deadline {
+                self.deadlines.put(to.into(), deadline);
+            }
+        }
+        Ok(if only_new { Word::Changed(u64::from(is_meant)) } else { Word::Done(true) })
+    }
+}

@@ -1,0 +1,136 @@
+//! Execution of requests in the selected database, alone or as part of a transaction or a script.
+
+use squall_node::{Refusal, code};
+
+use super::changes::answer_bytes;
+use super::questions::ANSWER_BYTES_MAX;
+use super::{Store, no_request, refused};
+use crate::commands::{Args, Command, Handler, Keys, split_call};
+use crate::message::Word;
+use crate::words::added::{EFFECTS, EFFECTS_LEVEL_3, SCRIPT, writes_of};
+use crate::words::databases::START_IN;
+use crate::words::{Change, Question, Reply, Transaction};
+
+/// A transaction that adds more data than this is rolled back. The limit is the same on every
+/// replica, unlike the memory limit, so it can be enforced while the entry is applied.
+pub(super) const TRANSACTION_GROWTH_MAX: usize = 256 << 20;
+
+/// A watch token has the number of its database above this bit, and a log index below.
+const DATABASE_SHIFT: u32 = 56;
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command::read("watch", -2, |_| Ok(Word::Change(Change::Watch))).keys(Keys::ALL),
+    Command::global(EFFECTS, 3, Store::apply_effects).level(1),
+    Command::global(EFFECTS_LEVEL_3, 3, Store::apply_effects).level(3),
+    Command::global(SCRIPT, -4, |_, _, _| Err(no_request())).counted_keys(3).level(1),
+];
+
+pub(super) fn watch_token(database: u8, index: u64) -> u64 {
+    u64::from(database) << DATABASE_SHIFT | index
+}
+
+const fn split_watch_token(token: u64) -> (u8, u64) {
+    (token.to_be_bytes()[0], token & ((1 << DATABASE_SHIFT) - 1))
+}
+
+impl Store {
+    pub(super) fn execute(&mut self, command: &Word) -> Result<Word, Refusal> {
+        match command {
+            Word::Exec(transaction) => {
+                return match command.split_database() {
+                    (0, _) => self.exec(transaction),
+                    (number, command) => {
+                        self.selected = number;
+                        self.execute(command)
+                    }
+                };
+            }
+            Word::Change(Change::FlushAll | Change::Announce(Some(_))) => {
+                self.others
+                    .values_mut()
+                    .try_for_each(|database| database.execute(command).map(drop))?;
+                return self.first.execute(command);
+            }
+            Word::Change(Change::Call(words)) => {
+                if let Some((Command { name, handler: Handler::Global(update), .. }, args)) =
+                    split_call(words)
+                {
+                    return update(self, name, args).map(Word::Reply);
+                }
+            }
+            _ => {}
+        }
+        let answer = self.database_mut(self.selected).execute(command);
+        self.collect_events(self.selected);
+        answer
+    }
+
+    /// Moves the start of each watch past any flush that did not affect its key.
+    pub(super) fn prepare_watches(&self, transaction: &mut Transaction) {
+        for (key, token) in &mut transaction.watched {
+            let (number, since) = split_watch_token(*token);
+            if let Some(database) = self.database(number) {
+                *token = watch_token(number, database.watches.past_harmless_flush(key, since));
+            }
+        }
+    }
+
+    /// Executes a transaction atomically, or aborts it if a watched key has changed.
+    fn exec(&mut self, transaction: &Transaction) -> Result<Word, Refusal> {
+        let has_changed = |(key, token): &(Vec<u8>, u64)| {
+            let (number, since) = split_watch_token(*token);
+            self.database(number).is_some_and(|it| {
+                it.watches.has_changed(key, since) || it.deadlines.has_passed(key)
+            })
+        };
+        if transaction.watched.iter().any(has_changed) {
+            return Ok(Word::Results(None));
+        }
+        let before = self.clone();
+        let (mut left, mut results) = (ANSWER_BYTES_MAX, Vec::new());
+        for word in &transaction.words {
+            let result = self.execute_nested(word);
+            let Some(rest) = left.checked_sub(result.as_ref().map_or(0, answer_bytes)) else {
+                *self = before;
+                return Err(refused(
+                    "the replies would be too long: the transaction was rolled back",
+                ));
+            };
+            left = rest;
+            if self.data_bytes() > before.data_bytes() + TRANSACTION_GROWTH_MAX {
+                *self = before;
+                return Err(refused(
+                    "the transaction adds more than 256 MiB, so it was rolled back",
+                ));
+            }
+            results.extend(word.call(START_IN).is_none().then_some(result));
+        }
+        Ok(Word::Results(Some(results)))
+    }
+
+    /// Executes a command of a transaction or a script, where it never blocks.
+    pub(super) fn execute_nested(&mut self, word: &Word) -> Result<Word, Refusal> {
+        let result = match word {
+            Word::Get(key) => self.answer(&Question::Get(key.clone())),
+            Word::Ask(question) => self.answer(question),
+            Word::Refuse(why) => Err(refused(why)),
+            Word::Exec(_) => Err(no_request()),
+            command => self.execute(command),
+        };
+        match result {
+            Err(refusal) if refusal.code == code::NOT_YET => Ok(Word::Reply(Reply::NoList)),
+            result => result,
+        }
+    }
+
+    /// Repeats a script's writes. A database that it selects stays selected only until it ends.
+    fn apply_effects(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
+        let ([reply, writes], selected) = (args, self.selected) else { return Err(no_request()) };
+        for write in writes_of(writes).map_err(|_| no_request())? {
+            // The script has already seen the result, which is the same on every member.
+            self.execute_nested(&write).ok();
+        }
+        self.selected = selected;
+        Ok(Reply::encoded(reply.clone()))
+    }
+}
