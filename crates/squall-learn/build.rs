@@ -7,7 +7,7 @@ use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=../../lessons");
-    embed("lessons", "../../lessons", scan::paths)?;
+    embed("lessons", "../../lessons", scan::lesson_paths)?;
     embed("projects", "../../lessons/projects", scan::project_paths)
 }
 

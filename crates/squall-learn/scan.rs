@@ -11,7 +11,7 @@ pub(crate) const LANGUAGES: &[(&str, &str)] =
 const OPTIONAL: &[&str] = &["rules.lua", "spec.md"];
 
 /// Returns the sorted paths, relative to `home`, of the files that learners see.
-pub(crate) fn paths(home: &Path) -> io::Result<Vec<String>> {
+pub(crate) fn lesson_paths(home: &Path) -> io::Result<Vec<String>> {
     let mut paths = Vec::new();
     for entry in home.read_dir()? {
         let directory = entry?.path();

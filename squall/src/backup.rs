@@ -6,10 +6,10 @@ use std::io::{self, BufWriter, ErrorKind};
 use std::path::Path;
 
 use squall_cluster::operations::{self, ADDRESS_HINT, Session};
-use squall_cluster::{address, passwords};
+use squall_cluster::{read_passwords, resolve_address};
 use squall_raft_kv::backup::{self, Target};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{grouped, say, shell_word};
+use squall_terminal::out::{format_thousands, print_stdout, shell_quote};
 
 use crate::cli::{BackupArgs, RestoreArgs, StoreArgs};
 use crate::systems::{RESCUERS, SYSTEMS};
@@ -17,7 +17,7 @@ use crate::systems::{RESCUERS, SYSTEMS};
 /// Writes the backup under a temporary name, and renames it once it is complete and durable.
 pub(crate) fn save(args: &BackupArgs) -> Result<u8, Failure> {
     let name = args.file.display().to_string();
-    let name = shell_word(&name);
+    let name = shell_quote(&name);
     if args.file.exists() {
         return Err(Failure::cannot_create(format!(
             "{name} already exists; choose a new file name"
@@ -26,19 +26,22 @@ pub(crate) fn save(args: &BackupArgs) -> Result<u8, Failure> {
     let mut part = args.file.clone().into_os_string();
     part.push(".part");
     let part = Path::new(&part);
-    let (contents, flags) = write(args, part).inspect_err(|_| drop(fs::remove_file(part)))?;
+    let (contents, flags) =
+        write_backup(args, part).inspect_err(|_| drop(fs::remove_file(part)))?;
     let failed = |error: io::Error| Failure::cannot_create(format!("{name}: {error}"));
     fs::rename(part, &args.file).map_err(failed)?;
     // The rename is durable only once the directory has been synced.
     let directory = args.file.parent().filter(|parent| !parent.as_os_str().is_empty());
     File::open(directory.unwrap_or(Path::new("."))).and_then(|it| it.sync_all()).map_err(failed)?;
-    say(&format!("{name} contains {contents}.\nTo restore it: squall restore {name} {flags}"))
-        .map(|()| 0)
+    print_stdout(&format!(
+        "{name} contains {contents}.\nTo restore it: squall restore {name} {flags}"
+    ))
+    .map(|()| 0)
 }
 
 /// Writes the kind of backup that the source provides. Returns a description of its contents, and
 /// the flags that restore it.
-fn write(args: &BackupArgs, path: &Path) -> Result<(String, &'static str), Failure> {
+fn write_backup(args: &BackupArgs, path: &Path) -> Result<(String, &'static str), Failure> {
     let (at, StoreArgs { passwords, tls, tls_ca }) =
         (args.at.as_deref().unwrap_or_default(), &args.store);
     let (system, bytes) = match (&args.data[..], args.members_tls.load()?) {
@@ -54,7 +57,7 @@ fn write(args: &BackupArgs, path: &Path) -> Result<(String, &'static str), Failu
             Err(_) => return export(args, at, path),
         },
     };
-    Ok((format!("a snapshot of {system} ({} bytes)", grouped(bytes)), "--data DIR"))
+    Ok((format!("a snapshot of {system} ({} bytes)", format_thousands(bytes)), "--data DIR"))
 }
 
 fn export(args: &BackupArgs, at: &str, path: &Path) -> Result<(String, &'static str), Failure> {
@@ -66,17 +69,17 @@ fn export(args: &BackupArgs, at: &str, path: &Path) -> Result<(String, &'static 
         Failure::input_output(format!("cannot back up {at}: {error}\n{hint}"))
     })?;
     out.get_ref().sync_all().map_err(failed)?;
-    Ok((keys(count), "--at HOST:PORT"))
+    Ok((format_key_count(count), "--at HOST:PORT"))
 }
 
-fn keys(count: u64) -> String {
-    format!("{} key{}", grouped(count), if count == 1 { "" } else { "s" })
+fn format_key_count(count: u64) -> String {
+    format!("{} key{}", format_thousands(count), if count == 1 { "" } else { "s" })
 }
 
 /// Validates the whole file, and then restores it.
 pub(crate) fn restore(args: &RestoreArgs) -> Result<u8, Failure> {
     let name = args.file.display().to_string();
-    let name = shell_word(&name);
+    let name = shell_quote(&name);
     if operations::is_snapshot(&args.file) {
         if args.at.is_some() {
             return Err(Failure::usage(format!(
@@ -86,7 +89,7 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<u8, Failure> {
         }
         let members = (&args.members[..], args.me.as_deref());
         let text = operations::restore(SYSTEMS, &args.file, args.data.as_deref(), members)?;
-        return say(&text).map(|()| 0);
+        return print_stdout(&text).map(|()| 0);
     }
     let mut file =
         File::open(&args.file).map_err(|error| Failure::no_input(format!("{name}: {error}")))?;
@@ -103,7 +106,7 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<u8, Failure> {
         return Err(Failure::usage(format!(
             "{at} already has {}. Restore into an empty store, or pass --merge to overwrite the \
              keys that are in the backup",
-            keys(known.unsigned_abs())
+            format_key_count(known.unsigned_abs())
         )));
     }
     let count = store.load(&mut file).map_err(|error| {
@@ -113,16 +116,20 @@ pub(crate) fn restore(args: &RestoreArgs) -> Result<u8, Failure> {
         };
         Failure::input_output(format!("{at}: {error}\n{advice}"))
     })?;
-    say(&format!("{} {} restored.", keys(count), if count == 1 { "was" } else { "were" }))
-        .map(|()| 0)
+    print_stdout(&format!(
+        "{} {} restored.",
+        format_key_count(count),
+        if count == 1 { "was" } else { "were" }
+    ))
+    .map(|()| 0)
 }
 
 /// Returns a client for the store named by the flags. Uses TLS if a flag requests it or the member
 /// requires it.
 fn connect(at: &str, args: &StoreArgs) -> Result<Target, Failure> {
-    let passwords = args.passwords.as_deref().map(passwords).transpose()?;
+    let passwords = args.passwords.as_deref().map(read_passwords).transpose()?;
     let password = passwords.and_then(|all| all.into_iter().next());
-    let address = address(at)?;
+    let address = resolve_address(at)?;
     // Verify the certificate against the host name as typed, not the resolved address.
     let host = at.rsplit_once(':').map(|(host, _)| host.trim_matches(['[', ']']).to_owned());
     let host = host.filter(|host| !host.is_empty()).unwrap_or_else(|| address.ip().to_string());

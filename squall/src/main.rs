@@ -20,58 +20,58 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out;
 use squall_workbench::nodes::ServeError;
 
-use crate::cli::{Cli, Verb};
+use crate::cli::{Cli, CliCommand};
 
 fn main() -> ExitCode {
-    std::panic::set_hook(Box::new(panic::panicked));
-    squall_workbench::guard_programs_with(test::guard);
+    std::panic::set_hook(Box::new(panic::report_panic));
+    squall_workbench::set_guard_factory(test::spawn_guard);
     squall_workbench::interrupt_programs_on(squall_terminal::stop::flag());
     squall_raft_kv::script::isolate("__scripts");
     let typed = cli::normalize_lists(cli::normalize_dashes(std::env::args_os().collect()));
-    if let Some(why) = cli::space_separated_faults(&typed) {
-        return Failure::usage(why).tell();
+    if let Some(why) = cli::check_fault_separators(&typed) {
+        return Failure::usage(why).report();
     }
     let cli = match Cli::try_parse_from(&typed) {
         Ok(cli) => cli,
         Err(error) => return cli::report_usage_error(&error),
     };
     let is_json = match &cli.verb {
-        Some(Verb::Simulate(Simulate::Test(args))) => args.json,
-        Some(Verb::Simulate(Simulate::Bench(args))) => args.test.json,
-        Some(Verb::Hunt(args)) => args.test.json,
-        Some(Verb::Replay(args)) => args.json,
-        Some(Verb::Analyze(args)) => args.json,
-        Some(Verb::Merge(args)) => args.json,
-        Some(Verb::Check(args)) => args.json,
-        Some(Verb::Doctor(args)) => args.json,
+        Some(CliCommand::Simulate(Simulate::Test(args))) => args.json,
+        Some(CliCommand::Simulate(Simulate::Bench(args))) => args.test.json,
+        Some(CliCommand::Hunt(args)) => args.test.json,
+        Some(CliCommand::Replay(args)) => args.json,
+        Some(CliCommand::Analyze(args)) => args.json,
+        Some(CliCommand::Merge(args)) => args.json,
+        Some(CliCommand::Check(args)) => args.json,
+        Some(CliCommand::Doctor(args)) => args.json,
         _ => false,
     };
     let done = match cli.verb {
-        None => out::say(cli::WELCOME).map(|()| 0),
-        Some(Verb::Simulate(Simulate::Test(args))) => test::run(&args),
-        Some(Verb::Simulate(Simulate::Bench(args))) => bench::run(&args, &typed),
-        Some(Verb::Simulate(Simulate::Play(args))) => play::run(*args),
-        Some(Verb::Hunt(args)) => hunt::run(&args),
-        Some(Verb::Demo(args)) => demo::run(&args),
-        Some(Verb::Learn(args)) => squall_learn::run(&args),
-        Some(Verb::New(args)) => squall_learn::new::run(&args),
-        Some(Verb::Replay(args)) => replay::run(&args),
-        Some(Verb::Analyze(args)) => analyze::run(&args),
-        Some(Verb::Merge(args)) => test::merge(&args),
-        Some(Verb::Check(args)) => check::run(&args),
-        Some(Verb::Run(command)) => command.run(),
-        Some(Verb::Service { name }) => squall_hosted::serve_service(&name),
-        Some(Verb::Member(args)) => squall_cluster::operations::member(&args),
-        Some(Verb::Backup(args)) => backup::save(&args),
-        Some(Verb::Restore(args)) => backup::restore(&args),
-        Some(Verb::Serve(args)) => serve::run(&args),
-        Some(Verb::View(args)) => view::run(&args),
-        Some(Verb::Doc(args)) => doc::run(&args),
-        Some(Verb::Doctor(args)) => doctor::run(&args),
-        Some(Verb::Node(args)) => node(&args),
-        Some(Verb::Guard) => guard(),
-        Some(Verb::Scripts) => Ok(u8::from(squall_raft_kv::script::worker_main().is_err())),
-        Some(Verb::Holder { role }) => squall_servers::holder_main(&role)
+        None => out::print_stdout(cli::WELCOME).map(|()| 0),
+        Some(CliCommand::Simulate(Simulate::Test(args))) => test::run(&args),
+        Some(CliCommand::Simulate(Simulate::Bench(args))) => bench::run(&args, &typed),
+        Some(CliCommand::Simulate(Simulate::Play(args))) => play::run(*args),
+        Some(CliCommand::Hunt(args)) => hunt::run(&args),
+        Some(CliCommand::Demo(args)) => demo::run(&args),
+        Some(CliCommand::Learn(args)) => squall_learn::run(&args),
+        Some(CliCommand::New(args)) => squall_learn::new::run(&args),
+        Some(CliCommand::Replay(args)) => replay::run(&args),
+        Some(CliCommand::Analyze(args)) => analyze::run(&args),
+        Some(CliCommand::Merge(args)) => test::merge(&args),
+        Some(CliCommand::Check(args)) => check::run(&args),
+        Some(CliCommand::Run(command)) => command.run(),
+        Some(CliCommand::Service { name }) => squall_hosted::serve_service(&name),
+        Some(CliCommand::Member(args)) => squall_cluster::operations::member(&args),
+        Some(CliCommand::Backup(args)) => backup::save(&args),
+        Some(CliCommand::Restore(args)) => backup::restore(&args),
+        Some(CliCommand::Serve(args)) => serve::run(&args),
+        Some(CliCommand::View(args)) => view::run(&args),
+        Some(CliCommand::Doc(args)) => doc::run(&args),
+        Some(CliCommand::Doctor(args)) => doctor::run(&args),
+        Some(CliCommand::Node(args)) => run_node(&args),
+        Some(CliCommand::Guard) => run_guard(),
+        Some(CliCommand::Scripts) => Ok(u8::from(squall_raft_kv::script::worker_main().is_err())),
+        Some(CliCommand::Holder { role }) => squall_servers::holder_main(&role)
             .map(|()| 0)
             .map_err(|error| Failure::environment(error.to_string())),
     };
@@ -80,19 +80,19 @@ fn main() -> ExitCode {
         Err(failure) => {
             if is_json {
                 // If writing to stdout is what failed, the error is still reported on stderr.
-                out::say(&failure.json_line()).ok();
+                out::print_stdout(&failure.json_line()).ok();
             }
-            failure.tell()
+            failure.report()
         }
     }
 }
 
 /// Runs a built-in node on stdin and stdout.
-fn node(args: &cli::NodeArgs) -> Result<u8, Failure> {
+fn run_node(args: &cli::NodeArgs) -> Result<u8, Failure> {
     let nodes = squall_workbench::nodes::NODES;
     let Some(node) = nodes.iter().find(|node| node.name == args.name) else {
         let names: Vec<_> = nodes.iter().map(|node| node.name).collect();
-        return Err(Failure::usage(squall_terminal::names::unknown(
+        return Err(Failure::usage(squall_terminal::suggestions::unknown_name_message(
             "built-in node",
             &args.name,
             &names,
@@ -106,7 +106,7 @@ fn node(args: &cli::NodeArgs) -> Result<u8, Failure> {
 }
 
 /// Runs the guard process, which outlives squall to clean up its processes and files.
-fn guard() -> Result<u8, Failure> {
+fn run_guard() -> Result<u8, Failure> {
     squall_world::guard_main(std::io::stdin().lock());
     Ok(0)
 }

@@ -9,7 +9,7 @@ use squall_terminal::exit::INTERNAL;
 /// Reports a bug in squall: prints a one-line summary, writes the details to a file and exits with
 /// code 70. A panic in a node is reported as part of its run instead, and a panic while drawing
 /// only loses that diagram.
-pub(crate) fn panicked(info: &PanicHookInfo<'_>) {
+pub(crate) fn report_panic(info: &PanicHookInfo<'_>) {
     if squall_world::is_in_node() || squall_workbench::is_drawing() {
         return;
     }

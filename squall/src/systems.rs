@@ -17,7 +17,7 @@ pub(crate) static RESCUERS: &[(&str, RescueContents)] = &[("files", squall_files
 
 /// The systems without replicated state, each with its own flags.
 #[derive(Debug, clap::Subcommand)]
-enum Stateless {
+enum StatelessSystem {
     /// An HTTP load balancer and cache.
     #[command(before_help = squall_balancer::EXAMPLES)]
     Balancer(squall_balancer::BalancerArgs),
@@ -36,7 +36,7 @@ enum Stateless {
 )]
 pub(crate) struct RunCommand {
     #[command(subcommand)]
-    stateless: Option<Stateless>,
+    stateless: Option<StatelessSystem>,
     #[command(flatten)]
     args: RunArgs,
 }
@@ -45,8 +45,8 @@ impl RunCommand {
     pub(crate) fn run(&self) -> Result<u8, Failure> {
         let args = &self.args;
         match (&self.stateless, &args.bin, &args.serve_services) {
-            (Some(Stateless::Balancer(args)), ..) => squall_balancer::run(args),
-            (Some(Stateless::Gossip(args)), ..) => squall_gossip::run(args),
+            (Some(StatelessSystem::Balancer(args)), ..) => squall_balancer::run(args),
+            (Some(StatelessSystem::Gossip(args)), ..) => squall_gossip::run(args),
             (_, Some(bin), _) => squall_hosted::run(bin, args),
             (.., Some(address)) => squall_hosted::serve_services(address, args.insecure),
             _ => squall_cluster::run(SYSTEMS, &["balancer", "gossip"], args),
@@ -55,7 +55,7 @@ impl RunCommand {
 }
 
 /// Lists the systems in the help of the argument that names one.
-pub(crate) fn describe(argument: clap::Arg) -> clap::Arg {
+pub(crate) fn add_systems_to_help(argument: clap::Arg) -> clap::Arg {
     let width = SYSTEMS.iter().map(|system| system.name.len()).max().unwrap_or(0);
     let lines = SYSTEMS.iter().map(|system| format!("\n  {:width$}  {}", system.name, system.help));
     argument.help(format!("The system to start:{}", lines.collect::<String>()))

@@ -11,7 +11,7 @@
 use squall_check::{Anomaly, Class, OpRef, Outcome, in_force};
 use squall_history::{Kind, Operation};
 use squall_node::Duration;
-use squall_workload::Evidence;
+use squall_workload::CheckerInput;
 
 use super::server::{self, SERVERS, TIME_TO_LIVE};
 
@@ -45,26 +45,26 @@ static LOW_GOODPUT: Class = Class::new(
      shed excess load.",
 );
 
-pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
+pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let operations = seen.history.operations();
     let succeeded = || operations.list.iter().filter(|op| op.outcome() == Kind::Ok);
-    let (goodput, collapse) = goodput(seen, &operations.list);
-    let anomaly = succeeded().find_map(|op| invalid_value(seen, op)).or(collapse);
-    let outcome = Outcome::of(anomaly, succeeded().count());
+    let (goodput, collapse) = check_goodput(seen, &operations.list);
+    let anomaly = succeeded().find_map(|op| check_value(seen, op)).or(collapse);
+    let outcome = Outcome::from_anomaly(anomaly, succeeded().count());
     match goodput {
         Some(goodput) => outcome.with_metric("goodput", goodput),
         None => outcome,
     }
 }
 
-fn invalid_value(seen: &Evidence<'_>, op: &Operation<'_>) -> Option<Anomaly> {
+fn check_value(seen: &CheckerInput<'_>, op: &Operation<'_>) -> Option<Anomaly> {
     let key = op.value().get("key")?.as_int()?.cast_unsigned();
     let value = op.value().get("value")?.as_text()?;
     let time_ms = value.split_once('-').and_then(|(time, _)| time.parse::<u64>().ok());
-    let Some(time_ms) = time_ms.filter(|ms| server::value(seen.plan.seed, key, *ms) == value)
+    let Some(time_ms) = time_ms.filter(|ms| server::value_at(seen.plan.seed, key, *ms) == value)
     else {
         let title = format!("no server computed the value that a client received for key {key}");
-        return Some(Anomaly::new(&WRONG_VALUE, title, vec![OpRef::of(op)]));
+        return Some(Anomaly::new(&WRONG_VALUE, title, vec![OpRef::from_operation(op)]));
     };
     let computed_ns = time_ms.saturating_mul(1_000_000);
     let age = Duration(op.invocation.time.saturating_sub(computed_ns));
@@ -75,14 +75,14 @@ fn invalid_value(seen: &Evidence<'_>, op: &Operation<'_>) -> Option<Anomaly> {
     is_expired.then(|| {
         let (age, ttl) = (age.as_millis(), TIME_TO_LIVE.as_millis());
         let title = format!("the value of key {key} was {age} ms old, but lives for only {ttl} ms");
-        Anomaly::new(&EXPIRED_VALUE, title, vec![OpRef::of(op)])
+        Anomaly::new(&EXPIRED_VALUE, title, vec![OpRef::from_operation(op)])
     })
 }
 
 /// Returns the successes per second in the judged period, and an anomaly if they are too few.
-fn goodput(seen: &Evidence<'_>, all: &[Operation<'_>]) -> (Option<u64>, Option<Anomaly>) {
+fn check_goodput(seen: &CheckerInput<'_>, all: &[Operation<'_>]) -> (Option<u64>, Option<Anomaly>) {
     let (Some(first), Some(last)) = (all.first(), all.last()) else { return (None, None) };
-    let (recovered, end) = (server::stall(seen.plan), last.invocation.time);
+    let (recovered, end) = (server::stall_interval(seen.plan), last.invocation.time);
     let middle = first.invocation.time.midpoint(end);
     let start = recovered.map_or(middle, |(_, end)| middle.max((end + RECOVERY).0));
     let late: Vec<_> = all.iter().filter(|op| op.invocation.time >= start).collect();
@@ -110,7 +110,7 @@ fn goodput(seen: &Evidence<'_>, all: &[Operation<'_>]) -> (Option<u64>, Option<A
             rate(offered),
             rate(capacity)
         );
-        Anomaly::new(&LOW_GOODPUT, title, vec![OpRef::of(op)])
+        Anomaly::new(&LOW_GOODPUT, title, vec![OpRef::from_operation(op)])
     });
     (Some(rate(succeeded)), anomaly)
 }

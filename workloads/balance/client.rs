@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 use squall_node::Random;
-use squall_workload::{Body, Function, Machine, Request, Turn, Workload, field, shown};
+use squall_workload::{
+    Body, Function, Machine, Request, Turn, Workload, field, truncate_for_display,
+};
 
 use super::server::SERVERS;
 
@@ -37,7 +39,7 @@ struct Clients {
     keys: Option<u64>,
 }
 
-pub(super) fn get(key: u64, servers: &str) -> Request {
+pub(super) fn get_request(key: u64, servers: &str) -> Request {
     let fields = format!("\"key\":{key},\"servers\":{servers}");
     Request { f: "get", value: json!({ "key": key }).to_string(), fields }
 }
@@ -45,15 +47,16 @@ pub(super) fn get(key: u64, servers: &str) -> Request {
 impl Machine for Clients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         let key = self.keys.map_or(at.slot, |keys| random.below(keys.max(1)));
-        (!at.is_down).then(|| get(key, &self.servers))
+        (!at.is_down).then(|| get_request(key, &self.servers))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let text = field(reply, "value")?.get();
-        reply.only(&["value"])?;
+        reply.deny_unknown_keys(&["value"])?;
         let value = reply.text("value");
-        let value =
-            value.ok_or_else(|| format!("\"value\" must be a string, got {}", shown(text)))?;
+        let value = value.ok_or_else(|| {
+            format!("\"value\" must be a string, got {}", truncate_for_display(text))
+        })?;
         let mut event: Value = serde_json::from_str(&request.value).unwrap_or_default();
         event["value"] = value.into();
         Ok(event.to_string())

@@ -5,42 +5,42 @@ mod client;
 mod node;
 mod server;
 
-use squall_workload::manual::Manual;
-use squall_workload::wording::field;
-use squall_workload::{Descriptor, Embedded, built_in, plain};
+use squall_workload::manual::ManualFunctions;
+use squall_workload::wording::format_field;
+use squall_workload::{BuiltInNode, Descriptor, built_in, handler_launcher};
 
 use self::node::Balancer;
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     servers: Some(server::SERVERS),
-    manual: Manual::new(&[("get", &["number"])], |_, args| {
-        client::get(args[0].as_u64().unwrap_or(0), r#"["s1"]"#)
+    manual: ManualFunctions::new(&[("get", &["number"])], |_, args| {
+        client::get_request(args[0].as_u64().unwrap_or(0), r#"["s1"]"#)
     }),
     wording: |f, value| {
-        let (key, value) = (field(value, "key")?, field(value, "value")?);
+        let (key, value) = (format_field(value, "key")?, format_field(value, "value")?);
         (f == "get").then(|| format!("got {value} for key {key}"))
     },
     ..Descriptor::new(&client::BALANCE, NODES)
 };
 
-const NODES: &[Embedded] = &[
-    Embedded {
+const NODES: &[BuiltInNode] = &[
+    BuiltInNode {
         rules: node::RULES,
         ..built_in!(
             "balance",
             "balance",
             "two random choices, a cache, and a limit on the requests in flight",
-            |args| Balancer::limiting(args).map(plain)
+            |args| Balancer::with_backpressure(args).map(handler_launcher)
         )
     },
-    Embedded {
+    BuiltInNode {
         rules: node::RETRYING_RULES,
         ..built_in!(
             "balance",
             "retrying",
             "the same without that limit, so that only its retry budget prevents a retry storm",
-            |args| Balancer::retrying(args).map(plain)
+            |args| Balancer::with_retries(args).map(handler_launcher)
         )
     },
 ];

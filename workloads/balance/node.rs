@@ -53,7 +53,7 @@ pub(super) struct Balancer {
     picker: Picker,
     budget: RetryBudget,
     /// The number of requests in flight at each server.
-    loads: BTreeMap<ActorId, u64>,
+    in_flight: BTreeMap<ActorId, u64>,
     /// The clients that wait for each key that is being fetched.
     waiting: BTreeMap<u64, Vec<Sender>>,
     cache: BTreeMap<u64, Value>,
@@ -70,32 +70,32 @@ pub(super) struct Attempt {
 }
 
 impl Balancer {
-    pub(super) fn limiting(args: &[String]) -> Result<Self, String> {
-        let rules = Rules::read(args, RULES)?;
-        Ok(Self::new(rules, rules.keep(&BACKPRESSURE)))
+    pub(super) fn with_backpressure(args: &[String]) -> Result<Self, String> {
+        let rules = Rules::parse(args, RULES)?;
+        Ok(Self::new(rules, rules.is_enabled(&BACKPRESSURE)))
     }
 
-    pub(super) fn retrying(args: &[String]) -> Result<Self, String> {
-        Ok(Self::new(Rules::read(args, RETRYING_RULES)?, false))
+    pub(super) fn with_retries(args: &[String]) -> Result<Self, String> {
+        Ok(Self::new(Rules::parse(args, RETRYING_RULES)?, false))
     }
 
     fn new(rules: Rules, has_limit: bool) -> Self {
         let (picker, budget) = (Picker::new(Policy::RoundRobin, 0), RetryBudget::new(RETRY_BURST));
-        let (loads, waiting, cache, expiries) = Default::default();
-        Self { rules, has_limit, picker, budget, loads, waiting, cache, expiries }
+        let (in_flight, waiting, cache, expiries) = Default::default();
+        Self { rules, has_limit, picker, budget, in_flight, waiting, cache, expiries }
     }
 
-    fn get(&mut self, ctx: &mut Ctx<'_, Self>, client: Sender, body: &Json) {
+    fn handle_get(&mut self, ctx: &mut Ctx<'_, Self>, client: Sender, body: &Json) {
         let Some(key) = body["key"].as_u64().filter(|_| body.kind() == "get") else {
             return ctx.refuse(client, code::NOT_SUPPORTED, "expected get with an integer key");
         };
         let names = body["servers"].as_array().into_iter().flatten().filter_map(Value::as_str);
         for server in names.filter_map(|name| ctx.actor(name)) {
-            self.loads.entry(server).or_default();
+            self.in_flight.entry(server).or_default();
         }
         while let Some(&(expiry, key)) = self.expiries.front()
             && expiry <= ctx.now()
-            && self.rules.keep(&EXPIRY)
+            && self.rules.is_enabled(&EXPIRY)
         {
             self.expiries.pop_front();
             self.cache.remove(&key);
@@ -114,19 +114,19 @@ impl Balancer {
 
     fn fetch(&mut self, ctx: &mut Ctx<'_, Self>, key: u64, number: u32) {
         let limit = IN_FLIGHT_MAX.div_ceil(ctx.members().len() as u64);
-        let open = self.loads.iter().filter(|(_, load)| **load < limit || !self.has_limit);
+        let open = self.in_flight.iter().filter(|(_, load)| **load < limit || !self.has_limit);
         let (servers, candidates): (Vec<ActorId>, Vec<_>) =
             open.map(|(server, &load)| (server, Candidate { id: server.0.into(), load })).unzip();
         let Some(server) = self.picker.pick(&candidates, key).map(|at| servers[at]) else {
             return self.refuse(ctx, key, "all servers are busy");
         };
-        *self.loads.entry(server).or_default() += 1;
+        *self.in_flight.entry(server).or_default() += 1;
         let request = Json(json!({ "type": "fetch", "key": key }));
         let once = squall_node::Policy::once(TIMEOUT);
         ctx.call(server, &request, once, Attempt { key, server, number });
     }
 
-    fn fetched(&mut self, ctx: &mut Ctx<'_, Self>, key: u64, response: &Json) {
+    fn handle_fetch_response(&mut self, ctx: &mut Ctx<'_, Self>, key: u64, response: &Json) {
         let value = &response["value"];
         for client in self.waiting.remove(&key).unwrap_or_default() {
             ctx.reply(client, &Json(json!({ "type": "get_ok", "value": value })));
@@ -143,8 +143,8 @@ impl Balancer {
         }
     }
 
-    fn may_retry(&mut self, attempt: Attempt) -> bool {
-        attempt.number < ATTEMPTS_MAX && (self.budget.withdraw() || !self.rules.keep(&BUDGET))
+    fn can_retry(&mut self, attempt: Attempt) -> bool {
+        attempt.number < ATTEMPTS_MAX && (self.budget.withdraw() || !self.rules.is_enabled(&BUDGET))
     }
 }
 
@@ -155,16 +155,16 @@ impl Node for Balancer {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            Input::Start if self.rules.keep(&TWO_CHOICES) => {
+            Input::Start if self.rules.is_enabled(&TWO_CHOICES) => {
                 self.picker = Picker::new(Policy::TwoChoices, ctx.random().next_u64());
             }
-            Input::Message { from, body } => self.get(ctx, from, &body),
+            Input::Message { from, body } => self.handle_get(ctx, from, &body),
             // A server has responded, or the attempt has timed out.
             Input::Reply { pending: attempt, outcome } => {
-                self.loads.entry(attempt.server).and_modify(|load| *load -= 1);
+                self.in_flight.entry(attempt.server).and_modify(|load| *load -= 1);
                 match outcome {
-                    Ok((_, response)) => self.fetched(ctx, attempt.key, &response),
-                    Err(_) if self.may_retry(attempt) => {
+                    Ok((_, response)) => self.handle_fetch_response(ctx, attempt.key, &response),
+                    Err(_) if self.can_retry(attempt) => {
                         self.fetch(ctx, attempt.key, attempt.number + 1);
                     }
                     Err(_) => self.refuse(ctx, attempt.key, "no server responded in time"),
@@ -175,6 +175,6 @@ impl Node for Balancer {
     }
 
     fn view(&self, out: &mut View) {
-        out.set("in flight", self.loads.values().sum::<u64>());
+        out.set("in flight", self.in_flight.values().sum::<u64>());
     }
 }

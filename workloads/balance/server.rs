@@ -4,15 +4,21 @@
 use serde_json::json;
 use squall_node::{Ctx, Duration, Input, Instant, Never, Node, Sender, View, code, mix};
 use squall_stdio::Json;
-use squall_workload::plain;
+use squall_workload::handler_launcher;
 use squall_workload::servers::Servers;
 use squall_world::Plan;
 
 pub(super) const SERVERS: Servers = Servers {
     count: 4,
     launch: |plan, index| {
-        let (service_time, stall) = (service_time(plan, index), stall(plan));
-        plain(Server { seed: plan.seed, service_time, stall, idle_at: Instant(0), waiting: 0 })
+        let (service_time, stall) = (service_time(plan, index), stall_interval(plan));
+        handler_launcher(Server {
+            seed: plan.seed,
+            service_time,
+            stall,
+            idle_at: Instant(0),
+            queue_length: 0,
+        })
     },
 };
 
@@ -30,16 +36,16 @@ pub(super) fn service_time(plan: &Plan, index: u64) -> Duration {
     let count = SERVERS.names(plan).len() as u64;
     let is_slow =
         (index + mix(plan.seed) % count) % count < plan.number_knob("slow_servers").unwrap_or(0);
-    SERVICE_TIME.times(if is_slow { SLOW_FACTOR } else { 1 })
+    SERVICE_TIME.saturating_mul(if is_slow { SLOW_FACTOR } else { 1 })
 }
 
 /// Returns the start and the end of the stall, if there is one.
-pub(super) fn stall(plan: &Plan) -> Option<(Instant, Instant)> {
+pub(super) fn stall_interval(plan: &Plan) -> Option<(Instant, Instant)> {
     plan.number_knob("stall").map(|seconds| (STALL_AT, STALL_AT + Duration::from_secs(seconds)))
 }
 
 /// Returns a key's value at a given time. Its second part proves that a server computed it.
-pub(super) fn value(seed: u64, key: u64, time_ms: u64) -> String {
+pub(super) fn value_at(seed: u64, key: u64, time_ms: u64) -> String {
     format!("{time_ms}-{:08x}", mix(mix(mix(seed) ^ key) ^ time_ms) >> 32)
 }
 
@@ -50,7 +56,7 @@ struct Server {
     stall: Option<(Instant, Instant)>,
     /// When the last request in the queue will be finished.
     idle_at: Instant,
-    waiting: u64,
+    queue_length: u64,
 }
 
 impl Server {
@@ -59,7 +65,7 @@ impl Server {
         let start = self.idle_at.max(ctx.now());
         let stall = self.stall.filter(|(begin, end)| (*begin..*end).contains(&start));
         self.idle_at = stall.map_or(start, |(_, end)| end) + work;
-        self.waiting += 1;
+        self.queue_length += 1;
         ctx.arm(self.idle_at.since(ctx.now()), (self.idle_at, from, key));
     }
 }
@@ -73,7 +79,9 @@ impl Node for Server {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Message { from, body } => match (body.kind(), body["key"].as_u64()) {
-                ("fetch", Some(key)) if self.waiting < QUEUE_MAX => self.enqueue(ctx, from, key),
+                ("fetch", Some(key)) if self.queue_length < QUEUE_MAX => {
+                    self.enqueue(ctx, from, key);
+                }
                 ("fetch", Some(_)) => {
                     ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "the queue is full");
                 }
@@ -83,8 +91,8 @@ impl Node for Server {
                 _ => ctx.refuse(from, code::NOT_SUPPORTED, "a server supports only fetch"),
             },
             Input::Timer((now, from, key)) => {
-                self.waiting -= 1;
-                let value = value(self.seed, key, Duration(now.0).as_millis());
+                self.queue_length -= 1;
+                let value = value_at(self.seed, key, Duration(now.0).as_millis());
                 let ttl_ms = TIME_TO_LIVE.as_millis();
                 ctx.reply(from, &Json(json!({"type":"fetch_ok", "value":value, "ttl_ms":ttl_ms})));
             }
@@ -93,6 +101,6 @@ impl Node for Server {
     }
 
     fn view(&self, out: &mut View) {
-        out.set("queue", self.waiting);
+        out.set("queue", self.queue_length);
     }
 }

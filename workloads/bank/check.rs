@@ -3,26 +3,26 @@
 
 use squall_check::{Anomaly, OpRef, Outcome, Verdict, bank};
 use squall_history::{History, Kind, Value};
-use squall_workload::Evidence;
+use squall_workload::CheckerInput;
 
 use super::{ACCOUNTS, OPENING_BALANCE};
 use crate::txn_list_append::durability::{self, LOST_COMMIT};
 
-pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
+pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let accounts = (0..ACCOUNTS).map(|account| Value::str(account.to_string())).collect();
     let total = Some(i64::from(ACCOUNTS) * OPENING_BALANCE);
     let options = bank::Options { accounts, total, may_be_negative: false };
     let mut outcome = bank::check(seen.history, &options);
     if let Some(anomaly) =
-        wrong_balance(seen.history).filter(|_| outcome.verdict != Verdict::Broken)
+        find_wrong_balance(seen.history).filter(|_| outcome.verdict != Verdict::Broken)
     {
-        durability::report(anomaly, &mut outcome);
+        durability::report_anomaly(anomaly, &mut outcome);
     }
     outcome
 }
 
 /// Finds a final balance that the committed transfers, and any of the unknown ones, cannot explain.
-fn wrong_balance(history: &History) -> Option<Anomaly> {
+fn find_wrong_balance(history: &History) -> Option<Anomaly> {
     let operations = history.operations();
     let mut bounds = [[OPENING_BALANCE; 2]; ACCOUNTS as usize];
     for op in operations.list.iter().filter(|op| op.f() == "transfer" && op.outcome() != Kind::Fail)
@@ -47,7 +47,7 @@ fn wrong_balance(history: &History) -> Option<Anomaly> {
                 "after recovery, account {account} held {balance}, but its transfers leave \
                  {expected}"
             );
-            let anomaly = || Anomaly::new(&LOST_COMMIT, title, vec![OpRef::of(read)]);
+            let anomaly = || Anomaly::new(&LOST_COMMIT, title, vec![OpRef::from_operation(read)]);
             (!(least..=most).contains(&balance)).then(anomaly)
         })
     })
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     /// Checks a transfer of 5 from account 0 to account 1, followed by a final read.
-    fn is_wrong(outcome: Kind, balances: &str) -> bool {
+    fn is_rejected(outcome: Kind, balances: &str) -> bool {
         let mut history = History::default();
         let transfer = r#"{"from":0,"to":1,"amount":5}"#;
         let events = [(Kind::Invoke, transfer), (outcome, transfer)].map(|it| (0, "transfer", it));
@@ -70,14 +70,14 @@ mod tests {
                 Event::new(kind, Process::Client(process), f, Value::from_json(value).unwrap());
             history.push(Event { is_final: f == "read", ..event });
         }
-        wrong_balance(&history).is_some()
+        find_wrong_balance(&history).is_some()
     }
 
     #[test]
     fn final_balances_reflect_committed_transfers_and_may_reflect_unknown_ones() {
         let (before, after) = (r#"{"0":100,"1":100}"#, r#"{"0":95,"1":105}"#);
-        assert!(is_wrong(Kind::Ok, before) && !is_wrong(Kind::Ok, after));
-        assert!(!is_wrong(Kind::Fail, before) && is_wrong(Kind::Fail, after));
-        assert!(!is_wrong(Kind::Info, before) && !is_wrong(Kind::Info, after));
+        assert!(is_rejected(Kind::Ok, before) && !is_rejected(Kind::Ok, after));
+        assert!(!is_rejected(Kind::Fail, before) && is_rejected(Kind::Fail, after));
+        assert!(!is_rejected(Kind::Info, before) && !is_rejected(Kind::Info, after));
     }
 }

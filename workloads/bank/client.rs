@@ -21,7 +21,7 @@ pub(super) static BANK: Workload = Workload {
     keeps_client: true,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |_| Box::new(Tellers),
+    machine: |_| Box::new(BankClients),
     check: super::check::check,
     figures: &[],
     options: &[],
@@ -32,33 +32,33 @@ pub(super) static BANK: Workload = Workload {
 };
 
 #[derive(Clone)]
-struct Tellers;
+struct BankClients;
 
-fn transfer(from: u64, to: u64, amount: u64) -> Request {
+fn transfer_request(from: u64, to: u64, amount: u64) -> Request {
     let accounts = u64::from(ACCOUNTS);
     let fields = json!({ "from": from % accounts, "to": to % accounts, "amount": amount });
-    Request::of_map("transfer", &fields)
+    Request::from_map("transfer", &fields)
 }
 
-impl Machine for Tellers {
+impl Machine for BankClients {
     fn next(&mut self, _at: Turn, random: &mut Random) -> Option<Request> {
         let (from, distance) = (random.below(ACCOUNTS.into()), random.range(1..ACCOUNTS.into()));
         Some(match random.below(2) {
-            0 => Request::bare("read"),
-            _ => transfer(from, from + distance, 1 + random.below(AMOUNT_MAX)),
+            0 => Request::without_fields("read"),
+            _ => transfer_request(from, from + distance, 1 + random.below(AMOUNT_MAX)),
         })
     }
 
     fn last(&mut self, _at: Turn) -> Option<Request> {
-        Some(Request::bare("read"))
+        Some(Request::without_fields("read"))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         if request.f == "transfer" {
-            return reply.only(&[]).map(|()| request.value.clone());
+            return reply.deny_unknown_keys(&[]).map(|()| request.value.clone());
         }
         let mut balances: Vec<Option<i64>> = typed_field(reply, "balances", "a list of integers")?;
-        reply.only(&["balances"])?;
+        reply.deny_unknown_keys(&["balances"])?;
         balances.resize(balances.len().max(ACCOUNTS.into()), None);
         let accounts = balances.iter().enumerate().map(|(at, it)| (at.to_string(), json!(it)));
         Ok(Value::from(accounts.collect::<Map<_, _>>()).to_string())
@@ -76,7 +76,9 @@ impl Machine for Tellers {
         let has_data = |reply: &Value| {
             reply["balances"].as_array().into_iter().flatten().any(|it| *it != OPENING_BALANCE)
         };
-        Some(Probes::new([Request::bare("read")], has_data, |key| transfer(key, key + 1, 1)))
+        Some(Probes::new([Request::without_fields("read")], has_data, |key| {
+            transfer_request(key, key + 1, 1)
+        }))
     }
 
     fn copy(&self) -> Box<dyn Machine> {

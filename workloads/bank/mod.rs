@@ -5,21 +5,24 @@ mod client;
 
 use squall_history::Value;
 use squall_workload::Descriptor;
-use squall_workload::wording::{field, list};
+use squall_workload::wording::{format_field, format_list};
 
 /// The number of accounts, and the balance with which each starts.
 const ACCOUNTS: u8 = 8;
 const OPENING_BALANCE: i64 = 100;
 
 /// The workload's descriptor.
-pub static DESCRIPTOR: Descriptor =
-    Descriptor { checker: Some("bank"), wording, ..Descriptor::new(&client::BANK, &[]) };
+pub static DESCRIPTOR: Descriptor = Descriptor {
+    checker: Some("bank"),
+    wording: describe_operation,
+    ..Descriptor::new(&client::BANK, &[])
+};
 
-fn wording(f: &str, value: &Value) -> Option<String> {
+fn describe_operation(f: &str, value: &Value) -> Option<String> {
     if f == "read" {
         let balances: Vec<_> = value.as_pairs()?.into_iter().map(|(_, it)| it.clone()).collect();
-        return Some(format!("read the balances {}", list(&balances)));
+        return Some(format!("read the balances {}", format_list(&balances)));
     }
-    let [amount, from, to] = ["amount", "from", "to"].map(|name| field(value, name));
+    let [amount, from, to] = ["amount", "from", "to"].map(|name| format_field(value, name));
     Some(format!("moved {} from account {} to account {}", amount?, from?, to?))
 }

@@ -9,7 +9,7 @@ use squall_workload::manual::ASKS;
 use squall_workload::manual::FIRST_WORKLOAD_VALUE;
 use squall_workload::slot_random;
 use squall_workload::topology;
-use squall_workload::{Function, Machine, Request, Turn, Workload, field, integers};
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, validate_integers};
 
 /// The `broadcast` workload.
 pub(crate) static BROADCAST: Workload = Workload {
@@ -28,15 +28,15 @@ pub(crate) static BROADCAST: Workload = Workload {
         let shape = plan.text_knob("topology").unwrap_or("grid");
         let neighbours =
             topology::find(shape).map_or(topology::grid as _, |found| found.neighbours);
-        let topology = Some(topology::json(&plan.nodes, neighbours));
-        Box::new(Elements { topology, ..Elements::new(plan, &PROTOCOL) })
+        let topology = Some(topology::to_json(&plan.nodes, neighbours));
+        Box::new(SetClients { topology, ..SetClients::new(plan, &PROTOCOL) })
     },
     check: |seen| {
         let options = set_full::Options {
-            is_whole: seen.history.is_whole(),
+            is_whole: seen.history.is_complete(),
             ..set_full::Options::broadcast()
         };
-        seen.with_cores("set-full", set_full::check(seen.history, &options))
+        seen.with_counterexamples("set-full", set_full::check(seen.history, &options))
     },
     figures: FIGURES,
     options: &[],
@@ -49,7 +49,8 @@ pub(crate) static BROADCAST: Workload = Workload {
 pub(crate) const FIGURES: &[&str] =
     &["stable-p50", "stable-p95", "stable-p99", "stable-max", "stable-count", "lost-count"];
 
-const PROTOCOL: SetProtocol = SetProtocol { add: "broadcast", element: "message", all: "messages" };
+const PROTOCOL: SetProtocol =
+    SetProtocol { add: "broadcast", element: "message", elements: "messages" };
 
 /// The function and field names of a grow-only set protocol.
 #[derive(Clone, Copy, Debug)]
@@ -59,14 +60,14 @@ pub(crate) struct SetProtocol {
     /// The request field that holds the added element.
     pub(crate) element: &'static str,
     /// The response field that holds all elements.
-    pub(crate) all: &'static str,
+    pub(crate) elements: &'static str,
 }
 
 /// The workload state for a grow-only set of integers. Half of the slots add the next integer, and
 /// the rest read.
 #[derive(Clone)]
-pub(crate) struct Elements {
-    words: &'static SetProtocol,
+pub(crate) struct SetClients {
+    protocol: &'static SetProtocol,
     /// The topology sent to every node, as JSON.
     topology: Option<String>,
     seed: u64,
@@ -76,15 +77,15 @@ pub(crate) struct Elements {
     next_value: u64,
 }
 
-impl Elements {
-    pub(crate) fn new(plan: &Plan, words: &'static SetProtocol) -> Self {
+impl SetClients {
+    pub(crate) fn new(plan: &Plan, protocol: &'static SetProtocol) -> Self {
         let (seed, next_slot) = (plan.seed, plan.ops.from);
         let next_value = if plan.knobs.contains_key(ASKS) { FIRST_WORKLOAD_VALUE } else { 0 };
-        Self { words, topology: None, seed, next_slot, next_value }
+        Self { protocol, topology: None, seed, next_slot, next_value }
     }
 
     /// Returns the value that `slot` adds, or `None` if it is a read.
-    fn value(&mut self, slot: u64) -> Option<u64> {
+    fn value_for_slot(&mut self, slot: u64) -> Option<u64> {
         let mut value = None;
         while self.next_slot <= slot {
             value = (!is_read(self.seed, self.next_slot)).then_some(self.next_value);
@@ -102,19 +103,19 @@ fn is_read(seed: u64, slot: u64) -> bool {
 
 const READ: Request = Request { f: "read", value: String::new(), fields: String::new() };
 
-impl Machine for Elements {
+impl Machine for SetClients {
     fn setup(&self, _node: usize) -> Option<Request> {
         let fields = format!("\"topology\":{}", self.topology.as_ref()?);
         Some(Request { f: "topology", value: String::new(), fields })
     }
 
     fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
-        let Some(value) = self.value(at.slot) else {
+        let Some(value) = self.value_for_slot(at.slot) else {
             return Some(Request { value: "null".to_owned(), ..READ });
         };
         let value = value.to_string();
-        let fields = format!("\"{}\":{value}", self.words.element);
-        Some(Request { f: self.words.add, fields, value })
+        let fields = format!("\"{}\":{value}", self.protocol.element);
+        Some(Request { f: self.protocol.add, fields, value })
     }
 
     fn last(&mut self, _at: Turn) -> Option<Request> {
@@ -122,17 +123,17 @@ impl Machine for Elements {
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
-        if request.f == self.words.add {
-            reply.only(&[])?;
+        if request.f == self.protocol.add {
+            reply.deny_unknown_keys(&[])?;
             return Ok(request.value.clone());
         }
-        let all = integers(field(reply, self.words.all)?, self.words.all)?;
-        reply.only(&[self.words.all])?;
+        let all = validate_integers(field(reply, self.protocol.elements)?, self.protocol.elements)?;
+        reply.deny_unknown_keys(&[self.protocol.elements])?;
         Ok(all)
     }
 
     fn probes(&self) -> Option<squall_workload::Probes> {
-        let SetProtocol { add, element, .. } = *self.words;
+        let SetProtocol { add, element, .. } = *self.protocol;
         let add = |value: u64| Request {
             f: add,
             value: value.to_string(),

@@ -77,7 +77,7 @@ pub struct Broadcast {
     outbox: Vec<(i64, Option<ActorId>)>,
     hub: Option<ActorId>,
     peers: BTreeMap<ActorId, Peer>,
-    is_gathering: bool,
+    is_batching: bool,
 }
 
 /// A peer's progress through the outbox.
@@ -88,12 +88,12 @@ pub struct Broadcast {
 struct Peer {
     acked: usize,
     sent: usize,
-    open: u32,
+    in_flight: u32,
     /// Whether a push has timed out. If so, pushes restart from `acked` and are sent one at a time.
-    is_silent: bool,
-    patience: Duration,
+    is_unresponsive: bool,
+    timeout: Duration,
     /// Pushes that were acknowledged out of order.
-    early: BTreeMap<usize, usize>,
+    out_of_order_acks: BTreeMap<usize, usize>,
 }
 
 /// Messages exchanged with clients and other nodes.
@@ -132,12 +132,12 @@ pub struct Push {
     to: ActorId,
     from: usize,
     upto: usize,
-    at: Instant,
+    sent_at: Instant,
 }
 
 /// The timer that ends a batching interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Gathered;
+pub struct BatchTimer;
 
 impl Broadcast {
     /// Creates the node from its arguments.
@@ -146,13 +146,13 @@ impl Broadcast {
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
         Ok(Self {
-            rules: Rules::read(args, RULES)?,
+            rules: Rules::parse(args, RULES)?,
             key: "messages",
             known: BTreeSet::new(),
             outbox: Vec::new(),
             hub: None,
             peers: BTreeMap::new(),
-            is_gathering: false,
+            is_batching: false,
         })
     }
 
@@ -160,13 +160,13 @@ impl Broadcast {
     ///
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
-    pub fn set(args: &[String]) -> Result<Self, String> {
+    pub fn for_g_set(args: &[String]) -> Result<Self, String> {
         Ok(Self { key: "value", ..Self::new(args)? })
     }
 
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         let known = &mut self.known;
-        let read = ctx.disk().read_all(LOG, |record| known.extend(unpack(record.payload)));
+        let read = ctx.disk().read_all(LOG, |record| known.extend(decode_values(record.payload)));
         // A node must not start without the data that it has acknowledged.
         if let Err(error) = read {
             return ctx.halt(format!("the log of values cannot be read: {error}"));
@@ -176,54 +176,61 @@ impl Broadcast {
         let peer = Peer {
             acked: 0,
             sent: 0,
-            open: 0,
-            is_silent: false,
-            patience: ACK_TIMEOUT_MIN,
-            early: BTreeMap::new(),
+            in_flight: 0,
+            is_unresponsive: false,
+            timeout: ACK_TIMEOUT_MIN,
+            out_of_order_acks: BTreeMap::new(),
         };
         self.peers = ctx.peers().into_iter().map(|id| (id, peer.clone())).collect();
-        self.push_soon(ctx);
+        self.schedule_push(ctx);
     }
 
     /// Logs and stores any new values. Returns `false` if the disk is full.
-    fn learn(&mut self, ctx: &mut Ctx<'_, Self>, values: &[i64], from: Option<ActorId>) -> bool {
+    fn add_values(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        values: &[i64],
+        from: Option<ActorId>,
+    ) -> bool {
         let news: Vec<i64> =
             values.iter().copied().filter(|value| !self.known.contains(value)).collect();
         if news.is_empty() {
             return true;
         }
-        if self.rules.keep(&DURABLE) && ctx.disk().append(LOG, 0, 0, &pack(&news)).is_err() {
+        if self.rules.is_enabled(&DURABLE)
+            && ctx.disk().append(LOG, 0, 0, &encode_values(&news)).is_err()
+        {
             return false;
         }
         self.known.extend(&news);
         // Values from clients must be forwarded, and values that are new to the hub are new to most
         // nodes.
-        let brings_on = self.hub == Some(ctx.me()) && self.rules.keep(&BRING_ON);
+        let brings_on = self.hub == Some(ctx.me()) && self.rules.is_enabled(&BRING_ON);
         if from.is_none() || brings_on {
             self.outbox.extend(news.iter().map(|&value| (value, from)));
-            self.push_soon(ctx);
+            self.schedule_push(ctx);
         }
         true
     }
 
     /// Pushes immediately to the hub, but batches first when pushing to all peers.
-    fn push_soon(&mut self, ctx: &mut Ctx<'_, Self>) {
-        if !self.pushes_to_all(ctx) {
+    fn schedule_push(&mut self, ctx: &mut Ctx<'_, Self>) {
+        if !self.should_push_to_all(ctx) {
             self.push(ctx);
-        } else if !self.is_gathering {
-            self.is_gathering = true;
-            ctx.arm(GATHER, Gathered);
+        } else if !self.is_batching {
+            self.is_batching = true;
+            ctx.arm(GATHER, BatchTimer);
         }
     }
 
-    fn pushes_to_all(&self, ctx: &Ctx<'_, Self>) -> bool {
+    fn should_push_to_all(&self, ctx: &Ctx<'_, Self>) -> bool {
         let hub = self.hub.and_then(|hub| self.peers.get(&hub));
-        self.hub == Some(ctx.me()) || hub.is_some_and(|hub| hub.is_silent)
+        self.hub == Some(ctx.me()) || hub.is_some_and(|hub| hub.is_unresponsive)
     }
 
     /// Pushes outstanding values to the hub or, if necessary, to all peers.
     fn push(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let to_all = self.pushes_to_all(ctx);
+        let to_all = self.should_push_to_all(ctx);
         for peer in self.peers.keys().copied().collect::<Vec<_>>() {
             if to_all || self.hub == Some(peer) {
                 self.push_to(ctx, peer);
@@ -233,7 +240,7 @@ impl Broadcast {
 
     fn push_to(&mut self, ctx: &mut Ctx<'_, Self>, to: ActorId) {
         let Some(peer) = self.peers.get_mut(&to) else { return };
-        if peer.is_silent && peer.open > 0 {
+        if peer.is_unresponsive && peer.in_flight > 0 {
             return;
         }
         let from = peer.sent;
@@ -247,48 +254,53 @@ impl Broadcast {
             peer.acknowledge(from, upto);
             return;
         }
-        peer.open += 1;
-        let push = Push { to, from, upto, at: ctx.now() };
-        ctx.call(to, &Message::Gossip(values), Policy::once(peer.patience), push);
+        peer.in_flight += 1;
+        let push = Push { to, from, upto, sent_at: ctx.now() };
+        ctx.call(to, &Message::Gossip(values), Policy::once(peer.timeout), push);
     }
 
     /// Handles the acknowledgment or failure of a push.
-    fn pushed(&mut self, ctx: &mut Ctx<'_, Self>, push: &Push, outcome: &Outcome<Message>) {
+    fn handle_push_outcome(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        push: &Push,
+        outcome: &Outcome<Message>,
+    ) {
         let is_hub = self.hub == Some(push.to);
         let Some(peer) = self.peers.get_mut(&push.to) else { return };
-        peer.open = peer.open.saturating_sub(1);
-        if outcome.is_ok() || !self.rules.keep(&PUSH_AGAIN) {
+        peer.in_flight = peer.in_flight.saturating_sub(1);
+        if outcome.is_ok() || !self.rules.is_enabled(&PUSH_AGAIN) {
             peer.acknowledge(push.from, push.upto);
-            peer.is_silent = false;
-            let round_trip = ctx.now().since(push.at);
-            peer.patience = round_trip.times(4).clamp(ACK_TIMEOUT_MIN, ACK_TIMEOUT_MAX);
+            peer.is_unresponsive = false;
+            let round_trip = ctx.now().since(push.sent_at);
+            peer.timeout = round_trip.saturating_mul(4).clamp(ACK_TIMEOUT_MIN, ACK_TIMEOUT_MAX);
         } else {
-            peer.fall_back();
+            peer.rewind_and_back_off();
             if is_hub {
-                self.go_direct(ctx);
+                self.bypass_hub(ctx);
             }
         }
         if self.peers.get(&push.to).is_some_and(|peer| peer.sent < self.outbox.len()) {
-            self.push_soon(ctx);
+            self.schedule_push(ctx);
         }
     }
 
     /// Sends the values that the unresponsive hub has not acknowledged directly to all peers.
-    fn go_direct(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn bypass_hub(&mut self, ctx: &mut Ctx<'_, Self>) {
         ctx.reached("the hub was silent");
         let home = self.hub.and_then(|hub| self.peers.get(&hub)).map_or(0, |hub| hub.acked);
         for (_, peer) in self.peers.iter_mut().filter(|(id, _)| self.hub != Some(**id)) {
             peer.acked = peer.acked.max(home);
             peer.sent = peer.sent.max(home);
         }
-        self.push_soon(ctx);
+        self.schedule_push(ctx);
     }
 
-    fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
+    fn handle_message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         let full = "the disk is full";
         match body {
             Message::Broadcast(value) | Message::Add(value) => {
-                if self.learn(ctx, &[value], None) {
+                if self.add_values(ctx, &[value], None) {
                     let is_set = matches!(body, Message::Add(_));
                     let done = if is_set { Message::AddOk } else { Message::BroadcastOk };
                     ctx.reply(from, &done);
@@ -300,7 +312,7 @@ impl Broadcast {
             // seen must not be lost.
             Message::Read => {
                 let mut values: Vec<i64> = self.known.iter().copied().collect();
-                if !self.rules.keep(&ONCE) {
+                if !self.rules.is_enabled(&ONCE) {
                     values.extend(self.outbox.iter().map(|(value, _)| value));
                 }
                 ctx.reply(from, &Message::ReadOk { values, key: self.key });
@@ -309,7 +321,7 @@ impl Broadcast {
             // The hub receives values from one node's clients; other nodes receive everyone's
             // values from the hub.
             Message::Gossip(values) => {
-                if self.learn(ctx, &values, Some(from.actor)) {
+                if self.add_values(ctx, &values, Some(from.actor)) {
                     ctx.reply(from, &Message::GossipOk);
                 } else {
                     ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, full);
@@ -327,40 +339,40 @@ impl Broadcast {
 impl Peer {
     /// Records that a range of the outbox is durable on the peer.
     fn acknowledge(&mut self, from: usize, upto: usize) {
-        self.early.insert(from, upto);
-        while let Some((&from, &upto)) = self.early.first_key_value() {
+        self.out_of_order_acks.insert(from, upto);
+        while let Some((&from, &upto)) = self.out_of_order_acks.first_key_value() {
             if from > self.acked {
                 break;
             }
-            self.early.pop_first();
+            self.out_of_order_acks.pop_first();
             self.acked = self.acked.max(upto);
         }
         self.sent = self.sent.max(self.acked);
     }
 
     /// Rewinds to the last acknowledged position after a failed push, and backs off.
-    fn fall_back(&mut self) {
-        self.is_silent = true;
-        self.early.clear();
+    fn rewind_and_back_off(&mut self) {
+        self.is_unresponsive = true;
+        self.out_of_order_acks.clear();
         self.sent = self.acked;
-        self.patience = self.patience.times(2).min(ACK_TIMEOUT_MAX);
+        self.timeout = self.timeout.saturating_mul(2).min(ACK_TIMEOUT_MAX);
     }
 }
 
 impl Node for Broadcast {
     type Message = Message;
-    type Timer = Gathered;
+    type Timer = BatchTimer;
     type Pending = Push;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => self.start(ctx),
-            Input::Message { from, body } => self.message(ctx, from, body),
-            Input::Timer(Gathered) => {
-                self.is_gathering = false;
+            Input::Message { from, body } => self.handle_message(ctx, from, body),
+            Input::Timer(BatchTimer) => {
+                self.is_batching = false;
                 self.push(ctx);
             }
-            Input::Reply { pending, outcome } => self.pushed(ctx, &pending, &outcome),
+            Input::Reply { pending, outcome } => self.handle_push_outcome(ctx, &pending, &outcome),
             Input::Synced(_)
             | Input::Quorum { .. }
             | Input::Disk(_)
@@ -375,31 +387,31 @@ impl Node for Broadcast {
         let digest = self.known.iter().fold(0_u64, |sum, &value| {
             sum.wrapping_add(squall_node::mix(value.cast_unsigned() ^ 1))
         });
-        out.replicated("values", digest);
+        out.set_replica_digest("values", digest);
     }
 }
 
 /// Encodes values as 8 little-endian bytes each.
-fn pack(values: &[i64]) -> Vec<u8> {
+fn encode_values(values: &[i64]) -> Vec<u8> {
     values.iter().flat_map(|value| value.to_le_bytes()).collect()
 }
 
-fn unpack(bytes: &[u8]) -> impl Iterator<Item = i64> {
+fn decode_values(bytes: &[u8]) -> impl Iterator<Item = i64> {
     bytes.as_chunks::<8>().0.iter().map(|chunk| i64::from_le_bytes(*chunk))
 }
 
 #[derive(Deserialize)]
-struct Told {
+struct BroadcastBody {
     message: i64,
 }
 
 #[derive(Deserialize)]
-struct Added {
+struct AddBody {
     element: i64,
 }
 
 #[derive(Deserialize)]
-struct Values {
+struct ValuesBody {
     values: Vec<i64>,
 }
 
@@ -422,10 +434,10 @@ impl Wire for Message {
     fn encode(&self, out: &mut Vec<u8>) {
         let mut body = format!("{{\"type\":\"{}\"", self.name());
         match self {
-            Self::Broadcast(value) => list(&mut body, "message", &[*value], false),
-            Self::Add(value) => list(&mut body, "element", &[*value], false),
-            Self::ReadOk { values, key } => list(&mut body, key, values, true),
-            Self::Gossip(values) => list(&mut body, "values", values, true),
+            Self::Broadcast(value) => write_json_field(&mut body, "message", &[*value], false),
+            Self::Add(value) => write_json_field(&mut body, "element", &[*value], false),
+            Self::ReadOk { values, key } => write_json_field(&mut body, key, values, true),
+            Self::Gossip(values) => write_json_field(&mut body, "values", values, true),
             _ => {}
         }
         body.push('}');
@@ -434,11 +446,11 @@ impl Wire for Message {
 
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
         Ok(match name {
-            "broadcast" => Self::Broadcast(decode::<Told>(body)?.message),
-            "add" => Self::Add(decode::<Added>(body)?.element),
+            "broadcast" => Self::Broadcast(decode::<BroadcastBody>(body)?.message),
+            "add" => Self::Add(decode::<AddBody>(body)?.element),
             "read" => Self::Read,
             "topology" => Self::Topology,
-            "gossip" => Self::Gossip(decode::<Values>(body)?.values),
+            "gossip" => Self::Gossip(decode::<ValuesBody>(body)?.values),
             "gossip_ok" => Self::GossipOk,
             _ => return Err(WireError::UnknownName),
         })
@@ -446,7 +458,7 @@ impl Wire for Message {
 }
 
 /// Appends a JSON field that holds a number or a list of numbers.
-fn list(body: &mut String, key: &str, values: &[i64], is_list: bool) {
+fn write_json_field(body: &mut String, key: &str, values: &[i64], is_list: bool) {
     let brackets = if is_list { ["[", "]"] } else { ["", ""] };
     body.push_str(&format!(",\"{key}\":{}", brackets[0]));
     for (at, value) in values.iter().enumerate() {
@@ -455,3 +467,8 @@ fn list(body: &mut String, key: &str, values: &[i64], is_list: bool) {
     }
     body.push_str(brackets[1]);
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::BatchTimer as Gathered;

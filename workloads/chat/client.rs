@@ -6,12 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
 use squall_workload::Body;
-use squall_workload::{Function, Machine, Probes, Request, Turn, Workload, field, shown};
+use squall_workload::{
+    Function, Machine, Probes, Request, Turn, Workload, field, truncate_for_display,
+};
 
 /// The `chat` workload.
 pub(crate) static CHAT: Workload = Workload {
@@ -29,7 +31,7 @@ pub(crate) static CHAT: Workload = Workload {
     machine: |plan: &Plan| {
         Box::new(ChatClients { has_servers: plan.has_servers(), ..ChatClients::default() })
     },
-    check: |seen| seen.judged_as("chat", &Reading::usual()),
+    check: |seen| seen.run_checker("chat", &CheckSettings::standard()),
     figures: &["say-count", "room-count", "read-count"],
     options: &[],
     promise: "all clients see the same messages in the same order, with no gaps or repeats",
@@ -61,54 +63,54 @@ struct ChatClients {
     resent: BTreeSet<String>,
     texts_count: u64,
     /// By worker: the number of messages it has posted, and the message that it will resend.
-    said: BTreeMap<usize, u64>,
-    doubtful: BTreeMap<usize, Request>,
+    post_counts: BTreeMap<usize, u64>,
+    to_resend: BTreeMap<usize, Request>,
     /// By process: its worker and its pending request.
-    asked: BTreeMap<i64, (usize, Request)>,
+    pending: BTreeMap<i64, (usize, Request)>,
     /// By worker and room: the sequence number of the last message read.
     cursors: BTreeMap<(usize, usize), u64>,
     /// By worker, in the final phase: the room it is reading, its number of empty reads, and
     /// whether the last response had new messages.
-    ends: BTreeMap<usize, End>,
+    final_reads: BTreeMap<usize, FinalRead>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct End {
+struct FinalRead {
     room: usize,
-    in_vain: u32,
+    empty_reads: u32,
     has_progressed: bool,
 }
 
 /// Builds a request that posts a message.
-pub(crate) fn say(room: &str, user: &str, text: &Value, id: &str) -> Request {
-    Request::of_map("say", &json!({ "room": room, "user": user, "text": text, "id": id }))
+pub(crate) fn post_request(room: &str, user: &str, text: &Value, id: &str) -> Request {
+    Request::from_map("say", &json!({ "room": room, "user": user, "text": text, "id": id }))
 }
 
 /// Builds a request for the messages after `since`.
-pub(crate) fn history(room: &str, since: u64) -> Request {
-    Request::of_map("history", &json!({ "room": room, "since": since, "limit": LIMIT }))
+pub(crate) fn history_request(room: &str, since: u64) -> Request {
+    Request::from_map("history", &json!({ "room": room, "since": since, "limit": LIMIT }))
 }
 
 impl ChatClients {
-    fn asks(&mut self, at: Turn, request: Request) -> Request {
-        self.asked.insert(at.process, (at.worker, request.clone()));
+    fn track_request(&mut self, at: Turn, request: Request) -> Request {
+        self.pending.insert(at.process, (at.worker, request.clone()));
         request
     }
 
     /// Queues the worker's last post for resending if it was not acknowledged.
     fn handle_unfinished(&mut self, at: Turn) {
         let is_mine = |(_, (worker, _)): &(&i64, &(usize, Request))| *worker == at.worker;
-        let asked = self.asked.iter().find(is_mine).map(|(process, _)| *process);
-        if let Some((_, request)) = asked.and_then(|process| self.asked.remove(&process))
+        let asked = self.pending.iter().find(is_mine).map(|(process, _)| *process);
+        if let Some((_, request)) = asked.and_then(|process| self.pending.remove(&process))
             && request.f == "say"
         {
-            self.doubtful.insert(at.worker, request);
+            self.to_resend.insert(at.worker, request);
         }
     }
 
-    fn read(&mut self, at: Turn, room: usize) -> Request {
+    fn read_request(&mut self, at: Turn, room: usize) -> Request {
         let since = self.cursors.get(&(at.worker, room)).copied().unwrap_or(0);
-        self.asks(at, history(ROOMS[room], since))
+        self.track_request(at, history_request(ROOMS[room], since))
     }
 }
 
@@ -118,23 +120,23 @@ impl Machine for ChatClients {
             return None;
         }
         self.handle_unfinished(at);
-        if let Some(request) = self.doubtful.remove(&at.worker) {
-            return Some(self.asks(at, request));
+        if let Some(request) = self.to_resend.remove(&at.worker) {
+            return Some(self.track_request(at, request));
         }
         let mut room = usize::from(random.below(4) == 0);
         if self.has_servers && random.below(3) == 0 {
             room = 2 + usize::try_from(at.slot).unwrap_or(0) % (ROOMS.len() - 2);
         }
         if random.below(2) == 0 {
-            return Some(self.read(at, room));
+            return Some(self.read_request(at, room));
         }
         self.texts_count += 1;
-        let count = self.said.entry(at.worker).or_default();
+        let count = self.post_counts.entry(at.worker).or_default();
         *count += 1;
         // Different users deliberately use the same ids.
         let (user, id) = (format!("user-{}", at.worker), format!("m{count}"));
-        let request = say(ROOMS[room], &user, &json!(self.texts_count), &id);
-        Some(self.asks(at, request))
+        let request = post_request(ROOMS[room], &user, &json!(self.texts_count), &id);
+        Some(self.track_request(at, request))
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
@@ -142,47 +144,51 @@ impl Machine for ChatClients {
         ROOMS.iter().enumerate().for_each(|(room, _)| {
             self.cursors.insert((at.worker, room), 0);
         });
-        Some(self.read(at, 0))
+        Some(self.read_request(at, 0))
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
         self.handle_unfinished(at);
         let rooms = if self.has_servers { ROOMS.len() } else { 2 };
-        let end = self.ends.entry(at.worker).or_default();
+        let end = self.final_reads.entry(at.worker).or_default();
         let mut pause = Duration::ZERO;
         if !std::mem::take(&mut end.has_progressed) {
-            end.in_vain += 1;
+            end.empty_reads += 1;
             pause = PAUSE;
             // Late messages have had time to arrive while the first two rooms were read.
-            if end.in_vain > LAST_MAX || end.room >= 2 {
-                *end = End { room: end.room + 1, ..End::default() };
+            if end.empty_reads > LAST_MAX || end.room >= 2 {
+                *end = FinalRead { room: end.room + 1, ..FinalRead::default() };
                 pause = Duration::ZERO;
             }
         }
         let room = end.room;
-        (room < rooms).then(|| (pause, self.read(at, room)))
+        (room < rooms).then(|| (pause, self.read_request(at, room)))
     }
 
     fn has_progressed(&self, at: Turn) -> bool {
-        self.ends.get(&at.worker).is_some_and(|end| end.has_progressed)
+        self.final_reads.get(&at.worker).is_some_and(|end| end.has_progressed)
     }
 
     fn probes(&self) -> Option<Probes> {
         let post = |id: u64| {
             let room = ROOMS[usize::try_from(id).unwrap_or(0) % ROOMS.len()];
-            say(room, "user-0", &json!(id), &format!("m{id}"))
+            post_request(room, "user-0", &json!(id), &format!("m{id}"))
         };
-        Some(Probes::new([history(ROOMS[0], 0)], |reply| !reply["messages"][0].is_null(), post))
+        Some(Probes::new(
+            [history_request(ROOMS[0], 0)],
+            |reply| !reply["messages"][0].is_null(),
+            post,
+        ))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let name = if request.f == "say" { "sequence" } else { "messages" };
         let told = field(reply, name)?.get();
-        reply.only(&[name])?;
+        reply.deny_unknown_keys(&[name])?;
         let mut told = told.to_owned();
         if request.f == "say" {
             if !told.parse::<i64>().is_ok_and(|sequence| sequence > 0) {
-                let told = shown(&told);
+                let told = truncate_for_display(&told);
                 return Err(format!("\"sequence\" must be an integer, 1 or greater, got {told}"));
             }
         } else {
@@ -197,7 +203,7 @@ impl Machine for ChatClients {
                 _ => {
                     return Err(format!(
                         "\"messages\" must be a list of [number, user, text], got {}",
-                        shown(&told)
+                        truncate_for_display(&told)
                     ));
                 }
             }
@@ -206,15 +212,15 @@ impl Machine for ChatClients {
     }
 
     fn more(&mut self, process: i64, request: &Request, reply: &Body<'_>) -> Option<Request> {
-        let (worker, asked) = self.asked.remove(&process)?;
+        let (worker, asked) = self.pending.remove(&process)?;
         if request.f == "say" {
             let sequence: u64 = reply.field("sequence")?.get().parse().ok()?;
             // Occasionally resend an acknowledged message, to test deduplication.
             if sequence.is_multiple_of(REPEATED)
-                && self.said.get(&worker)? % 2 == 0
+                && self.post_counts.get(&worker)? % 2 == 0
                 && (!self.has_servers || self.resent.insert(asked.value.clone()))
             {
-                self.doubtful.insert(worker, asked);
+                self.to_resend.insert(worker, asked);
             }
             return None;
         }
@@ -225,7 +231,7 @@ impl Machine for ChatClients {
         let cursor = self.cursors.entry((worker, room)).or_default();
         let has_progressed = last.is_some_and(|last| last > *cursor);
         *cursor = last.unwrap_or(0).max(*cursor);
-        self.ends.entry(worker).or_default().has_progressed = has_progressed;
+        self.final_reads.entry(worker).or_default().has_progressed = has_progressed;
         None
     }
 

@@ -4,14 +4,17 @@ pub(crate) mod client;
 pub mod node;
 
 use serde_json::{Value, json};
-use squall_workload::manual::{Manual, text};
-use squall_workload::{Descriptor, Embedded, Request, Starter, built_in, starters};
+use squall_workload::manual::{ManualFunctions, arg_to_string};
+use squall_workload::{BuiltInNode, Descriptor, Request, Starter, built_in, starters};
 
 use crate::lin_kv::RAFT_PROMISES;
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("say", &["room", "text"]), ("history", &["room"])], request),
+    manual: ManualFunctions::new(
+        &[("say", &["room", "text"]), ("history", &["room"])],
+        build_request,
+    ),
     starter: Some(Starter {
         does: "Stores and numbers the messages in each chat room.",
         to_do: Some("store all messages in the lin-kv service, or order them with Raft."),
@@ -27,7 +30,7 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
-const NODES: &[Embedded] = &[Embedded {
+const NODES: &[BuiltInNode] = &[BuiltInNode {
     promises: RAFT_PROMISES,
     rules: node::RULES,
     ..built_in!("chat", "chat", "the replicated chat behind `squall run chat`", |args| {
@@ -35,10 +38,10 @@ const NODES: &[Embedded] = &[Embedded {
     })
 }];
 
-fn request(_: &'static str, args: &[Value]) -> Request {
-    let room = text(&args[0]);
+fn build_request(_: &'static str, args: &[Value]) -> Request {
+    let room = arg_to_string(&args[0]);
     match args.get(1) {
-        Some(message) => client::say(&room, "you", &json!(text(message)), ""),
-        None => client::history(&room, 0),
+        Some(message) => client::post_request(&room, "you", &json!(arg_to_string(message)), ""),
+        None => client::history_request(&room, 0),
     }
 }

@@ -3,8 +3,8 @@
 //! The implementation is in `systems/chat`. This module lists the anomaly that clients see when
 //! each of its rules is disabled.
 
-use squall_chat::door::Word;
-use squall_chat::lines::{Line, Lines};
+use squall_chat::json_lines::{JsonLinesService, JsonMessage};
+use squall_chat::service::ServiceMessage;
 use squall_chat::{Chat, Rule as Law};
 use squall_node::{Launcher, Sender};
 use squall_replica::{Options, Replicated, Service};
@@ -13,7 +13,7 @@ use squall_workload::{Dialect, gateway, replicated};
 use squall_workload::rules::{self, Rule};
 
 /// The node: `Replicated<Lines>`.
-pub type Node = Replicated<Lines>;
+pub type Node = Replicated<JsonLinesService>;
 
 const fn rule(law: Law, anomaly: &'static str, flags: &'static str) -> Rule {
     let known = law.known();
@@ -42,41 +42,43 @@ pub(crate) const RULES: &[Rule] = &[
 /// # Errors
 /// If an argument is unknown or invalid.
 pub fn new(args: &[String]) -> Result<Node, String> {
-    settings(args).map(|(options, initial)| Node::new(options).beginning_with(initial))
+    parse_settings(args).map(|(options, initial)| Node::new(options).with_initial_state(initial))
 }
 
 /// Launches the production node behind a gateway, with the same arguments as [`new`].
 pub(super) fn launch(args: &[String]) -> Result<Launcher, String> {
-    settings(args)
-        .map(|(options, initial)| gateway::<Json>(squall_chat::launcher(options, initial)))
+    parse_settings(args)
+        .map(|(options, initial)| gateway::<JsonDialect>(squall_chat::launcher(options, initial)))
 }
 
 /// The replication options, and the constructor of the initial state.
 type Settings = (Options, fn() -> Chat);
 
-fn settings(args: &[String]) -> Result<Settings, String> {
-    let Some(law) = rules::without(args, RULES)?.and_then(Law::find) else {
-        return Ok((replicated::options(args)?, Chat::newest));
+fn parse_settings(args: &[String]) -> Result<Settings, String> {
+    let Some(law) = rules::parse_disabled_rule(args, RULES)?.and_then(Law::find) else {
+        return Ok((replicated::parse_options(args)?, Chat::newest));
     };
     let needs_snapshots = matches!(law, Law::KeepLast | Law::KeepCount);
     let options =
-        if needs_snapshots { replicated::with_frequent_snapshots() } else { Options::usual() };
+        if needs_snapshots { replicated::with_frequent_snapshots() } else { Options::standard() };
     Ok((options, law.known().initial))
 }
 
 #[derive(Clone, Default)]
-struct Json;
+struct JsonDialect;
 
-impl Dialect for Json {
-    type Json = Line;
-    type Native = Word;
+impl Dialect for JsonDialect {
+    type Json = JsonMessage;
+    type Native = ServiceMessage;
 
-    fn request(&mut self, _: Sender, request: &Line) -> Option<Word> {
-        request.to_word()
+    fn request(&mut self, _: Sender, request: &JsonMessage) -> Option<ServiceMessage> {
+        request.to_service_message()
     }
 
-    fn response(&mut self, _: Sender, response: Word) -> Line {
-        let Word::Answer(answer) = response else { unreachable!("a member sends only answers") };
-        Lines::answer(answer)
+    fn response(&mut self, _: Sender, response: ServiceMessage) -> JsonMessage {
+        let ServiceMessage::Answer(answer) = response else {
+            unreachable!("a member sends only answers")
+        };
+        JsonLinesService::answer(answer)
     }
 }

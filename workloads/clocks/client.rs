@@ -4,14 +4,14 @@
 //! nodes, so the diaries determine the causal order, and the timestamps must agree with it.
 
 use serde_json::{Value, json};
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_check::{checkers, clocks};
 use squall_node::Random;
 
 use squall_workload::Body;
 use squall_workload::manual::ASKS;
 use squall_workload::manual::FIRST_WORKLOAD_VALUE;
-use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, truncate_for_display};
 
 /// The `clocks` workload.
 pub(crate) static CLOCKS: Workload = Workload {
@@ -28,12 +28,12 @@ pub(crate) static CLOCKS: Workload = Workload {
     timeout_ms: None,
     machine: |plan| {
         let letters_count = if plan.knobs.contains_key(ASKS) { FIRST_WORKLOAD_VALUE } else { 0 };
-        Box::new(Post { nodes: plan.nodes.clone(), letters_count })
+        Box::new(ClockClients { nodes: plan.nodes.clone(), letters_count })
     },
     // Minimizing the history would not help, because the diaries contain all letters.
     check: |seen| {
         let checker = checkers::find("clocks").expect("the checker is listed in `CHECKERS`");
-        let outcome = (checker.check)(seen.history, &Reading::usual());
+        let outcome = (checker.check)(seen.history, &CheckSettings::standard());
         let is_calm = seen.faults.is_empty() && !seen.plan.knobs.contains_key(ASKS);
         if is_calm { clocks::require_delivery(seen.history, outcome) } else { outcome }
     },
@@ -47,22 +47,22 @@ pub(crate) static CLOCKS: Workload = Workload {
 };
 
 #[derive(Clone)]
-struct Post {
+struct ClockClients {
     nodes: Vec<String>,
     letters_count: u64,
 }
 
 /// Builds a request to send a letter to the node `to`.
-pub(crate) fn post(to: &str, letter: u64) -> Request {
-    Request::of_map("post", &json!({ "to": to, "letter": letter }))
+pub(crate) fn post_request(to: &str, letter: u64) -> Request {
+    Request::from_map("post", &json!({ "to": to, "letter": letter }))
 }
 
 /// Builds a request for a node's send and receive events.
-pub(crate) fn diary() -> Request {
-    Request::bare("diary")
+pub(crate) fn events_request() -> Request {
+    Request::without_fields("diary")
 }
 
-impl Machine for Post {
+impl Machine for ClockClients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         if at.is_down {
             return None;
@@ -72,19 +72,19 @@ impl Machine for Post {
         let further = 1 + random.below(count.saturating_sub(1).max(1) as u64);
         let to = (at.worker + usize::try_from(further).unwrap_or(1)) % count;
         self.letters_count += 1;
-        Some(post(&self.nodes[to], self.letters_count))
+        Some(post_request(&self.nodes[to], self.letters_count))
     }
 
     fn last(&mut self, _at: Turn) -> Option<Request> {
-        Some(diary())
+        Some(events_request())
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         if request.f == "post" {
-            return reply.only(&[]).map(|()| request.value.clone());
+            return reply.deny_unknown_keys(&[]).map(|()| request.value.clone());
         }
         let events = field(reply, "events")?.get();
-        reply.only(&["events"])?;
+        reply.deny_unknown_keys(&["events"])?;
         match serde_json::from_str(events) {
             // Go encodes a nil slice as null.
             Ok(Value::Null) => Ok("[]".to_owned()),
@@ -93,10 +93,10 @@ impl Machine for Post {
                 Some(odd) => Err(format!(
                     "\"events\" must hold lists like [\"sent\", 7, 3] or \
                      [\"got\", 7, {{\"n0\":3}}], but holds {}",
-                    shown(&odd.to_string())
+                    truncate_for_display(&odd.to_string())
                 )),
             },
-            _ => Err(format!("\"events\" must be a list, got {}", shown(events))),
+            _ => Err(format!("\"events\" must be a list, got {}", truncate_for_display(events))),
         }
     }
 

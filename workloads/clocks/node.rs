@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use squall_node::{Ctx, Form, Input, Never, Node, View, Wire, WireError, code, quoted};
+use squall_node::{Ctx, Form, Input, Never, Node, View, Wire, WireError, code, to_json_string};
 
 use squall_workload::decode;
 use squall_workload::rules::{Rule, Rules};
@@ -47,7 +47,7 @@ pub struct Clocks {
     has_vectors: bool,
     clock: Clock,
     /// The send and receive events, as JSON.
-    diary: Vec<String>,
+    events: Vec<String>,
 }
 
 impl Clocks {
@@ -56,36 +56,36 @@ impl Clocks {
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        let rules = Rules::read(args, RULES)?;
-        Ok(Self { rules, has_vectors: false, clock: Clock::new(), diary: Vec::new() })
+        let rules = Rules::parse(args, RULES)?;
+        Ok(Self { rules, has_vectors: false, clock: Clock::new(), events: Vec::new() })
     }
 
     /// Creates a node with a vector clock.
     ///
     /// # Errors
     /// See [`Clocks::new`].
-    pub fn vectors(args: &[String]) -> Result<Self, String> {
-        let rules = Rules::read(args, RULES_OF_VECTORS)?;
-        Ok(Self { rules, has_vectors: true, clock: Clock::new(), diary: Vec::new() })
+    pub fn with_vector_clock(args: &[String]) -> Result<Self, String> {
+        let rules = Rules::parse(args, RULES_OF_VECTORS)?;
+        Ok(Self { rules, has_vectors: true, clock: Clock::new(), events: Vec::new() })
     }
 
-    fn count(&mut self, ctx: &Ctx<'_, Self>) {
-        let whose = if self.rules.keep(&OWN) { ctx.me() } else { ctx.members()[0] };
+    fn increment_clock(&mut self, ctx: &Ctx<'_, Self>) {
+        let whose = if self.rules.is_enabled(&OWN) { ctx.me() } else { ctx.members()[0] };
         let name = ctx.name(whose).filter(|_| self.has_vectors).unwrap_or_default();
         *self.clock.entry(name.to_owned()).or_default() += 1;
     }
 
     fn record_event(&mut self, what: &str, letter: u64) {
-        self.diary.push(format!("[\"{what}\",{letter},{}]", stamp(&self.clock)));
+        self.events.push(format!("[\"{what}\",{letter},{}]", format_clock(&self.clock)));
     }
 }
 
 /// Formats a clock as JSON: a number, or a map from node names to numbers.
-fn stamp(clock: &Clock) -> String {
+fn format_clock(clock: &Clock) -> String {
     if let Some(number) = clock.get("") {
         return number.to_string();
     }
-    let numbers = clock.iter().map(|(node, number)| format!("{}:{number}", quoted(node)));
+    let numbers = clock.iter().map(|(node, number)| format!("{}:{number}", to_json_string(node)));
     format!("{{{}}}", numbers.collect::<Vec<_>>().join(","))
 }
 
@@ -126,35 +126,35 @@ impl Node for Clocks {
                 let Some(to) = ctx.actor(&to) else {
                     return ctx.refuse(from, code::NODE_NOT_FOUND, format!("who is {to}?"));
                 };
-                self.count(ctx);
+                self.increment_clock(ctx);
                 self.record_event("sent", letter);
                 ctx.send(to, &Message::Letter { letter, clock: self.clock.clone() });
                 ctx.reply(from, &Message::PostOk);
             }
             Message::Letter { letter, clock } => {
-                for (node, number) in clock.into_iter().filter(|_| self.rules.keep(&MERGE)) {
+                for (node, number) in clock.into_iter().filter(|_| self.rules.is_enabled(&MERGE)) {
                     let known = self.clock.entry(node).or_default();
                     *known = number.max(*known);
                 }
-                if self.rules.keep(&COUNT) {
-                    self.count(ctx);
+                if self.rules.is_enabled(&COUNT) {
+                    self.increment_clock(ctx);
                 }
                 self.record_event("got", letter);
             }
             Message::Diary => {
-                ctx.reply(from, &Message::DiaryOk(format!("[{}]", self.diary.join(","))));
+                ctx.reply(from, &Message::DiaryOk(format!("[{}]", self.events.join(","))));
             }
             Message::PostOk | Message::DiaryOk(_) => {}
         }
     }
 
     fn view(&self, out: &mut View) {
-        out.set("clock", stamp(&self.clock));
+        out.set("clock", format_clock(&self.clock));
     }
 }
 
 #[derive(Deserialize)]
-struct Fields {
+struct MessageFields {
     #[serde(default)]
     to: String,
     letter: u64,
@@ -175,7 +175,9 @@ impl Wire for Message {
 
     fn encode(&self, out: &mut Vec<u8>) {
         let fields = match self {
-            Self::Post { to, letter } => format!(",\"to\":{},\"letter\":{letter}", quoted(to)),
+            Self::Post { to, letter } => {
+                format!(",\"to\":{},\"letter\":{letter}", to_json_string(to))
+            }
             Self::DiaryOk(events) => format!(",\"events\":{events}"),
             Self::Letter { letter, clock } => {
                 let clock = serde_json::to_string(clock)
@@ -190,12 +192,12 @@ impl Wire for Message {
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
         Ok(match name {
             "post" => {
-                let Fields { to, letter, .. } = decode(body)?;
+                let MessageFields { to, letter, .. } = decode(body)?;
                 Self::Post { to, letter }
             }
             "diary" => Self::Diary,
             "letter" => {
-                let Fields { letter, clock, .. } = decode(body)?;
+                let MessageFields { letter, clock, .. } = decode(body)?;
                 Self::Letter { letter, clock }
             }
             _ => return Err(WireError::UnknownName),

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use squall_check::{Anomaly, Class, OpRef, Outcome};
 use squall_history::{Kind, Operation, Value};
 use squall_node::{Duration, Random};
-use squall_workload::{Body, Evidence, Function, Machine, Request, Turn, Workload, field};
+use squall_workload::{Body, CheckerInput, Function, Machine, Request, Turn, Workload, field};
 
 pub(super) static CONSENSUS: Workload = Workload {
     name: "consensus",
@@ -22,7 +22,7 @@ pub(super) static CONSENSUS: Workload = Workload {
     timeout_ms: Some(|latency_ms| (50 * latency_ms).max(5_000)),
     machine: |plan| {
         let workers = plan.number_knob("concurrency").unwrap_or(1);
-        Box::new(Proposers { workers, keys: 0, asked: BTreeMap::new() })
+        Box::new(Proposers { workers, keys: 0, revisited_keys: BTreeMap::new() })
     },
     check,
     figures: &[],
@@ -42,10 +42,10 @@ struct Proposers {
     /// One more than the largest key of the main phase.
     keys: u64,
     /// The number of earlier keys that each worker has returned to in the final phase.
-    asked: BTreeMap<usize, u64>,
+    revisited_keys: BTreeMap<usize, u64>,
 }
 
-fn propose(key: u64, value: u64) -> Request {
+fn propose_request(key: u64, value: u64) -> Request {
     let fields = format!("\"key\":{key},\"value\":{value}");
     Request { f: "propose", value: format!("[{key},{value}]"), fields }
 }
@@ -55,23 +55,23 @@ impl Machine for Proposers {
         let newest = at.slot / SLOTS_PER_KEY;
         let back = if random.below(4) == 0 { 1 + random.below(RECENT_KEYS) } else { 0 };
         self.keys = self.keys.max(newest + 1);
-        (!at.is_down).then(|| propose(newest.saturating_sub(back), at.slot + 1))
+        (!at.is_down).then(|| propose_request(newest.saturating_sub(back), at.slot + 1))
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
-        Some(propose(self.keys + at.worker as u64, at.slot + 1))
+        Some(propose_request(self.keys + at.worker as u64, at.slot + 1))
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
-        let asked = self.asked.entry(at.worker).or_default();
+        let asked = self.revisited_keys.entry(at.worker).or_default();
         let key = *asked * self.workers + at.worker as u64;
         *asked += 1;
-        (key < self.keys).then(|| (Duration::ZERO, propose(key, at.slot + 1)))
+        (key < self.keys).then(|| (Duration::ZERO, propose_request(key, at.slot + 1)))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let value = field(reply, "value")?.get();
-        reply.only(&["value"])?;
+        reply.deny_unknown_keys(&["value"])?;
         let key = request.value.split([',', '[']).nth(1).unwrap_or("null");
         Ok(format!("[{key},{value}]"))
     }
@@ -95,7 +95,7 @@ static UNPROPOSED_VALUE: Class = Class::new(
 );
 
 /// Checks agreement and validity. Sound and complete.
-fn check(seen: &Evidence<'_>) -> Outcome {
+fn check(seen: &CheckerInput<'_>) -> Outcome {
     let operations = seen.history.operations();
     let mut proposed_at: BTreeMap<&Value, usize> = BTreeMap::new();
     for op in operations.list.iter().filter(|op| op.outcome() != Kind::Fail) {
@@ -112,21 +112,25 @@ fn check(seen: &Evidence<'_>) -> Outcome {
         if is_proposed && chosen == value {
             return None;
         }
-        let (key, value, node) = (key.to_edn(), value.to_edn(), node_of(op));
+        let (key, value, node) = (key.to_edn(), value.to_edn(), node_name(op));
         Some(if is_proposed {
-            let (other, chosen) = (node_of(earlier), chosen.to_edn());
+            let (other, chosen) = (node_name(earlier), chosen.to_edn());
             let title =
                 format!("node {other} chose {chosen} for key {key}, but {node} chose {value}");
-            Anomaly::new(&DISAGREEMENT, title, vec![OpRef::of(earlier), OpRef::of(op)])
+            Anomaly::new(
+                &DISAGREEMENT,
+                title,
+                vec![OpRef::from_operation(earlier), OpRef::from_operation(op)],
+            )
         } else {
             let title =
                 format!("node {node} chose {value} for key {key}, which no client had proposed");
-            Anomaly::new(&UNPROPOSED_VALUE, title, vec![OpRef::of(op)])
+            Anomaly::new(&UNPROPOSED_VALUE, title, vec![OpRef::from_operation(op)])
         })
     });
-    Outcome::of(anomaly, decided.len())
+    Outcome::from_anomaly(anomaly, decided.len())
 }
 
-fn node_of<'h>(op: &Operation<'h>) -> &'h str {
+fn node_name<'h>(op: &Operation<'h>) -> &'h str {
     op.invocation.node.as_deref().unwrap_or("a node")
 }

@@ -7,52 +7,52 @@ pub(crate) mod rules;
 
 use serde_json::json;
 use squall_history::Value;
-use squall_workload::manual::{self, Manual};
-use squall_workload::{Descriptor, Embedded, built_in, plain};
+use squall_workload::manual::{self, ManualFunctions};
+use squall_workload::{BuiltInNode, Descriptor, built_in, handler_launcher};
 
 use self::naive::{Naive, Protocol};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("propose", &["number", "value"])], |f, args| {
-        manual::request(f, &json!(args), &[("key", &args[0]), ("value", &args[1])])
+    manual: ManualFunctions::new(&[("propose", &["number", "value"])], |f, args| {
+        manual::build_request(f, &json!(args), &[("key", &args[0]), ("value", &args[1])])
     }),
-    wording,
+    wording: describe_operation,
     ..Descriptor::new(&client::CONSENSUS, NODES)
 };
 
-const NODES: &[Embedded] = &[
-    Embedded {
+const NODES: &[BuiltInNode] = &[
+    BuiltInNode {
         promises: &["promise", "accepted"],
         rules: rules::ALL,
         ..built_in!("consensus", "synod", "single-decree Paxos, once for each key", |args| {
-            paxos::Synod::new(args).map(plain)
+            paxos::Synod::new(args).map(handler_launcher)
         })
     },
     built_in!(
         "consensus",
         "two-generals",
         "exchanges messages for one second, then decides; unsafe if they are lost",
-        |args| Naive::new(Protocol::TwoGenerals, args).map(plain)
+        |args| Naive::new(Protocol::TwoGenerals, args).map(handler_launcher)
     ),
     built_in!(
         "consensus",
         "lowest-id",
         "the reachable node with the lowest id decides; unsafe in a partition",
-        |args| Naive::new(Protocol::LowestId, args).map(plain)
+        |args| Naive::new(Protocol::LowestId, args).map(handler_launcher)
     ),
-    Embedded {
+    BuiltInNode {
         rules: naive::RULES,
         ..built_in!(
             "consensus",
             "two-phase-commit",
             "the first node decides once all nodes have voted; blocks while any node is away",
-            |args| Naive::new(Protocol::TwoPhaseCommit, args).map(plain)
+            |args| Naive::new(Protocol::TwoPhaseCommit, args).map(handler_launcher)
         )
     },
 ];
 
-fn wording(f: &str, value: &Value) -> Option<String> {
+fn describe_operation(f: &str, value: &Value) -> Option<String> {
     let (key, chosen) = value.as_pair().filter(|_| f == "propose")?;
     Some(format!("learned that {} was chosen for key {}", chosen.to_edn(), key.to_edn()))
 }

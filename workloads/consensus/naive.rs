@@ -12,7 +12,7 @@ use serde_json::Value;
 use squall_node::{ActorId, Ctx, Duration, Input, Instant, Never, Node, Sender, View};
 use squall_workload::model::{persist, recover};
 use squall_workload::rules::{Rule, Rules};
-use squall_workload::{messages, no_args};
+use squall_workload::{messages, reject_args};
 
 /// The interval between heartbeats and between retransmissions.
 const TICK: Duration = Duration::from_millis(250);
@@ -51,7 +51,7 @@ pub(super) enum Protocol {
 
 /// A key for which no value has been chosen yet.
 #[derive(Clone, Debug)]
-struct Open {
+struct UndecidedKey {
     value: Value,
     since: Instant,
     clients: Vec<Sender>,
@@ -63,26 +63,34 @@ struct Open {
 pub(super) struct Naive {
     protocol: Protocol,
     rules: Rules,
-    open: BTreeMap<u64, Open>,
+    undecided: BTreeMap<u64, UndecidedKey>,
     chosen: BTreeMap<u64, Value>,
     /// The time of each node's latest heartbeat.
-    heard: BTreeMap<ActorId, Instant>,
+    last_heartbeat: BTreeMap<ActorId, Instant>,
     is_leader: bool,
 }
 
 impl Naive {
     pub(super) fn new(protocol: Protocol, args: &[String]) -> Result<Self, String> {
         if protocol != Protocol::TwoPhaseCommit {
-            no_args(args)?;
+            reject_args(args)?;
         }
-        let (rules, open, chosen) = (Rules::read(args, RULES)?, BTreeMap::new(), BTreeMap::new());
-        Ok(Self { protocol, rules, open, chosen, heard: BTreeMap::new(), is_leader: false })
+        let (rules, undecided, chosen) =
+            (Rules::parse(args, RULES)?, BTreeMap::new(), BTreeMap::new());
+        Ok(Self {
+            protocol,
+            rules,
+            undecided,
+            chosen,
+            last_heartbeat: BTreeMap::new(),
+            is_leader: false,
+        })
     }
 
     fn leader(&self, ctx: &Ctx<'_, Self>) -> ActorId {
         let is_alive = |id: &ActorId| {
             self.protocol != Protocol::LowestId
-                || self.heard.get(id).is_none_or(|&at| ctx.now().since(at) < TIMEOUT)
+                || self.last_heartbeat.get(id).is_none_or(|&at| ctx.now().since(at) < TIMEOUT)
         };
         ctx.members().iter().copied().find(is_alive).unwrap_or(ctx.me())
     }
@@ -92,8 +100,14 @@ impl Naive {
     }
 
     /// Starts to decide a key, unless that has already begun.
-    fn begin(&mut self, ctx: &mut Ctx<'_, Self>, key: u64, value: Value, client: Option<Sender>) {
-        if let Some(open) = self.open.get_mut(&key) {
+    fn start_proposal(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        key: u64,
+        value: Value,
+        client: Option<Sender>,
+    ) {
+        if let Some(open) = self.undecided.get_mut(&key) {
             open.clients.extend(client);
             let [offered, own] = [&value, &open.value].map(Value::to_string);
             let is_smaller = client.is_none() && offered < own;
@@ -103,14 +117,14 @@ impl Naive {
             return;
         }
         let (since, clients, votes) = (ctx.now(), Vec::from_iter(client), [ctx.me()].into());
-        self.open.insert(key, Open { value, since, clients, attempts: 0, votes });
+        self.undecided.insert(key, UndecidedKey { value, since, clients, attempts: 0, votes });
         self.advance(ctx, key);
     }
 
     /// Takes the protocol's next step for an open key.
     fn advance(&mut self, ctx: &mut Ctx<'_, Self>, key: u64) {
         let leader = self.leader(ctx);
-        let Some(open) = self.open.get_mut(&key) else { return };
+        let Some(open) = self.undecided.get_mut(&key) else { return };
         let (value, is_late) = (open.value.clone(), ctx.now().since(open.since) >= TIMEOUT);
         let has_all_votes = open.votes.len() == ctx.members().len();
         open.attempts += 1;
@@ -118,7 +132,7 @@ impl Naive {
             Protocol::TwoGenerals if is_late => self.choose(ctx, key, value),
             Protocol::TwoGenerals if open.attempts > MESSENGERS => {}
             Protocol::TwoGenerals => Self::broadcast(ctx, &Message::Offer { key, value }),
-            _ if is_late && !self.rules.keep(&BLOCK) => self.choose(ctx, key, value),
+            _ if is_late && !self.rules.is_enabled(&BLOCK) => self.choose(ctx, key, value),
             _ if leader != ctx.me() => ctx.send(leader, &Message::Offer { key, value }),
             Protocol::TwoPhaseCommit if !has_all_votes => {
                 Self::broadcast(ctx, &Message::Prepare { key });
@@ -135,7 +149,7 @@ impl Naive {
             return;
         }
         persist(ctx, &(key, &value));
-        for client in self.open.remove(&key).into_iter().flat_map(|open| open.clients) {
+        for client in self.undecided.remove(&key).into_iter().flat_map(|open| open.clients) {
             ctx.reply(client, &Message::ProposeOk { value: value.clone() });
         }
         self.chosen.insert(key, value);
@@ -145,16 +159,16 @@ impl Naive {
         match message {
             Message::Propose { key, value } => match self.chosen.get(&key).cloned() {
                 Some(value) => ctx.reply(from, &Message::ProposeOk { value }),
-                None => self.begin(ctx, key, value, Some(from)),
+                None => self.start_proposal(ctx, key, value, Some(from)),
             },
             Message::Offer { key, value } => match self.chosen.get(&key).cloned() {
                 Some(value) => ctx.send(from.actor, &Message::Commit { key, value }),
-                None => self.begin(ctx, key, value, None),
+                None => self.start_proposal(ctx, key, value, None),
             },
-            Message::Heartbeat {} => drop(self.heard.insert(from.actor, ctx.now())),
+            Message::Heartbeat {} => drop(self.last_heartbeat.insert(from.actor, ctx.now())),
             Message::Prepare { key } => ctx.send(from.actor, &Message::Vote { key }),
             Message::Vote { key } => {
-                let Some(open) = self.open.get_mut(&key) else { return };
+                let Some(open) = self.undecided.get_mut(&key) else { return };
                 if open.votes.insert(from.actor) && open.votes.len() == ctx.members().len() {
                     self.advance(ctx, key);
                 }
@@ -170,7 +184,7 @@ impl Naive {
             Self::broadcast(ctx, &Message::Heartbeat {});
         }
         self.is_leader = self.leader(ctx) == ctx.me();
-        let keys: Vec<u64> = self.open.keys().copied().collect();
+        let keys: Vec<u64> = self.undecided.keys().copied().collect();
         keys.into_iter().for_each(|key| self.advance(ctx, key));
     }
 }
@@ -184,7 +198,8 @@ impl Node for Naive {
         match input {
             Input::Start => {
                 self.chosen = recover(ctx).into_iter().collect();
-                self.heard = ctx.peers().into_iter().map(|peer| (peer, ctx.now())).collect();
+                self.last_heartbeat =
+                    ctx.peers().into_iter().map(|peer| (peer, ctx.now())).collect();
                 self.tick(ctx);
             }
             Input::Message { from, body } => self.receive(ctx, from, body),
@@ -202,6 +217,6 @@ impl Node for Naive {
             (Protocol::TwoPhaseCommit, false) => "participant",
         };
         out.set("role", role);
-        out.set("undecided", self.open.len());
+        out.set("undecided", self.undecided.len());
     }
 }

@@ -77,7 +77,7 @@ pub(super) struct Synod {
     proposers: BTreeMap<u64, Proposer>,
     chosen: BTreeMap<u64, Value>,
     /// The key of the latest message, whose state the page shows.
-    shown: u64,
+    displayed_key: u64,
 }
 
 /// Returns this node's lowest ballot above `seen`. Each of the n nodes owns every nth ballot.
@@ -89,12 +89,12 @@ pub(crate) fn next_ballot<N: Node>(ctx: &Ctx<'_, N>, seen: u64) -> u64 {
 
 /// Returns the number of acceptors that form a quorum.
 pub(crate) fn quorum(rules: Rules, size: usize) -> usize {
-    if rules.keep(&MAJORITY) { size / 2 + 1 } else { size.min(2) }
+    if rules.is_enabled(&MAJORITY) { size / 2 + 1 } else { size.min(2) }
 }
 
 impl Synod {
     pub(super) fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, rules::ALL)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, rules::ALL)?, ..Self::default() })
     }
 
     fn send(&mut self, ctx: &mut Ctx<'_, Self>, to: ActorId, message: Message) {
@@ -122,9 +122,11 @@ impl Synod {
                 self.send(ctx, from.actor, reply);
             }
             Message::Promise { key, ballot, accepted } => {
-                self.count_promise(ctx, from.actor, (key, ballot), accepted);
+                self.handle_promise(ctx, from.actor, (key, ballot), accepted);
             }
-            Message::Accepted { key, ballot } => self.count_accept(ctx, from.actor, (key, ballot)),
+            Message::Accepted { key, ballot } => {
+                self.handle_accepted(ctx, from.actor, (key, ballot));
+            }
             Message::Rejected { key, promised } => {
                 if let Some(proposer) = self.proposers.get_mut(&key) {
                     ctx.sometimes(true, "a proposer was preempted by a higher ballot");
@@ -167,9 +169,9 @@ impl Synod {
         ballot: u64,
         value: Option<Value>,
     ) -> Message {
-        self.shown = key;
+        self.displayed_key = key;
         let acceptor = self.acceptors.entry(key).or_default();
-        if ballot < acceptor.promised && (value.is_none() || self.rules.keep(&PROMISE)) {
+        if ballot < acceptor.promised && (value.is_none() || self.rules.is_enabled(&PROMISE)) {
             return Message::Rejected { key, promised: acceptor.promised };
         }
         acceptor.promised = acceptor.promised.max(ballot);
@@ -186,12 +188,12 @@ impl Synod {
 
     /// Returns the proposer to which a reply for this key and ballot belongs.
     fn proposer(&mut self, (key, ballot): (u64, u64)) -> Option<&mut Proposer> {
-        let is_strict = self.rules.keep(&CURRENT_BALLOT);
+        let is_strict = self.rules.is_enabled(&CURRENT_BALLOT);
         self.proposers.get_mut(&key).filter(|it| it.round.ballot == ballot || !is_strict)
     }
 
     /// Phase 2a.
-    fn count_promise(
+    fn handle_promise(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: ActorId,
@@ -200,8 +202,11 @@ impl Synod {
     ) {
         let rules = self.rules;
         let Some(Proposer { value, round, .. }) = self.proposer((key, ballot)) else { return };
-        if let Some(new) = accepted.filter(|_| rules.keep(&ADOPT))
-            && round.reported.as_ref().is_none_or(|old| (new.0 > old.0) == rules.keep(&HIGHEST))
+        if let Some(new) = accepted.filter(|_| rules.is_enabled(&ADOPT))
+            && round
+                .reported
+                .as_ref()
+                .is_none_or(|old| (new.0 > old.0) == rules.is_enabled(&HIGHEST))
         {
             round.reported = Some(new);
         }
@@ -214,7 +219,12 @@ impl Synod {
         }
     }
 
-    fn count_accept(&mut self, ctx: &mut Ctx<'_, Self>, from: ActorId, (key, ballot): (u64, u64)) {
+    fn handle_accepted(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        from: ActorId,
+        (key, ballot): (u64, u64),
+    ) {
         let quorum = quorum(self.rules, ctx.members().len());
         let Some(Proposer { clients, round, .. }) = self.proposer((key, ballot)) else { return };
         round.accepts.insert(from);
@@ -230,10 +240,10 @@ impl Synod {
     }
 
     fn restore(&mut self, key: u64, mut acceptor: Acceptor) {
-        if !self.rules.keep(&DURABLE_PROMISE) {
+        if !self.rules.is_enabled(&DURABLE_PROMISE) {
             acceptor.promised = acceptor.accepted.as_ref().map_or(0, |(ballot, _)| *ballot);
         }
-        acceptor.accepted.take_if(|_| !self.rules.keep(&DURABLE_ACCEPT));
+        acceptor.accepted.take_if(|_| !self.rules.is_enabled(&DURABLE_ACCEPT));
         self.acceptors.insert(key, acceptor);
     }
 }
@@ -256,23 +266,23 @@ impl Node for Synod {
     }
 
     fn view(&self, out: &mut View) {
-        let key = self.shown;
+        let key = self.displayed_key;
         let Some(Acceptor { promised, accepted }) = self.acceptors.get(&key) else { return };
         match self.proposers.get(&key) {
             Some(proposer) => {
                 out.set("role", "proposer");
-                out.show("detail", format_args!("ballot {}", proposer.round.ballot));
+                out.set_display("detail", format_args!("ballot {}", proposer.round.ballot));
             }
             None => {
                 out.set("role", "acceptor");
-                out.show("detail", format_args!("promised {promised}"));
+                out.set_display("detail", format_args!("promised {promised}"));
             }
         }
         out.set("key", key);
         out.set("promised", *promised);
         match accepted {
             Some((ballot, value)) => {
-                out.show("accepted", format_args!("{value} in ballot {ballot}"));
+                out.set_display("accepted", format_args!("{value} in ballot {ballot}"));
             }
             None => out.set("accepted", "nothing"),
         }

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_check::{Anomaly, Class, Outcome};
 use squall_history::Kind;
-use squall_workload::{Evidence, shown, typed};
+use squall_workload::{CheckerInput, from_history_value, truncate_for_display};
 
-use super::web::{PAGES, ROBOTS, Web, delay_ms, is_allowed, split};
+use super::web::{PAGES, ROBOTS, Web, delay_ms, is_allowed, split_url};
 use super::{Crawl, Visit};
 
 /// Timers and key expiry have a resolution of a millisecond, so they may end slightly early.
@@ -57,38 +57,42 @@ static WRONG_SYNONYMS: Class = Class::new(
 
 type Problem = Option<(&'static Class, String)>;
 
-pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
+pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let operations = seen.history.operations();
     let mut succeeded = operations.list.iter().rev().filter(|op| op.outcome() == Kind::Ok);
-    let Some(Crawl { graph, visits }) = succeeded.find_map(|op| typed(op.value())) else {
-        return Outcome::of(None, 0);
+    let Some(Crawl { graph, visits }) = succeeded.find_map(|op| from_history_value(op.value()))
+    else {
+        return Outcome::from_anomaly(None, 0);
     };
     let web = Web::generate(PAGES);
     let mut fetches: BTreeMap<_, u64> = web.pages.iter().map(|page| (page.url(), 0)).collect();
     for (_, url, _) in visits.iter().filter(|(.., status)| *status == 200) {
         fetches.entry(url.clone()).and_modify(|count| *count += 1);
     }
-    let problem = impoliteness(&visits)
-        .or_else(|| incompleteness(&web, &visits, &fetches))
-        .or_else(|| difference(&web, &graph));
+    let problem = check_politeness(&visits)
+        .or_else(|| check_completeness(&web, &visits, &fetches))
+        .or_else(|| compare_graph(&web, &graph));
     let span_us = visits.last().zip(visits.first()).map_or(0, |(b, a)| b.0.saturating_sub(a.0));
-    Outcome::of(problem.map(|(class, title)| Anomaly::new(class, title, Vec::new())), 1)
+    Outcome::from_anomaly(problem.map(|(class, title)| Anomaly::new(class, title, Vec::new())), 1)
         .with_metric("repeated-fetches", fetches.values().map(|it| it.saturating_sub(1)).sum())
         .with_metric("crawl-seconds", span_us.div_ceil(1_000_000))
 }
 
-fn impoliteness(visits: &[Visit]) -> Problem {
+fn check_politeness(visits: &[Visit]) -> Problem {
     if let Some((_, url, _)) = visits.iter().find(|(_, url, _)| !is_allowed(url)) {
-        let title = format!("the crawler requested {}, which robots.txt disallows", shown(url));
+        let title = format!(
+            "the crawler requested {}, which robots.txt disallows",
+            truncate_for_display(url)
+        );
         return Some((&DISALLOWED_FETCH, title));
     }
     let mut latest = BTreeMap::new();
     visits.iter().find_map(|(time_us, url, _)| {
-        let (host, path) = Some(split(url)).filter(|(_, path)| *path != ROBOTS)?;
+        let (host, path) = Some(split_url(url)).filter(|(_, path)| *path != ROBOTS)?;
         let (before_us, earlier) = latest.insert(host, (time_us, path))?;
         let (gap_us, delay_ms) = (time_us.saturating_sub(*before_us), delay_ms(host));
         (gap_us + TOLERANCE_US < delay_ms * 1_000).then(|| {
-            let [host, path, earlier] = [host, path, earlier].map(shown);
+            let [host, path, earlier] = [host, path, earlier].map(truncate_for_display);
             let title = format!(
                 "the host {host} received a request for {path} only {} ms after the one for \
                  {earlier}, but its delay is {delay_ms} ms",
@@ -99,7 +103,7 @@ fn impoliteness(visits: &[Visit]) -> Problem {
     })
 }
 
-fn incompleteness(web: &Web, visits: &[Visit], fetches: &BTreeMap<String, u64>) -> Problem {
+fn check_completeness(web: &Web, visits: &[Visit], fetches: &BTreeMap<String, u64>) -> Problem {
     if visits.len() > web.requests_max() {
         let title = format!("the crawler made {} requests for {PAGES} pages", visits.len());
         return Some((&ENDLESS_CRAWL, title));
@@ -112,7 +116,7 @@ fn incompleteness(web: &Web, visits: &[Visit], fetches: &BTreeMap<String, u64>) 
     Some((&PAGE_NOT_FETCHED, format!("{count} of {PAGES} pages were not fetched; {url} {what}")))
 }
 
-fn difference(web: &Web, graph: &[(String, Vec<String>)]) -> Problem {
+fn compare_graph(web: &Web, graph: &[(String, Vec<String>)]) -> Problem {
     let mut graph: BTreeMap<_, _> = graph.iter().map(|(word, list)| (word, list)).collect();
     for page in &web.pages {
         let Some(synonyms) = graph.remove(&page.word) else {
@@ -123,11 +127,13 @@ fn difference(web: &Web, graph: &[(String, Vec<String>)]) -> Problem {
         let distinct: BTreeSet<_> = synonyms.iter().cloned().collect();
         if distinct != page.synonyms || distinct.len() != synonyms.len() {
             let (actual, expected) =
-                (shown(&format!("{synonyms:?}")), Vec::from_iter(&page.synonyms));
+                (truncate_for_display(&format!("{synonyms:?}")), Vec::from_iter(&page.synonyms));
             let title = format!("the synonyms of {:?} are {expected:?}, not {actual}", page.word);
             return Some((&WRONG_SYNONYMS, title));
         }
     }
-    let title = |word: &String| format!("the graph has {:?}, which no page defines", shown(word));
+    let title = |word: &String| {
+        format!("the graph has {:?}, which no page defines", truncate_for_display(word))
+    };
     graph.into_keys().next().map(|word| (&UNEXPECTED_WORD, title(word)))
 }

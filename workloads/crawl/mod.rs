@@ -53,11 +53,11 @@ struct Observer;
 
 impl Machine for Observer {
     fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
-        (!at.is_down).then(|| Request::bare("progress"))
+        (!at.is_down).then(|| Request::without_fields("progress"))
     }
 
     fn last(&mut self, _at: Turn) -> Option<Request> {
-        Some(Request::bare("result"))
+        Some(Request::without_fields("result"))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {

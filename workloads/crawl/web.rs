@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_node::Random;
 
-use crate::search::dictionary::stem;
+use crate::search::dictionary::random_stem;
 
 /// The number of word pages that the checker assumes.
 pub const PAGES: usize = 160;
@@ -92,7 +92,8 @@ impl Web {
         let mut random = Random::new(34);
         let (mut pages, mut words) = (Vec::new(), BTreeSet::new());
         while pages.len() < size.max(1) {
-            let (word, host) = (stem(&mut random), random.pick(&HOSTS).unwrap_or(&HOSTS[0]).0);
+            let (word, host) =
+                (random_stem(&mut random), random.pick(&HOSTS).unwrap_or(&HOSTS[0]).0);
             let directory = match pages.len() % 16 {
                 5 => "private/open",
                 // Only this host's pages may be fetched from here.
@@ -113,7 +114,8 @@ impl Web {
     /// Returns the response for a normalized URL.
     #[must_use]
     pub fn get(&self, url: &str) -> Resource {
-        let year = split(url).1.strip_prefix("/calendar/").and_then(|it| it.parse::<u32>().ok());
+        let year =
+            split_url(url).1.strip_prefix("/calendar/").and_then(|it| it.parse::<u32>().ok());
         match (self.resources.get(url), year) {
             (Some(resource), _) => resource.clone(),
             (None, Some(year)) => {
@@ -144,7 +146,7 @@ impl Web {
             self.pages[number].synonyms.insert(word);
         }
         if number % 10 == 3 {
-            let [first, second] = [stem(random), stem(random)];
+            let [first, second] = [random_stem(random), random_stem(random)];
             items.push_str(&format!("  <li>{first} &amp; {second}</li>\n"));
             self.pages[number].synonyms.insert(format!("{first} & {second}"));
         }
@@ -212,7 +214,7 @@ impl Web {
 
 /// Returns the host and the path of a normalized URL.
 #[must_use]
-pub fn split(url: &str) -> (&str, &str) {
+pub fn split_url(url: &str) -> (&str, &str) {
     let rest = url.trim_start_matches("http://");
     rest.split_at(rest.find('/').unwrap_or(rest.len()))
 }
@@ -228,7 +230,12 @@ pub(super) fn delay_ms(host: &str) -> u64 {
 
 /// Returns whether the host's `robots.txt` allows a URL.
 pub(super) fn is_allowed(url: &str) -> bool {
-    let (host, path) = split(url);
+    let (host, path) = split_url(url);
     let is_listed = path.starts_with("/private/") || path.starts_with("/calendar/");
     !is_listed || path.starts_with("/private/open/") || crawl_delay_ms(host).is_none()
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::split_url as split;

@@ -19,7 +19,7 @@ pub(crate) static ECHO: Workload = Workload {
     machine: |_| Box::new(Echo),
     check: |seen| {
         let options = echo::Options { faults: seen.faults.to_vec() };
-        seen.with_cores("echo", echo::check(seen.history, &options))
+        seen.with_counterexamples("echo", echo::check(seen.history, &options))
     },
     figures: &[],
     options: &[],
@@ -38,7 +38,7 @@ impl Machine for Echo {
 
     fn reply(&self, _request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let echoed = field(reply, "echo")?.get();
-        reply.only(&["echo"])?;
+        reply.deny_unknown_keys(&["echo"])?;
         let id = reply.field("in_reply_to").map_or("null", |id| id.get());
         Ok(format!("{{\"type\":\"echo_ok\",\"in_reply_to\":{id},\"echo\":{echoed}}}"))
     }

@@ -36,7 +36,7 @@ pub(crate) const RULES: &[Rule] = &[OWN_ANSWER, OWN_TYPE, EVERY_ONE];
 pub struct Echo {
     rules: Rules,
     count: u64,
-    before: String,
+    previous_payload: String,
 }
 
 impl Echo {
@@ -45,7 +45,11 @@ impl Echo {
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, count: 0, before: "null".to_owned() })
+        Ok(Self {
+            rules: Rules::parse(args, RULES)?,
+            count: 0,
+            previous_payload: "null".to_owned(),
+        })
     }
 }
 
@@ -59,7 +63,7 @@ pub enum Message {
 }
 
 #[derive(Deserialize)]
-struct Fields<'b> {
+struct MessageFields<'b> {
     #[serde(borrow)]
     echo: &'b RawValue,
 }
@@ -82,7 +86,7 @@ impl Wire for Message {
     }
 
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
-        let echo = || decode::<Fields<'_>>(body).map(|fields| fields.echo.get().to_owned());
+        let echo = || decode::<MessageFields<'_>>(body).map(|fields| fields.echo.get().to_owned());
         match name {
             "echo" => echo().map(Self::Echo),
             "echo_ok" => echo().map(Self::EchoOk),
@@ -99,13 +103,13 @@ impl Node for Echo {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         if let Input::Message { from, body: Message::Echo(mut echo) } = input {
             self.count += 1;
-            if !self.rules.keep(&EVERY_ONE) && self.count.is_multiple_of(10) {
+            if !self.rules.is_enabled(&EVERY_ONE) && self.count.is_multiple_of(10) {
                 return;
             }
-            if !self.rules.keep(&OWN_ANSWER) {
-                std::mem::swap(&mut self.before, &mut echo);
+            if !self.rules.is_enabled(&OWN_ANSWER) {
+                std::mem::swap(&mut self.previous_payload, &mut echo);
             }
-            let is_right = self.rules.keep(&OWN_TYPE);
+            let is_right = self.rules.is_enabled(&OWN_TYPE);
             let answer = if is_right { Message::EchoOk(echo) } else { Message::Echo(echo) };
             ctx.reply(from, &answer);
         }

@@ -1,11 +1,11 @@
 //! `election`: clients repeatedly ask each node for the current leader.
 
 use serde_json::{Value, json};
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_node::Random;
 
 use squall_workload::Body;
-use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, truncate_for_display};
 
 /// The `election` workload.
 pub(crate) static ELECTION: Workload = Workload {
@@ -17,8 +17,8 @@ pub(crate) static ELECTION: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |plan| Box::new(Election { nodes: plan.nodes.clone() }),
-    check: |seen| seen.judged_as("election", &Reading::usual()),
+    machine: |plan| Box::new(ElectionClients { nodes: plan.nodes.clone() }),
+    check: |seen| seen.run_checker("election", &CheckSettings::standard()),
     figures: &["leader-count"],
     options: &["byzantine"],
     promise: "each term has at most one leader, and all nodes eventually agree on it",
@@ -27,22 +27,22 @@ pub(crate) static ELECTION: Workload = Workload {
 };
 
 #[derive(Clone)]
-struct Election {
+struct ElectionClients {
     nodes: Vec<String>,
 }
 
 /// Builds a request for the current leader.
-pub(crate) fn leader() -> Request {
-    Request::bare("leader")
+pub(crate) fn leader_request() -> Request {
+    Request::without_fields("leader")
 }
 
-impl Machine for Election {
+impl Machine for ElectionClients {
     fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
-        (!at.is_down).then(leader)
+        (!at.is_down).then(leader_request)
     }
 
     fn last(&mut self, _at: Turn) -> Option<Request> {
-        Some(leader())
+        Some(leader_request())
     }
 
     fn reply(&self, _request: &Request, reply: &Body<'_>) -> Result<String, String> {
@@ -51,13 +51,13 @@ impl Machine for Election {
             serde_json::from_str(text).map_err(|_| format!("{name:?} cannot be read"))
         };
         let (term, leader): (Value, Value) = (read("term")?, read("leader")?);
-        reply.only(&["term", "leader"])?;
+        reply.deny_unknown_keys(&["term", "leader"])?;
         if term.as_i64().is_none_or(|term| term < 0) {
-            let term = shown(&term.to_string());
+            let term = truncate_for_display(&term.to_string());
             return Err(format!("\"term\" must be an integer, 0 or greater, got {term}"));
         }
         if !leader.is_null() && !self.nodes.iter().any(|node| leader == *node) {
-            let leader = shown(&leader.to_string());
+            let leader = truncate_for_display(&leader.to_string());
             return Err(format!("\"leader\" must be the name of a node, or null, got {leader}"));
         }
         Ok(json!({ "term": term, "leader": leader }).to_string())

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use squall_node::{
-    ActorId, Ctx, Duration, Form, Input, Never, Node, View, Wire, WireError, quoted,
+    ActorId, Ctx, Duration, Form, Input, Never, Node, View, Wire, WireError, to_json_string,
 };
 
 use squall_workload::decode;
@@ -108,18 +108,18 @@ impl Election {
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
-    fn wait(ctx: &mut Ctx<'_, Self>) {
+    fn reset_election_timer(ctx: &mut Ctx<'_, Self>) {
         let chance = ctx.random().below(ELECTION_JITTER.0);
         ctx.arm(Duration(ELECTION_TIMEOUT.0 + chance), Timer::Impatient);
     }
 
     /// Durably sets the term and vote. Returns `false` if the disk is full.
-    fn keep(&mut self, ctx: &mut Ctx<'_, Self>, vote: Vote) -> bool {
+    fn persist_vote(&mut self, ctx: &mut Ctx<'_, Self>, vote: Vote) -> bool {
         let bytes = serde_json::to_vec(&vote).expect("a term and a vote serialize to JSON");
-        let is_kept = !self.rules.keep(&DURABLE) || ctx.disk().put(CELL, &bytes).is_ok();
+        let is_kept = !self.rules.is_enabled(&DURABLE) || ctx.disk().put(CELL, &bytes).is_ok();
         if is_kept {
             self.vote = vote;
         }
@@ -130,32 +130,32 @@ impl Election {
         if self.role != role {
             self.role = role;
             let term = self.vote.term;
-            ctx.note(name_of(role), |view| view.set("term", term));
+            ctx.note(role_name(role), |view| view.set("term", term));
         }
     }
 
     /// Starts an election in a new term.
     fn start_election(&mut self, ctx: &mut Ctx<'_, Self>) {
-        Self::wait(ctx);
+        Self::reset_election_timer(ctx);
         let vote = Vote { term: self.vote.term + 1, for_whom: Some(ctx.me().0) };
-        if self.role == Role::Leader || !self.keep(ctx, vote) {
+        if self.role == Role::Leader || !self.persist_vote(ctx, vote) {
             return;
         }
         self.become_role(ctx, Role::Candidate);
         self.leader = None;
         self.votes = [ctx.me()].into();
         self.broadcast(ctx, &Message::RequestVote(vote.term));
-        self.count(ctx);
+        self.check_majority(ctx);
     }
 
     fn broadcast(&self, ctx: &mut Ctx<'_, Self>, message: &Message) {
         ctx.peers().into_iter().for_each(|peer| ctx.send(peer, message));
     }
 
-    fn count(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn check_majority(&mut self, ctx: &mut Ctx<'_, Self>) {
         let count = ctx.members().len();
         let majority = count / 2 + 1;
-        let enough = if self.rules.keep(&MAJORITY) { majority } else { majority.min(2) };
+        let enough = if self.rules.is_enabled(&MAJORITY) { majority } else { majority.min(2) };
         if self.role == Role::Candidate && self.votes.len() >= enough {
             self.become_role(ctx, Role::Leader);
             self.leader = Some(ctx.me());
@@ -172,12 +172,12 @@ impl Election {
 
     /// Adopts `term` if it is higher than the current one. Returns `false` if it cannot be
     /// persisted.
-    fn see(&mut self, ctx: &mut Ctx<'_, Self>, term: u64) -> bool {
-        let stays = self.role == Role::Leader && !self.rules.keep(&STEP_DOWN);
+    fn observe_term(&mut self, ctx: &mut Ctx<'_, Self>, term: u64) -> bool {
+        let stays = self.role == Role::Leader && !self.rules.is_enabled(&STEP_DOWN);
         if term <= self.vote.term || stays {
             return true;
         }
-        let is_kept = self.keep(ctx, Vote { term, for_whom: None });
+        let is_kept = self.persist_vote(ctx, Vote { term, for_whom: None });
         if is_kept {
             self.become_role(ctx, Role::Follower);
             self.leader = None;
@@ -186,30 +186,31 @@ impl Election {
     }
 
     /// Handles a message from another node.
-    fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: ActorId, body: &Message) {
+    fn handle_message(&mut self, ctx: &mut Ctx<'_, Self>, from: ActorId, body: &Message) {
         let (Message::RequestVote(term) | Message::Vote(term, _) | Message::Heartbeat(term)) =
             *body
         else {
             return;
         };
-        if !self.see(ctx, term) {
+        if !self.observe_term(ctx, term) {
             return;
         }
         let is_current = term == self.vote.term;
         match *body {
             Message::RequestVote(_) => {
                 let is_free = self.vote.for_whom.is_none_or(|whom| whom == from.0);
-                let may_vote = is_current && (is_free || !self.rules.keep(&ONE_VOTE));
-                let grants = may_vote && self.keep(ctx, Vote { term, for_whom: Some(from.0) });
+                let may_vote = is_current && (is_free || !self.rules.is_enabled(&ONE_VOTE));
+                let grants =
+                    may_vote && self.persist_vote(ctx, Vote { term, for_whom: Some(from.0) });
                 if grants {
-                    Self::wait(ctx);
+                    Self::reset_election_timer(ctx);
                 }
                 ctx.send(from, &Message::Vote(self.vote.term, grants));
             }
             // The sender voted for this node.
             Message::Vote(_, true) if is_current => {
                 self.votes.insert(from);
-                self.count(ctx);
+                self.check_majority(ctx);
             }
             // The sender is the leader of the current term.
             Message::Heartbeat(_) if is_current => {
@@ -217,14 +218,14 @@ impl Election {
                     self.become_role(ctx, Role::Follower);
                     self.leader = Some(from);
                 }
-                Self::wait(ctx);
+                Self::reset_election_timer(ctx);
             }
             _ => {}
         }
     }
 }
 
-const fn name_of(role: Role) -> &'static str {
+const fn role_name(role: Role) -> &'static str {
     match role {
         Role::Follower => "follower",
         Role::Candidate => "candidate",
@@ -249,13 +250,13 @@ impl Node for Election {
                     // A node that has lost its vote could vote twice in a term.
                     Err(error) => return ctx.halt(format!("the vote cannot be read: {error}")),
                 }
-                Self::wait(ctx);
+                Self::reset_election_timer(ctx);
             }
             Input::Message { from, body: Message::Leader } => {
                 let leader = self.leader.and_then(|id| ctx.name(id).map(str::to_owned));
                 ctx.reply(from, &Message::LeaderOk(self.vote.term, leader));
             }
-            Input::Message { from, body } => self.message(ctx, from.actor, &body),
+            Input::Message { from, body } => self.handle_message(ctx, from.actor, &body),
             Input::Timer(Timer::Impatient) => self.start_election(ctx),
             Input::Timer(Timer::Beat) => self.send_heartbeats(ctx),
             Input::Synced(_)
@@ -268,13 +269,13 @@ impl Node for Election {
     }
 
     fn view(&self, out: &mut View) {
-        out.set("role", name_of(self.role));
+        out.set("role", role_name(self.role));
         out.set("term", self.vote.term);
     }
 }
 
 #[derive(Deserialize)]
-struct Fields {
+struct MessageFields {
     term: u64,
     #[serde(default)]
     granted: bool,
@@ -295,7 +296,7 @@ impl Wire for Message {
         let fields = match self {
             Self::Leader => String::new(),
             Self::LeaderOk(term, leader) => {
-                let leader = leader.as_deref().map_or_else(|| "null".to_owned(), quoted);
+                let leader = leader.as_deref().map_or_else(|| "null".to_owned(), to_json_string);
                 format!(",\"term\":{term},\"leader\":{leader}")
             }
             Self::RequestVote(term) | Self::Heartbeat(term) => format!(",\"term\":{term}"),
@@ -305,12 +306,12 @@ impl Wire for Message {
     }
 
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
-        let fields = || decode::<Fields>(body);
+        let fields = || decode::<MessageFields>(body);
         Ok(match name {
             "leader" => Self::Leader,
             "request_vote" => Self::RequestVote(fields()?.term),
             "vote" => {
-                let Fields { term, granted } = fields()?;
+                let MessageFields { term, granted } = fields()?;
                 Self::Vote(term, granted)
             }
             "heartbeat" => Self::Heartbeat(fields()?.term),

@@ -9,11 +9,11 @@
 
 use std::collections::BTreeMap;
 
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_check::linear::NilRead;
 use squall_check::{Anomaly, Class, OpRef, Outcome, in_force};
 use squall_history::{Kind, Operation, Value};
-use squall_workload::Evidence;
+use squall_workload::CheckerInput;
 
 const STORAGE_PERCENT_MAX: u64 = 400;
 /// Below this size, the overhead of checksums and padding may dominate.
@@ -38,16 +38,16 @@ static ORPHAN_DATA: Class = Class::new(
     "Remove the pieces of files that were replaced, deleted or never completed.",
 );
 
-pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
+pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let operations = seen.history.operations();
     let reads = || operations.list.iter().filter(|op| op.f() == "read");
-    let (percent, orphans) = storage(&operations.list);
-    let mut outcome = match reads().find_map(|op| unreadable(seen, op)) {
-        Some(anomaly) => Outcome::of(Some(anomaly), 1),
-        None => as_registers(seen),
+    let (percent, orphans) = check_storage_overhead(&operations.list);
+    let mut outcome = match reads().find_map(|op| check_readable(seen, op)) {
+        Some(anomaly) => Outcome::from_anomaly(Some(anomaly), 1),
+        None => check_as_registers(seen),
     };
     if orphans.is_some() && outcome.anomalies.is_empty() {
-        outcome = Outcome::of(orphans, 1);
+        outcome = Outcome::from_anomaly(orphans, 1);
     }
     match percent {
         Some(percent) => outcome.with_metric("storage-percent", percent),
@@ -55,7 +55,7 @@ pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
     }
 }
 
-fn as_registers(seen: &Evidence<'_>) -> Outcome {
+fn check_as_registers(seen: &CheckerInput<'_>) -> Outcome {
     let mut history = seen.history.clone();
     history.events.retain(|event| !["damage", "usage"].contains(&&*event.f));
     for event in &mut history.events {
@@ -65,8 +65,12 @@ fn as_registers(seen: &Evidence<'_>) -> Outcome {
             _ => {}
         }
     }
-    let reading = Reading { nil_read: NilRead::Initial, is_keyed: Some(true), ..Reading::usual() };
-    Evidence { history: &history, ..*seen }.judged_as("register", &reading)
+    let reading = CheckSettings {
+        nil_read: NilRead::Initial,
+        is_keyed: Some(true),
+        ..CheckSettings::standard()
+    };
+    CheckerInput { history: &history, ..*seen }.run_checker("register", &reading)
 }
 
 fn key_and_tag(op: &Operation<'_>) -> Option<(i64, Option<i64>)> {
@@ -74,7 +78,7 @@ fn key_and_tag(op: &Operation<'_>) -> Option<(i64, Option<i64>)> {
     Some((key.as_int()?, tag.as_int()))
 }
 
-fn unreadable(seen: &Evidence<'_>, op: &Operation<'_>) -> Option<Anomaly> {
+fn check_readable(seen: &CheckerInput<'_>, op: &Operation<'_>) -> Option<Anomaly> {
     let (key, tag) = key_and_tag(op)?;
     let error = op.error().and_then(Value::as_list).and_then(|parts| parts.first()?.as_text());
     let is_calm = !in_force(seen.faults, op.invocation.time, op.completion?.time);
@@ -87,23 +91,24 @@ fn unreadable(seen: &Evidence<'_>, op: &Operation<'_>) -> Option<Anomaly> {
         }
         _ => return None,
     };
-    Some(Anomaly::new(class, title, vec![OpRef::of(op)]))
+    Some(Anomaly::new(class, title, vec![OpRef::from_operation(op)]))
 }
 
 /// Returns the stored bytes as a percentage of the files' sizes, and an anomaly if they are too
 /// many.
-fn storage(all: &[Operation<'_>]) -> (Option<u64>, Option<Anomaly>) {
+fn check_storage_overhead(all: &[Operation<'_>]) -> (Option<u64>, Option<Anomaly>) {
     let last =
         |f| all.iter().filter(move |op| op.f() == f && op.is_final() && op.outcome() == Kind::Ok);
     let tags: BTreeMap<_, _> = last("read").filter_map(key_and_tag).collect();
-    let sizes = tags.values().flatten().map(|tag| super::client::data(tag.cast_unsigned()).len());
+    let sizes =
+        tags.values().flatten().map(|tag| super::client::file_contents(tag.cast_unsigned()).len());
     let live = sizes.sum::<usize>() as u64;
     let usage = |op: &Operation<'_>| op.value().as_int().map_or(u64::MAX, i64::cast_unsigned);
     let Some(fullest) = last("usage").max_by_key(|op| usage(op)) else { return (None, None) };
     let stored = last("usage").map(usage).fold(0, u64::saturating_add);
     let anomaly = (stored > live * STORAGE_PERCENT_MAX / 100 + SLACK_BYTES).then(|| {
         let title = format!("the nodes store {stored} bytes for files that have {live}");
-        Anomaly::new(&ORPHAN_DATA, title, vec![OpRef::of(fullest)])
+        Anomaly::new(&ORPHAN_DATA, title, vec![OpRef::from_operation(fullest)])
     });
     (stored.saturating_mul(100).checked_div(live), anomaly)
 }

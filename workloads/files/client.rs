@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use squall_node::{Duration, Random, mix};
-use squall_workload::{Body, Function, Machine, Request, Turn, Workload, field, is_integer, shown};
+use squall_workload::{
+    Body, Function, Machine, Request, Turn, Workload, field, is_integer, truncate_for_display,
+};
 use squall_world::Plan;
 
 pub(super) static FILES: Workload = Workload {
@@ -48,17 +50,17 @@ const DAMAGE_INTERVAL_NS: u64 = 12_000_000_000;
 const REPEAT_INTERVAL_NS: u64 = 1_000_000_000;
 
 /// Returns the content of the file with this number.
-pub(super) fn data(tag: u64) -> String {
+pub(super) fn file_contents(tag: u64) -> String {
     let letter = |at: u64| char::from(b'a' + (mix(tag << 16 | at) % 26) as u8);
     format!("{tag}:{}", (1..mix(tag) % DATA_BYTES_MAX).map(letter).collect::<String>())
 }
 
-pub(super) fn keyed(f: &'static str, key: u64) -> Request {
+pub(super) fn key_request(f: &'static str, key: u64) -> Request {
     Request { f, value: format!("[{key},null]"), fields: format!("\"key\":{key}") }
 }
 
-pub(super) fn damage(how: &str) -> Request {
-    Request::of_map("damage", &json!({ "how": how }))
+pub(super) fn damage_request(how: &str) -> Request {
+    Request::from_map("damage", &json!({ "how": how }))
 }
 
 #[derive(Clone)]
@@ -67,13 +69,13 @@ struct Clients {
     workers: u64,
     slot_ns: u64,
     has_faults: bool,
-    damages: u64,
+    damage_count: u64,
     /// The slot of the last damage.
     damaged_at: u64,
     /// The last tag that was sent for each key.
     tags: Vec<Option<u64>>,
     /// The number of final requests that each worker has made.
-    finals: BTreeMap<usize, u64>,
+    final_request_counts: BTreeMap<usize, u64>,
 }
 
 impl Clients {
@@ -84,36 +86,38 @@ impl Clients {
             workers: plan.number_knob("concurrency").unwrap_or(2 * nodes as u64),
             slot_ns: plan.ops.gap_max_ns / 2,
             has_faults: !plan.events.is_empty(),
-            damages: 0,
+            damage_count: 0,
             damaged_at: 0,
             tags: Vec::new(),
-            finals: BTreeMap::new(),
+            final_request_counts: BTreeMap::new(),
         }
     }
 
     fn due_damage(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         let (interval_ns, victim) = match self.has_faults {
             true => (REPEAT_INTERVAL_NS, 0),
-            false => (DAMAGE_INTERVAL_NS, self.damages % self.nodes as u64),
+            false => (DAMAGE_INTERVAL_NS, self.damage_count % self.nodes as u64),
         };
         // The slots' gaps are random, so a few of them may take much less than their mean.
         let slots = at.slot - self.damaged_at;
         let is_due = slots.saturating_mul(self.slot_ns) >= interval_ns && slots >= 20;
         (is_due && self.nodes > 1 && (at.worker % self.nodes) as u64 == victim).then(|| {
-            (self.damages, self.damaged_at) = (self.damages + 1, at.slot);
-            damage(if random.below(2) == 0 { "wipe" } else { "flip" })
+            (self.damage_count, self.damaged_at) = (self.damage_count + 1, at.slot);
+            damage_request(if random.below(2) == 0 { "wipe" } else { "flip" })
         })
     }
 
     /// Returns a worker's next final request: reads of its share of the keys, then `usage`.
     fn final_request(&mut self, worker: usize) -> Option<Request> {
-        let count = self.finals.entry(worker).or_default();
+        let count = self.final_request_counts.entry(worker).or_default();
         let (key, keys) = (worker as u64 + *count * self.workers, self.tags.len() as u64);
         let is_first_beyond = *count == 0 || key - self.workers < keys;
         *count += 1;
         match key < keys {
-            true => Some(keyed("read", key)),
-            false => (is_first_beyond && worker < self.nodes).then(|| Request::bare("usage")),
+            true => Some(key_request("read", key)),
+            false => {
+                (is_first_beyond && worker < self.nodes).then(|| Request::without_fields("usage"))
+            }
         }
     }
 }
@@ -128,15 +132,15 @@ impl Machine for Clients {
         let (key, tag) = (at.slot / SLOTS_PER_KEY + random.below(2), at.slot + 1);
         let place = usize::try_from(key).ok()?;
         self.tags.resize(self.tags.len().max(place + 1), None);
-        let file = format!("\"key\":{key},\"tag\":{tag},\"data\":\"{}\"", data(tag));
+        let file = format!("\"key\":{key},\"tag\":{tag},\"data\":\"{}\"", file_contents(tag));
         let from = json!(self.tags[place]);
         let (f, value, fields) = match random.below(16) {
-            0..=3 => return Some(keyed("read", key)),
-            4 => return Some(keyed("read", random.below(key + 1))),
-            5..=6 => return Some(keyed("list", key)),
+            0..=3 => return Some(key_request("read", key)),
+            4 => return Some(key_request("read", random.below(key + 1))),
+            5..=6 => return Some(key_request("list", key)),
             7 => {
                 self.tags[place] = None;
-                return Some(keyed("delete", key));
+                return Some(key_request("delete", key));
             }
             8..=11 => ("write", format!("[{key},{tag}]"), file),
             _ => ("cas", format!("[{key},[{from},{tag}]]"), format!("{file},\"from\":{from}")),
@@ -165,19 +169,21 @@ impl Machine for Clients {
             "read" => "data",
             "list" => "tag",
             "usage" => "bytes",
-            _ => return reply.only(&[]).map(|()| request.value.clone()),
+            _ => return reply.deny_unknown_keys(&[]).map(|()| request.value.clone()),
         };
         let text = field(reply, name)?.get();
-        reply.only(&[name])?;
+        reply.deny_unknown_keys(&[name])?;
         let value = match (request.f, reply.text(name)) {
             ("read", Some(found)) => {
                 let tag = found.split(':').next().and_then(|tag| tag.parse().ok());
-                json!(tag.filter(|tag| data(*tag) == found).unwrap_or(0))
+                json!(tag.filter(|tag| file_contents(*tag) == found).unwrap_or(0))
             }
             ("usage", _) if is_integer(text) => return Ok(text.to_owned()),
             ("list", _) if is_integer(text) => text.parse().unwrap_or_default(),
             ("read" | "list", _) if text == "null" => Value::Null,
-            _ => return Err(format!("{name:?} has the wrong type: {}", shown(text))),
+            _ => {
+                return Err(format!("{name:?} has the wrong type: {}", truncate_for_display(text)));
+            }
         };
         Ok(request.value.replace("null", &value.to_string()))
     }

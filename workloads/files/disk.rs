@@ -48,14 +48,14 @@ impl Shards {
     ) -> Result<Bytes, ShardError> {
         let found = |name| self.stored.get(&name).cloned().ok_or(ShardError::Missing);
         match request {
-            ShardRequest::Get(name) if !self.rules.keep(&CHECKSUMS) => {
+            ShardRequest::Get(name) if !self.rules.is_enabled(&CHECKSUMS) => {
                 return found(name).map(|shard| seal(name, &shard[..shard.len() - 4]));
             }
             ShardRequest::Get(name) => return found(name),
             ShardRequest::Has(name) => drop(found(name)?),
             ShardRequest::Put(name) if self.damaged.contains(&name) => {}
             ShardRequest::Put(name) => self.write(ctx, name, bytes)?,
-            ShardRequest::Remove(name) if self.rules.keep(&COLLECTION) => {
+            ShardRequest::Remove(name) if self.rules.is_enabled(&COLLECTION) => {
                 self.write(ctx, name, Bytes::new())?;
             }
             ShardRequest::Remove(_) | ShardRequest::Ping => {}
@@ -75,7 +75,7 @@ impl Shards {
             let at = usize::try_from(random.below(shard.len().max(1) as u64)).unwrap_or(0);
             shard.iter_mut().skip(at).take(1).for_each(|byte| *byte ^= 1);
             self.write(ctx, name, shard.into())?;
-            self.damaged.extend((!self.rules.keep(&REPAIR)).then_some(name));
+            self.damaged.extend((!self.rules.is_enabled(&REPAIR)).then_some(name));
         }
         Ok(())
     }
@@ -92,7 +92,7 @@ impl Shards {
         shard: Bytes,
     ) -> Result<(), ShardError> {
         let record = [&encode(&name)[..], &shard].concat();
-        if !self.rules.keep(&SYNC) {
+        if !self.rules.is_enabled(&SYNC) {
             self.unwritten.push(record);
         } else if let Err(error) = ctx.disk().append(LOG, 0, 0, &record) {
             return Err(if error == DiskError::Full {

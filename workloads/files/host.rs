@@ -38,7 +38,7 @@ pub(super) struct SimulatedHost {
 }
 
 impl SimulatedHost {
-    fn ask<T: Send + 'static>(
+    fn submit_action<T: Send + 'static>(
         &self,
         action: impl FnOnce(oneshot::Sender<T>) -> Action,
     ) -> BoxFuture<'static, T> {
@@ -53,9 +53,13 @@ impl SimulatedHost {
     }
 
     /// The mistake of treating every shard that the index does not name as garbage.
-    async fn unnamed(&self, mut names: Vec<ShardName>) -> Result<Response, Refusal> {
+    async fn treat_unindexed_as_garbage(
+        &self,
+        mut names: Vec<ShardName>,
+    ) -> Result<Response, Refusal> {
         let query = Query::Layouts(names.iter().map(|name| name.extent).collect());
-        let response = self.ask(|reply| Action::Index(Request::Read(query), reply)).await?;
+        let response =
+            self.submit_action(|reply| Action::Index(Request::Read(query), reply)).await?;
         let Response::Layouts(layouts) = response else { return Ok(response) };
         names.retain(|name| !layouts.iter().any(|(_, layout)| layout.version == name.version));
         Ok(Response::Shards(names))
@@ -65,10 +69,10 @@ impl SimulatedHost {
 impl Host for SimulatedHost {
     fn index(&self, request: Request) -> BoxFuture<'_, Result<Response, Refusal>> {
         match request {
-            Request::Read(Query::Garbage(_, names)) if !self.rules.keep(&OPEN_WRITES) => {
-                self.unnamed(names).boxed()
+            Request::Read(Query::Garbage(_, names)) if !self.rules.is_enabled(&OPEN_WRITES) => {
+                self.treat_unindexed_as_garbage(names).boxed()
             }
-            _ => self.ask(|reply| Action::Index(request, reply)),
+            _ => self.submit_action(|reply| Action::Index(request, reply)),
         }
     }
 
@@ -78,9 +82,9 @@ impl Host for SimulatedHost {
         request: ShardRequest,
         bytes: Bytes,
     ) -> BoxFuture<'_, Result<Bytes, ShardError>> {
-        let response = self.ask(|reply| Action::Shard(member, request, bytes, reply));
+        let response = self.submit_action(|reply| Action::Shard(member, request, bytes, reply));
         match request {
-            ShardRequest::Put(_) if !self.rules.keep(&ALL_SHARDS) => {
+            ShardRequest::Put(_) if !self.rules.is_enabled(&ALL_SHARDS) => {
                 Box::pin(async { Ok(Bytes::new()) })
             }
             _ => response,
@@ -88,15 +92,19 @@ impl Host for SimulatedHost {
     }
 
     fn list(&self, group: u32) -> BoxFuture<'_, Option<Vec<ShardName>>> {
-        if group == 0 { self.ask(Action::List).map(Some).boxed() } else { Box::pin(async { None }) }
+        if group == 0 {
+            self.submit_action(Action::List).map(Some).boxed()
+        } else {
+            Box::pin(async { None })
+        }
     }
 
     fn is_nearly_full(&self) -> bool {
-        !self.rules.keep(&OPEN_WRITES)
+        !self.rules.is_enabled(&OPEN_WRITES)
     }
 
     fn sleep(&self, time: Duration) -> BoxFuture<'_, ()> {
-        self.ask(|reply| Action::Sleep(time, reply))
+        self.submit_action(|reply| Action::Sleep(time, reply))
     }
 
     fn now(&self) -> Instant {
@@ -108,13 +116,13 @@ impl Host for SimulatedHost {
 #[derive(Default)]
 pub(super) struct Tasks {
     pub(super) running: FuturesUnordered<BoxFuture<'static, ()>>,
-    woken: Arc<Woken>,
+    woken: Arc<WakeFlag>,
 }
 
 #[derive(Default)]
-struct Woken(AtomicBool);
+struct WakeFlag(AtomicBool);
 
-impl Wake for Woken {
+impl Wake for WakeFlag {
     fn wake(self: Arc<Self>) {
         self.0.store(true, Relaxed);
     }

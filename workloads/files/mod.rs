@@ -8,19 +8,22 @@ mod node;
 mod requests;
 mod rules;
 
-use squall_workload::manual::{Manual, text};
-use squall_workload::{Descriptor, Embedded, built_in};
+use squall_workload::manual::{ManualFunctions, arg_to_string};
+use squall_workload::{BuiltInNode, Descriptor, built_in};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("read", &["number"]), ("damage", &["how"])], |f, args| match f {
-        "read" => client::keyed(f, args[0].as_u64().unwrap_or(0)),
-        _ => client::damage(&text(&args[0])),
-    }),
+    manual: ManualFunctions::new(
+        &[("read", &["number"]), ("damage", &["how"])],
+        |f, args| match f {
+            "read" => client::key_request(f, args[0].as_u64().unwrap_or(0)),
+            _ => client::damage_request(&arg_to_string(&args[0])),
+        },
+    ),
     ..Descriptor::new(&client::FILES, NODES)
 };
 
-const NODES: &[Embedded] = &[Embedded {
+const NODES: &[BuiltInNode] = &[BuiltInNode {
     rules: rules::RULES,
     ..built_in!(
         "files",

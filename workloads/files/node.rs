@@ -9,12 +9,12 @@ use std::sync::{Arc, mpsc};
 use futures_channel::oneshot;
 use serde_json::json;
 use squall_node::{
-    Ctx, Duration, Form, Input, Launcher, Nests, Never, Node, Outgoing, Position, Sender, Token,
-    View, Wire, WireError, code, scan_error,
+    Ctx, Duration, Form, Input, Launcher, NestingHost, Never, Node, Outgoing, Position, Sender,
+    Token, View, Wire, WireError, code, scan_error,
 };
 use squall_replica::Message as Replica;
-use squall_shards::index::{Exchange, Query, Request};
-use squall_shards::member::{self, Carried, IndexNode};
+use squall_shards::index::{IndexMessage, Query, Request};
+use squall_shards::member::{self, IndexNode, NestedMessage};
 use squall_shards::{Config, ShardRequest, Store};
 use squall_stdio::Json;
 use squall_workload::rules::Rules;
@@ -40,14 +40,14 @@ const CONFIG: Config = Config {
 const WRITE_BACK: Duration = Duration::from_secs(5);
 
 pub(super) fn launch(args: &[String]) -> Result<Launcher, String> {
-    let rules = Rules::read(args, RULES)?;
+    let rules = Rules::parse(args, RULES)?;
     Ok(Launcher::new(move || Member(rules, None)))
 }
 
 /// The node, which is `None` until it has started.
-struct Member(Rules, Option<Running>);
+struct Member(Rules, Option<RunningMember>);
 
-struct Running {
+struct RunningMember {
     index: IndexNode,
     shards: Shards,
     store: Arc<Store>,
@@ -55,7 +55,7 @@ struct Running {
     actions: mpsc::Receiver<Action>,
     tasks: Tasks,
     /// The last number given to a request or a sleep. Later incarnations use higher ones.
-    number: u64,
+    last_id: u64,
     index_replies: BTreeMap<u64, IndexReply>,
     shard_replies: BTreeMap<u64, ShardReply>,
     sleeps: BTreeMap<u64, oneshot::Sender<()>>,
@@ -76,7 +76,7 @@ enum Timer {
 
 type Cx<'a> = Ctx<'a, Member>;
 
-impl Running {
+impl RunningMember {
     fn start(ctx: &mut Cx<'_>, rules: Rules) -> Result<Self, String> {
         let shards = Shards::load(ctx, rules).map_err(|error| error.to_string())?;
         let members = u8::try_from(ctx.members().len()).map_err(|_| "there are too many nodes")?;
@@ -85,14 +85,14 @@ impl Running {
         let host = SimulatedHost { actions: sender, now_ns: Arc::default(), rules };
         let (store, tasks) =
             (Store::new(host.clone(), Config { me, members, ..CONFIG }), Tasks::default());
-        tasks.running.push(Box::pin(Arc::clone(&store).keep_up()));
+        tasks.running.push(Box::pin(Arc::clone(&store).run_maintenance()));
         let mut options = squall_workload::replicated::with_frequent_snapshots();
         (options.patience, options.wait) = (Duration::from_secs(2), Duration::from_secs(1));
-        if !rules.keep(&SYNC) {
+        if !rules.is_enabled(&SYNC) {
             ctx.arm(WRITE_BACK, Timer::WriteBack);
         }
         let (index_replies, shard_replies, sleeps) = Default::default();
-        let (index, number) = (
+        let (index, last_id) = (
             member::start_index(ctx, squall_replica::Replicated::new(options)),
             u64::from(ctx.incarnation()) << 32,
         );
@@ -103,14 +103,14 @@ impl Running {
             host,
             actions,
             tasks,
-            number,
+            last_id,
             index_replies,
             shard_replies,
             sleeps,
         })
     }
 
-    fn request(&mut self, ctx: &mut Cx<'_>, from: Sender, request: Json) {
+    fn handle_request(&mut self, ctx: &mut Cx<'_>, from: Sender, request: Json) {
         let response = match request.kind() {
             "usage" => json!({ "type": "usage_ok", "bytes": self.shards.bytes() }),
             "damage" if self.shards.damage(ctx, request["how"] == "wipe").is_ok() => {
@@ -128,10 +128,10 @@ impl Running {
         ctx.reply(from, &Message::Client(Json(response)));
     }
 
-    fn message(&mut self, ctx: &mut Cx<'_>, from: Sender, message: member::Message) {
+    fn handle_message(&mut self, ctx: &mut Cx<'_>, from: Sender, message: member::Message) {
         match message {
             member::Message::Raft(carried) => {
-                ctx.hear_inner(&mut self.index, carried.arrival(from.actor));
+                ctx.deliver_to_inner(&mut self.index, carried.to_arrival(from.actor));
             }
             // The response leaves only once the shard is synced.
             member::Message::Shard(address, request, bytes) => {
@@ -149,19 +149,22 @@ impl Running {
     fn advance(&mut self, ctx: &mut Cx<'_>) {
         self.host.now_ns.store(ctx.now().0, Relaxed);
         loop {
-            self.index.take_answers().iter().for_each(|answer| self.index_answered(answer));
+            self.index
+                .take_responses()
+                .iter()
+                .for_each(|answer| self.handle_index_response(answer));
             self.tasks.run();
             let actions: Vec<_> = self.actions.try_iter().collect();
             if actions.is_empty() {
                 return self.shard_replies.retain(|_, reply| !reply.is_canceled());
             }
-            actions.into_iter().for_each(|action| self.carry_out(ctx, action));
+            actions.into_iter().for_each(|action| self.execute_action(ctx, action));
         }
     }
 
-    fn index_answered(&mut self, answer: &Outgoing) {
-        let result = match Exchange::decode(&answer.name, answer.form, &answer.body) {
-            Ok(Exchange::Response(response)) => Ok(response),
+    fn handle_index_response(&mut self, answer: &Outgoing) {
+        let result = match IndexMessage::decode(&answer.name, answer.form, &answer.body) {
+            Ok(IndexMessage::Response(response)) => Ok(response),
             _ => Err(scan_error(&answer.body)),
         };
         let reply = answer.in_reply_to.and_then(|number| self.index_replies.remove(&number));
@@ -170,16 +173,16 @@ impl Running {
         }
     }
 
-    fn carry_out(&mut self, ctx: &mut Cx<'_>, action: Action) {
-        self.number += 1;
+    fn execute_action(&mut self, ctx: &mut Cx<'_>, action: Action) {
+        self.last_id += 1;
         match action {
             Action::Index(request, reply) => {
-                self.index_replies.insert(self.number, reply);
+                self.index_replies.insert(self.last_id, reply);
                 let is_local = matches!(request, Request::Read(Query::Object(_) | Query::List(_)))
-                    && !self.host.rules.keep(&FRESH_READS);
+                    && !self.host.rules.is_enabled(&FRESH_READS);
                 let wrap = if is_local { Replica::Anyway } else { Replica::Client };
-                let from = Sender { actor: ctx.me(), msg_id: Some(self.number) };
-                ctx.ask_inner(&mut self.index, from, wrap(Exchange::Request(request)));
+                let from = Sender { actor: ctx.me(), msg_id: Some(self.last_id) };
+                ctx.request_inner(&mut self.index, from, wrap(IndexMessage::Request(request)));
             }
             // Only a write has to wait for the disk.
             Action::Shard(member, request, bytes, reply)
@@ -188,8 +191,8 @@ impl Running {
                 reply.send(self.shards.serve(ctx, request, bytes)).ok();
             }
             Action::Shard(member, request, bytes, reply) => {
-                self.shard_replies.insert(self.number, reply);
-                let message = member::Message::Shard((member, self.number), request, bytes);
+                self.shard_replies.insert(self.last_id, reply);
+                let message = member::Message::Shard((member, self.last_id), request, bytes);
                 ctx.send_after(
                     Position(0),
                     ctx.members()[usize::from(member)],
@@ -199,8 +202,8 @@ impl Running {
             Action::List(reply) => drop(reply.send(self.shards.names())),
             Action::Sleep(_, reply) if reply.is_canceled() => {}
             Action::Sleep(time, reply) => {
-                self.sleeps.insert(self.number, reply);
-                ctx.arm(time, Timer::Sleep(self.number));
+                self.sleeps.insert(self.last_id, reply);
+                ctx.arm(time, Timer::Sleep(self.last_id));
             }
             Action::Respond(client, Ok(response)) => {
                 ctx.reply_after(Position(0), client, &Message::Client(response));
@@ -219,17 +222,17 @@ impl Node for Member {
 
     fn handle(&mut self, ctx: &mut Cx<'_>, input: Input<Self>) {
         if matches!(input, Input::Start) {
-            self.1 = Running::start(ctx, self.0).map_err(|why| ctx.halt(why)).ok();
+            self.1 = RunningMember::start(ctx, self.0).map_err(|why| ctx.halt(why)).ok();
         }
         let Some(node) = &mut self.1 else { return };
         match input {
             Input::Message { from, body: Message::Client(request) } => {
-                node.request(ctx, from, request);
+                node.handle_request(ctx, from, request);
             }
             Input::Message { from, body: Message::Member(message) } => {
-                node.message(ctx, from, message);
+                node.handle_message(ctx, from, message);
             }
-            Input::Timer(Timer::Index(token)) => ctx.ring_inner(&mut node.index, token),
+            Input::Timer(Timer::Index(token)) => ctx.fire_inner_timer(&mut node.index, token),
             Input::Timer(Timer::Sleep(number)) => {
                 _ = node.sleeps.remove(&number).map(|it| it.send(()));
             }
@@ -237,8 +240,10 @@ impl Node for Member {
                 node.shards.flush(ctx);
                 ctx.arm(WRITE_BACK, Timer::WriteBack);
             }
-            Input::Synced(_) => ctx.sync_inner(&mut node.index),
-            Input::PeerGone { peer, hint } => ctx.miss_inner(&mut node.index, peer, hint),
+            Input::Synced(_) => ctx.notify_inner_synced(&mut node.index),
+            Input::PeerGone { peer, hint } => {
+                ctx.notify_inner_peer_gone(&mut node.index, peer, hint);
+            }
             _ => {}
         }
         node.advance(ctx);
@@ -251,13 +256,13 @@ impl Node for Member {
     }
 }
 
-impl Nests for Member {
+impl NestingHost for Member {
     fn timer(_: u16, token: Token) -> Timer {
         Timer::Index(token)
     }
 
     fn between(_: u16, message: &Outgoing) -> Message {
-        Message::Member(member::Message::Raft(Carried::of(message)))
+        Message::Member(member::Message::Raft(NestedMessage::from_outgoing(message)))
     }
 }
 

@@ -21,7 +21,7 @@ pub(super) async fn serve(store: Arc<Store>, rules: Rules, request: Json) -> Res
     let mut result = execute(&store, rules, &request, &key).await;
     if result == Err(Error::Rejected(Rejection::NoSuchBucket)) {
         // If this fails, so does the second attempt.
-        store.change(Command::CreateBucket(BUCKET.to_owned(), 0)).await.ok();
+        store.execute(Command::CreateBucket(BUCKET.to_owned(), 0)).await.ok();
         result = execute(&store, rules, &request, &key).await;
     }
     let mut response = result.map_err(|error| match error {
@@ -45,10 +45,10 @@ async fn execute(
 ) -> Result<Value, Error> {
     match request.kind() {
         "read" => return Ok(json!({ "data": read(store, key).await? })),
-        "list" => return Ok(json!({ "tag": tag(store, key).await? })),
+        "list" => return Ok(json!({ "tag": read_tag(store, key).await? })),
         "write" => write(store, request, key, Condition::None).await?,
-        "cas" if !rules.keep(&ATOMIC_CONDITIONS) => {
-            match request["from"] == json!(tag(store, key).await?) {
+        "cas" if !rules.is_enabled(&ATOMIC_CONDITIONS) => {
+            match request["from"] == json!(read_tag(store, key).await?) {
                 true => write(store, request, key, Condition::None).await?,
                 false => return Err(Error::Rejected(Rejection::PreconditionFailed)),
             }
@@ -59,7 +59,7 @@ async fn execute(
         }
         "delete" => {
             store
-                .change(Command::Delete(BUCKET.to_owned(), vec![key.to_owned()], Condition::None))
+                .execute(Command::Delete(BUCKET.to_owned(), vec![key.to_owned()], Condition::None))
                 .await?
         }
         _ => return Err(Error::Unavailable("unknown type".to_owned())),
@@ -67,7 +67,7 @@ async fn execute(
     Ok(json!({}))
 }
 
-async fn tag(store: &Store, key: &str) -> Result<Option<u64>, Error> {
+async fn read_tag(store: &Store, key: &str) -> Result<Option<u64>, Error> {
     let listing =
         Listing { bucket: BUCKET.into(), prefix: key.into(), limit: 1, ..Listing::default() };
     let Response::Page(files, _) = store.query(Query::List(listing)).await? else {
@@ -101,5 +101,5 @@ async fn write(
     }
     let written = upload.finish().await?;
     let content = written.content(Object { etag: request["tag"].to_string(), ..Object::default() });
-    store.change(Command::Put(format!("{BUCKET}/{key}"), content, condition)).await
+    store.execute(Command::Put(format!("{BUCKET}/{key}"), content, condition)).await
 }

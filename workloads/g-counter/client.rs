@@ -8,6 +8,6 @@ use crate::pn_counter::client::{COUNTER, Counter};
 pub(crate) static G_COUNTER: Workload = Workload {
     name: "g-counter",
     help: "all nodes converge on the same value of a grow-only counter",
-    machine: |_| Box::new(Counter { shrinks: false }),
+    machine: |_| Box::new(Counter { allows_decrements: false }),
     ..COUNTER
 };

@@ -2,14 +2,16 @@
 
 pub(crate) mod client;
 
-use squall_workload::manual::{Manual, single};
-use squall_workload::{Descriptor, Embedded, Starter, built_in, plain};
+use squall_workload::manual::{ManualFunctions, single_arg_request};
+use squall_workload::{BuiltInNode, Descriptor, Starter, built_in, handler_launcher};
 
 use crate::pn_counter::{STARTERS, node};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("add", &["number"]), ("read", &[])], |f, args| single(f, "delta", args)),
+    manual: ManualFunctions::new(&[("add", &["number"]), ("read", &[])], |f, args| {
+        single_arg_request(f, "delta", args)
+    }),
     starter: Some(Starter {
         does: "Maintains a counter that only increases.",
         to_do: Some("send each node's own sum to the others; a read adds up all the sums."),
@@ -21,9 +23,9 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     ..Descriptor::new(&client::G_COUNTER, NODES)
 };
 
-const NODES: &[Embedded] = &[Embedded {
+const NODES: &[BuiltInNode] = &[BuiltInNode {
     rules: node::RULES,
     ..built_in!("g-counter", "g-counter", "a CRDT that merges per-node totals", |args| {
-        node::Counter::new(args).map(plain)
+        node::Counter::new(args).map(handler_launcher)
     })
 }];

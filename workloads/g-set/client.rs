@@ -2,7 +2,7 @@
 
 use squall_check::set_full;
 
-use crate::broadcast::client::{Elements, FIGURES, SetProtocol};
+use crate::broadcast::client::{FIGURES, SetClients, SetProtocol};
 use squall_workload::{Function, Workload};
 
 /// The `g-set` workload.
@@ -18,11 +18,13 @@ pub(crate) static G_SET: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |plan| Box::new(Elements::new(plan, &PROTOCOL)),
+    machine: |plan| Box::new(SetClients::new(plan, &PROTOCOL)),
     check: |seen| {
-        let options =
-            set_full::Options { is_whole: seen.history.is_whole(), ..set_full::Options::g_set() };
-        seen.with_cores("set-full", set_full::check(seen.history, &options))
+        let options = set_full::Options {
+            is_whole: seen.history.is_complete(),
+            ..set_full::Options::g_set()
+        };
+        seen.with_counterexamples("set-full", set_full::check(seen.history, &options))
     },
     figures: FIGURES,
     options: &[],
@@ -30,4 +32,4 @@ pub(crate) static G_SET: Workload = Workload {
     rpcs: "add {\"element\":int} -> add_ok; read -> read_ok {\"value\":[int]}",
 };
 
-const PROTOCOL: SetProtocol = SetProtocol { add: "add", element: "element", all: "value" };
+const PROTOCOL: SetProtocol = SetProtocol { add: "add", element: "element", elements: "value" };

@@ -2,17 +2,17 @@
 
 pub(crate) mod client;
 
-use squall_workload::manual::{Manual, Numbers, single};
-use squall_workload::{Descriptor, Embedded, Starter, built_in, plain, starters};
+use squall_workload::manual::{ManualFunctions, NumberRange, single_arg_request};
+use squall_workload::{BuiltInNode, Descriptor, Starter, built_in, handler_launcher, starters};
 
 use crate::broadcast::node;
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("add", &["number"]), ("read", &[])], |f, args| {
-        single(f, "element", args)
+    manual: ManualFunctions::new(&[("add", &["number"]), ("read", &[])], |f, args| {
+        single_arg_request(f, "element", args)
     })
-    .with_numbers(Numbers::Reserved),
+    .with_numbers(NumberRange::Reserved),
     starter: Some(Starter {
         does: "Maintains a grow-only set.",
         to_do: Some("periodically send the whole set to the other nodes, which merge it."),
@@ -26,9 +26,9 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
-const NODES: &[Embedded] = &[Embedded {
+const NODES: &[BuiltInNode] = &[BuiltInNode {
     rules: node::RULES,
     ..built_in!("g-set", "g-set", "the broadcast node, with its values read as a set", |args| {
-        node::Broadcast::set(args).map(plain)
+        node::Broadcast::for_g_set(args).map(handler_launcher)
     })
 }];

@@ -1,22 +1,24 @@
 //! `kafka`: producers append messages to per-key logs, and consumers poll them from their current
 //! offsets.
 //!
-//! A client tracks its position in each of its keys. It starts with no keys, and an `assign` gives
-//! it some, starting at their committed offsets. A poll completes only after its offsets are
-//! committed. In the final phase, every worker restarts as a new client, is assigned all keys from
-//! offset 0, and polls until it has seen every acknowledged message.
+//! A client tracks its position in each of its keys. It starts with no keys, and an
+//! `assign_request` gives it some, starting at their committed offsets. A poll completes only after
+//! its offsets are committed. In the final phase, every worker restarts as a new client, is
+//! assigned all keys from offset 0, and polls until it has seen every acknowledged message.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
 use crate::txn_list_append::client::Keys;
 use squall_workload::Body;
 use squall_workload::slot_random;
-use squall_workload::{CRASH, Function, Machine, Request, Turn, Workload, field, shown};
+use squall_workload::{
+    CRASH, Function, Machine, Request, Turn, Workload, field, truncate_for_display,
+};
 
 /// The `kafka` workload.
 pub(crate) static KAFKA: Workload = Workload {
@@ -31,8 +33,8 @@ pub(crate) static KAFKA: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |plan| Box::new(Logs::new(plan)),
-    check: |seen| seen.judged_as("kafka", &Reading::usual()),
+    machine: |plan| Box::new(KafkaClients::new(plan)),
+    check: |seen| seen.run_checker("kafka", &CheckSettings::standard()),
     figures: &[],
     options: &["key_count", "max_writes_per_key"],
     promise: "every message sent to a log is polled once and in order",
@@ -42,7 +44,7 @@ pub(crate) static KAFKA: Workload = Workload {
            -> list_committed_offsets_ok {\"offsets\":{str:int}}",
 };
 
-/// One in this many operations is an `assign`.
+/// One in this many operations is an `assign_request`.
 const ASSIGN_EVERY: u64 = 64;
 /// Mean time between crashes of a worker.
 const CRASH_EVERY_NS: u64 = 30_000_000_000;
@@ -55,7 +57,7 @@ const ASSIGN: &str = "list_committed_offsets";
 type Offsets = BTreeMap<String, u64>;
 
 #[derive(Clone)]
-struct Logs {
+struct KafkaClients {
     seed: u64,
     next_slot: u64,
     keys: Keys,
@@ -65,22 +67,22 @@ struct Logs {
     positions: BTreeMap<i64, Offsets>,
     /// The offsets that each client advances past once its commit succeeds. If the commit fails,
     /// the poll fails too, and the client polls the same offsets again.
-    moves: BTreeMap<i64, Offsets>,
+    pending_positions: BTreeMap<i64, Offsets>,
     /// The offsets that each client tried to commit in its current operation, or received as
     /// committed.
     committed: BTreeMap<i64, Offsets>,
     /// The highest offset that was acknowledged for each key.
-    ends: Offsets,
+    highest_offsets: Offsets,
     /// Number of messages sent. This bounds the number of polls with new messages, unless a node
     /// invents messages.
     sent: u32,
     /// By worker: the number of empty requests and of all requests in the final phase.
-    last: BTreeMap<usize, (u32, u32)>,
+    final_request_counts: BTreeMap<usize, (u32, u32)>,
     /// Clients whose last poll returned new messages.
-    fresh: BTreeSet<i64>,
+    clients_with_new_messages: BTreeSet<i64>,
 }
 
-impl Logs {
+impl KafkaClients {
     fn new(plan: &Plan) -> Self {
         let workers = plan.number_knob("concurrency").unwrap_or(plan.nodes.len() as u64);
         Self {
@@ -89,26 +91,26 @@ impl Logs {
             keys: Keys::new(plan),
             crash_weight: (plan.ops.gap_max_ns / 2).saturating_mul(workers),
             positions: BTreeMap::new(),
-            moves: BTreeMap::new(),
+            pending_positions: BTreeMap::new(),
             committed: BTreeMap::new(),
-            ends: BTreeMap::new(),
+            highest_offsets: BTreeMap::new(),
             sent: 0,
-            last: BTreeMap::new(),
-            fresh: BTreeSet::new(),
+            final_request_counts: BTreeMap::new(),
+            clients_with_new_messages: BTreeSet::new(),
         }
     }
 
-    fn poll(&self, process: i64) -> Request {
+    fn poll_request(&self, process: i64) -> Request {
         let offsets = json!(self.positions.get(&process).cloned().unwrap_or_default());
         let fields = format!("\"offsets\":{offsets}");
         Request { f: "poll", value: json!([["poll"]]).to_string(), fields }
     }
 
     /// Assigns all keys to a client from offset 0, ignoring committed offsets.
-    fn assign_all(&mut self, process: i64) -> Request {
-        let start = self.ends.keys().map(|key| (key.clone(), 0)).collect();
+    fn assign_all_request(&mut self, process: i64) -> Request {
+        let start = self.highest_offsets.keys().map(|key| (key.clone(), 0)).collect();
         self.positions.insert(process, start);
-        assign(&self.ends.keys().collect::<Vec<_>>())
+        assign_request(&self.highest_offsets.keys().collect::<Vec<_>>())
     }
 
     /// Returns whether a client has polled every acknowledged message.
@@ -117,35 +119,38 @@ impl Logs {
         let is_seen = |(key, end): (&String, &u64)| {
             position.and_then(|it| it.get(key)).is_some_and(|next| next > end)
         };
-        self.ends.iter().all(is_seen)
+        self.highest_offsets.iter().all(is_seen)
     }
 }
 
-fn assign(keys: &[&String]) -> Request {
+fn assign_request(keys: &[&String]) -> Request {
     let keys = json!(keys).to_string();
     Request { f: ASSIGN, fields: format!("\"keys\":{keys}"), value: keys }
 }
 
-fn crash() -> Request {
-    Request::bare(CRASH)
+fn crash_request() -> Request {
+    Request::without_fields(CRASH)
 }
 
-impl Machine for Logs {
+impl Machine for KafkaClients {
     fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
         let mut request = None;
         while self.next_slot <= at.slot {
             let mut random = slot_random(self.seed, self.next_slot);
             self.next_slot += 1;
             let polls = random.below(2) == 0;
-            let (key, message) =
-                if polls { (self.keys.draw(&mut random), 0) } else { self.keys.write(&mut random) };
+            let (key, message) = if polls {
+                (self.keys.draw_read_key(&mut random), 0)
+            } else {
+                self.keys.draw_write(&mut random)
+            };
             let key = key.to_string();
             request = Some(if random.below(CRASH_EVERY_NS) < self.crash_weight {
-                crash()
+                crash_request()
             } else if random.below(ASSIGN_EVERY) == 0 {
-                assign(&[&key])
+                assign_request(&[&key])
             } else if polls {
-                self.poll(at.process)
+                self.poll_request(at.process)
             } else {
                 self.sent = self.sent.saturating_add(1);
                 let value = json!([["send", key, message]]).to_string();
@@ -157,34 +162,42 @@ impl Machine for Logs {
     }
 
     fn last(&mut self, _at: Turn) -> Option<Request> {
-        Some(crash())
+        Some(crash_request())
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
-        let is_fresh = self.fresh.remove(&at.process);
-        let (in_vain, all) = self.last.entry(at.worker).or_default();
+        let is_fresh = self.clients_with_new_messages.remove(&at.process);
+        let (in_vain, all) = self.final_request_counts.entry(at.worker).or_default();
         *in_vain += u32::from(!is_fresh);
         *all += 1;
         let is_over =
             *in_vain > LAST_POLLS_MAX || *all > self.sent.saturating_add(2 * LAST_POLLS_MAX);
         let (is_first, pause) = (*in_vain == 1, if is_fresh { Duration::ZERO } else { PAUSE });
         if is_first {
-            return Some((Duration::ZERO, self.assign_all(at.process)));
+            return Some((Duration::ZERO, self.assign_all_request(at.process)));
         }
         if is_over || self.has_seen_all(at.process) {
             return None;
         }
         // After a timeout the worker continues as a new client, which must start over.
         let is_new = !self.positions.contains_key(&at.process);
-        Some((pause, if is_new { self.assign_all(at.process) } else { self.poll(at.process) }))
+        Some((
+            pause,
+            if is_new {
+                self.assign_all_request(at.process)
+            } else {
+                self.poll_request(at.process)
+            },
+        ))
     }
 
     fn has_progressed(&self, at: Turn) -> bool {
-        self.fresh.contains(&at.process)
+        self.clients_with_new_messages.contains(&at.process)
     }
 
     fn probes(&self) -> Option<squall_workload::Probes> {
-        let send = |key: u64| Request::of_map("send", &json!({ "key": key.to_string(), "msg": 1 }));
+        let send =
+            |key: u64| Request::from_map("send", &json!({ "key": key.to_string(), "msg": 1 }));
         Some(squall_workload::Probes::new([], |_| false, send))
     }
 
@@ -200,9 +213,9 @@ impl Machine for Logs {
         match request.f {
             "send" => {
                 let offset = field(reply, "offset")?.get();
-                reply.only(&["offset"])?;
+                reply.deny_unknown_keys(&["offset"])?;
                 if offset.parse::<u64>().is_err() {
-                    let got = shown(offset);
+                    let got = truncate_for_display(offset);
                     return Err(format!("\"offset\" must be an integer from 0 on, got {got}"));
                 }
                 let sent: [(Value, Value, Value); 1] =
@@ -211,16 +224,16 @@ impl Machine for Logs {
                 Ok(format!("[[\"send\",{key},[{offset},{message}]]]"))
             }
             "poll" => {
-                let messages = messages(reply)?;
-                reply.only(&["msgs"])?;
+                let messages = parse_messages(reply)?;
+                reply.deny_unknown_keys(&["msgs"])?;
                 Ok(json!([["poll", messages]]).to_string())
             }
             ASSIGN => {
-                offsets(reply)?;
-                reply.only(&["offsets"])?;
+                parse_offsets(reply)?;
+                reply.deny_unknown_keys(&["offsets"])?;
                 Ok(request.value.clone())
             }
-            _ => reply.only(&[]).map(|()| request.value.clone()),
+            _ => reply.deny_unknown_keys(&[]).map(|()| request.value.clone()),
         }
     }
 
@@ -230,18 +243,18 @@ impl Machine for Logs {
                 let offset: u64 = reply.field("offset")?.get().parse().ok()?;
                 let [(_, key, _)]: [(Value, String, Value); 1] =
                     serde_json::from_str(&request.value).ok()?;
-                let end = self.ends.entry(key).or_default();
+                let end = self.highest_offsets.entry(key).or_default();
                 *end = offset.max(*end);
                 None
             }
             "poll" => {
-                let polled = messages(reply).ok()?.into_iter();
+                let polled = parse_messages(reply).ok()?.into_iter();
                 let last = |messages: Vec<(u64, Value)>| messages.iter().map(|(at, _)| *at).max();
                 let newest = polled.filter_map(|(key, messages)| Some((key, last(messages)?)));
                 let newest: Offsets = newest.collect();
                 let fields = format!("\"offsets\":{}", json!(newest));
                 let value = String::new();
-                self.moves.insert(process, newest.clone());
+                self.pending_positions.insert(process, newest.clone());
                 if newest.is_empty() {
                     return None;
                 }
@@ -250,18 +263,18 @@ impl Machine for Logs {
             }
             "commit_offsets" => {
                 let position = self.positions.entry(process).or_default();
-                for (key, last) in self.moves.remove(&process).unwrap_or_default() {
+                for (key, last) in self.pending_positions.remove(&process).unwrap_or_default() {
                     let next = position.entry(key).or_default();
                     if last >= *next {
                         *next = last + 1;
-                        self.fresh.insert(process);
+                        self.clients_with_new_messages.insert(process);
                     }
                 }
                 None
             }
             ASSIGN => {
                 let keys: Vec<String> = serde_json::from_str(&request.value).ok()?;
-                let committed = offsets(reply).ok()?;
+                let committed = parse_offsets(reply).ok()?;
                 self.committed.insert(process, committed.clone());
                 let before = self.positions.remove(&process).unwrap_or_default();
                 let place = |key: &String| before.get(key).or_else(|| committed.get(key)).copied();
@@ -289,15 +302,21 @@ impl Machine for Logs {
 }
 
 /// Parses the messages and offsets of a poll response, treating `null` as an empty list.
-fn messages(reply: &Body<'_>) -> Result<BTreeMap<String, Vec<(u64, Value)>>, String> {
+fn parse_messages(reply: &Body<'_>) -> Result<BTreeMap<String, Vec<(u64, Value)>>, String> {
     let text = field(reply, "msgs")?.get();
-    let found: BTreeMap<String, Option<Vec<(u64, Value)>>> = serde_json::from_str(text)
-        .map_err(|_| format!("\"msgs\" must be {{key:[[offset,message]]}}, got {}", shown(text)))?;
+    let found: BTreeMap<String, Option<Vec<(u64, Value)>>> =
+        serde_json::from_str(text).map_err(|_| {
+            format!(
+                "\"msgs\" must be {{key:[[offset,message]]}}, got {}",
+                truncate_for_display(text)
+            )
+        })?;
     Ok(found.into_iter().map(|(key, list)| (key, list.unwrap_or_default())).collect())
 }
 
-fn offsets(reply: &Body<'_>) -> Result<Offsets, String> {
+fn parse_offsets(reply: &Body<'_>) -> Result<Offsets, String> {
     let text = field(reply, "offsets")?.get();
-    let wrong = |_| format!("\"offsets\" must be {{key:offset}}, got {}", shown(text));
+    let wrong =
+        |_| format!("\"offsets\" must be {{key:offset}}, got {}", truncate_for_display(text));
     serde_json::from_str(text).map_err(wrong)
 }

@@ -14,7 +14,7 @@ use squall_node::{CallError, Duration, Form, Policy, Refusal, Sender, Wire, Wire
 
 use crate::kafka::node as kafka;
 use squall_workload::kv;
-use squall_workload::no_args;
+use squall_workload::reject_args;
 
 /// Timeout for service calls. It is long because a late response is better than none; see
 /// [`crate::lin_kv::proxy`].
@@ -41,11 +41,11 @@ impl KafkaNaive {
     /// # Errors
     /// If any arguments are given.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        no_args(args).map(|()| Self)
+        reject_args(args).map(|()| Self)
     }
 }
 
-async fn ask(cx: &Cx<KafkaNaive>, question: kv::Message) -> Result<kv::Message, Refusal> {
+async fn call_service(cx: &Cx<KafkaNaive>, question: kv::Message) -> Result<kv::Message, Refusal> {
     let refusal = |code, text: String| Refusal { code, text };
     let Some(service) = cx.actor("lin-kv") else {
         return Err(refusal(code::NODE_NOT_FOUND, "there is no lin-kv service".to_owned()));
@@ -59,7 +59,7 @@ async fn ask(cx: &Cx<KafkaNaive>, question: kv::Message) -> Result<kv::Message, 
 
 /// Reads a value from the service, or returns null if the key does not exist.
 async fn read(cx: &Cx<KafkaNaive>, place: &Value) -> Result<Value, Refusal> {
-    match ask(cx, kv::Message::Read { key: place.to_string() }).await {
+    match call_service(cx, kv::Message::Read { key: place.to_string() }).await {
         Ok(kv::Message::ReadOk { value }) => serde_json::from_str(&value)
             .map_err(|error| Refusal { code: code::CRASH, text: error.to_string() }),
         Err(Refusal { code: code::KEY_DOES_NOT_EXIST, .. }) => Ok(Value::Null),
@@ -69,7 +69,7 @@ async fn read(cx: &Cx<KafkaNaive>, place: &Value) -> Result<Value, Refusal> {
 }
 
 /// Updates a value in the service with compare-and-set, retrying on conflict.
-async fn change(
+async fn update(
     cx: &Cx<KafkaNaive>,
     place: Value,
     to: impl Fn(&Value) -> Value,
@@ -78,7 +78,7 @@ async fn change(
         let old = read(cx, &place).await?;
         let new = to(&old);
         let (key, from, to) = (place.to_string(), old.to_string(), new.to_string());
-        match ask(cx, kv::Message::Cas { key, from, to, create: true }).await {
+        match call_service(cx, kv::Message::Cas { key, from, to, create: true }).await {
             Ok(_) => return Ok(new),
             Err(Refusal { code: code::PRECONDITION_FAILED, .. }) => {}
             Err(refusal) => return Err(refusal),
@@ -86,28 +86,31 @@ async fn change(
     }
 }
 
-fn log(key: &str) -> Value {
+fn log_key(key: &str) -> Value {
     json!(format!("log {key}"))
 }
 
-fn committed(key: &str) -> Value {
+fn committed_offset_key(key: &str) -> Value {
     json!(format!("committed {key}"))
 }
 
-async fn answer(cx: &Cx<KafkaNaive>, asked: kafka::Message) -> Result<kafka::Message, Refusal> {
+async fn handle_request(
+    cx: &Cx<KafkaNaive>,
+    asked: kafka::Message,
+) -> Result<kafka::Message, Refusal> {
     Ok(match asked {
         kafka::Message::Send { key, msg } => {
             let longer = |old: &Value| {
                 let old = old.as_array().into_iter().flatten();
                 old.chain([&msg]).cloned().collect()
             };
-            let new = change(cx, log(&key), longer).await?;
+            let new = update(cx, log_key(&key), longer).await?;
             kafka::Message::SendOk { offset: new.as_array().map_or(0, Vec::len) as u64 - 1 }
         }
         kafka::Message::Poll { offsets } => {
             let mut msgs = BTreeMap::new();
             for (key, from) in offsets {
-                let log = read(cx, &log(&key)).await?;
+                let log = read(cx, &log_key(&key)).await?;
                 let all = (0..).zip(log.as_array().into_iter().flatten().cloned());
                 let rest: Vec<_> = all.filter(|(at, _)| *at >= from).take(POLLED_MAX).collect();
                 if !rest.is_empty() {
@@ -119,14 +122,14 @@ async fn answer(cx: &Cx<KafkaNaive>, asked: kafka::Message) -> Result<kafka::Mes
         kafka::Message::CommitOffsets { offsets } => {
             for (key, offset) in offsets {
                 let further = |old: &Value| json!(old.as_u64().unwrap_or(0).max(offset));
-                change(cx, committed(&key), further).await?;
+                update(cx, committed_offset_key(&key), further).await?;
             }
             kafka::Message::CommitOffsetsOk
         }
         kafka::Message::ListCommittedOffsets { keys } => {
             let mut offsets = BTreeMap::new();
             for key in keys {
-                if let Some(offset) = read(cx, &committed(&key)).await?.as_u64() {
+                if let Some(offset) = read(cx, &committed_offset_key(&key)).await?.as_u64() {
                     offsets.insert(key, offset);
                 }
             }
@@ -141,7 +144,7 @@ impl AsyncNode for KafkaNaive {
 
     async fn handle(cx: Cx<Self>, client: Sender, body: Message) {
         let Message::Client(asked) = body else { return };
-        match answer(&cx, asked).await {
+        match handle_request(&cx, asked).await {
             Ok(answer) => cx.reply(client, Message::Client(answer)),
             Err(refusal) => cx.refuse(client, refusal.code, refusal.text),
         }

@@ -80,11 +80,11 @@ pub struct Kafka {
     rules: Rules,
     logs: BTreeMap<String, Vec<Value>>,
     /// The offset assigned to each request, by sender name and message id.
-    given: BTreeMap<(String, u64), u64>,
+    assigned_offsets: BTreeMap<(String, u64), u64>,
     committed: Offsets,
     /// Requests that are waiting for several owners.
-    gathers: BTreeMap<u64, Gather>,
-    gathers_count: u64,
+    partial_responses: BTreeMap<u64, PartialResponse>,
+    partial_response_count: u64,
 }
 
 /// Messages exchanged with clients and other nodes.
@@ -134,9 +134,9 @@ pub enum Message {
 
 /// A response that is being assembled from several owners.
 #[derive(Clone, Debug)]
-struct Gather {
+struct PartialResponse {
     client: Sender,
-    answer: Message,
+    response: Message,
     missing: usize,
 }
 
@@ -151,7 +151,7 @@ pub enum Pending {
 
 /// A record in the on-disk log.
 #[derive(Serialize, Deserialize)]
-struct Kept {
+struct LogRecord {
     key: String,
     msg: Value,
     from: String,
@@ -164,14 +164,16 @@ impl Kafka {
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         let mut wrong = false;
         let read = ctx.disk().read_all(MESSAGES, |record| {
-            match serde_json::from_slice::<Kept>(record.payload) {
-                Ok(Kept { key, msg, from, id }) => drop(self.keep(key, msg, (from, id))),
+            match serde_json::from_slice::<LogRecord>(record.payload) {
+                Ok(LogRecord { key, msg, from, id }) => {
+                    self.store_message(key, msg, (from, id));
+                }
                 Err(_) => wrong = true,
             }
         });
@@ -185,11 +187,11 @@ impl Kafka {
         }
     }
 
-    fn keep(&mut self, key: String, msg: Value, request: (String, u64)) -> u64 {
+    fn store_message(&mut self, key: String, msg: Value, request: (String, u64)) -> u64 {
         let log = self.logs.entry(key).or_default();
         log.push(msg);
         let offset = log.len() as u64 - 1;
-        self.given.insert(request, offset);
+        self.assigned_offsets.insert(request, offset);
         offset
     }
 
@@ -202,11 +204,11 @@ impl Kafka {
 
     /// Handles a request from a client or a forwarding node. A forwarded request contains only keys
     /// that this node owns.
-    fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
+    fn handle_message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         let parts = match body {
             Message::Send { key, msg } => match Self::owner(ctx, &key) {
-                owner if owner == ctx.me() || !self.rules.keep(&OWNER) => {
-                    return self.send(ctx, from, key, msg);
+                owner if owner == ctx.me() || !self.rules.is_enabled(&OWNER) => {
+                    return self.handle_send(ctx, from, key, msg);
                 }
                 owner => {
                     let message = Message::Send { key, msg };
@@ -219,13 +221,13 @@ impl Kafka {
                 }
             },
             Message::Poll { offsets } => {
-                by_owner(ctx, offsets, |offsets| Message::Poll { offsets })
+                split_by_owner(ctx, offsets, |offsets| Message::Poll { offsets })
             }
             Message::CommitOffsets { offsets } => {
-                by_owner(ctx, offsets, |offsets| Message::CommitOffsets { offsets })
+                split_by_owner(ctx, offsets, |offsets| Message::CommitOffsets { offsets })
             }
             Message::ListCommittedOffsets { keys } => {
-                by_owner(ctx, keys.into_iter().map(|key| (key, 0)), |offsets: Offsets| {
+                split_by_owner(ctx, keys.into_iter().map(|key| (key, 0)), |offsets: Offsets| {
                     Message::ListCommittedOffsets { keys: offsets.into_keys().collect() }
                 })
             }
@@ -236,37 +238,38 @@ impl Kafka {
             parts.into_iter().partition(|(owner, _)| *owner == ctx.me());
         // The local part always exists, even if empty, and determines the type of the response.
         let own = own.into_iter().map(|(_, part)| part).next();
-        let Some(answer) = own.and_then(|part| self.serve(ctx, part)) else {
+        let Some(response) = own.and_then(|part| self.serve(ctx, part)) else {
             return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "the disk is full");
         };
         if others.is_empty() {
-            return ctx.reply(from, &answer);
+            return ctx.reply(from, &response);
         }
-        self.gathers_count += 1;
-        let gather = Gather { client: from, answer, missing: others.len() };
-        self.gathers.insert(self.gathers_count, gather);
+        self.partial_response_count += 1;
+        let gather = PartialResponse { client: from, response, missing: others.len() };
+        self.partial_responses.insert(self.partial_response_count, gather);
         for (owner, part) in others {
-            let pending = Pending::Part(self.gathers_count);
+            let pending = Pending::Part(self.partial_response_count);
             ctx.call(owner, &part, Policy::once(CALL_TIMEOUT), pending);
         }
     }
 
     /// Appends a message to its log. The response is held until the message is durable.
-    fn send(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, key: String, msg: Value) {
+    fn handle_send(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, key: String, msg: Value) {
         let name = ctx.name(from.actor).map_or_else(|| format!("{:?}", from.actor), str::to_owned);
         let request = (name, from.msg_id.unwrap_or(0));
-        let is_known = from.msg_id.is_some() && self.rules.keep(&ONCE);
-        let offset = match self.given.get(&request).filter(|_| is_known) {
+        let is_known = from.msg_id.is_some() && self.rules.is_enabled(&ONCE);
+        let offset = match self.assigned_offsets.get(&request).filter(|_| is_known) {
             Some(&offset) => offset,
             None => {
                 let (name, id) = request.clone();
-                let kept = Kept { key: key.clone(), msg: msg.clone(), from: name, id };
+                let kept = LogRecord { key: key.clone(), msg: msg.clone(), from: name, id };
                 let record = serde_json::to_vec(&kept).expect("a log record serializes to JSON");
-                if self.rules.keep(&DURABLE) && ctx.disk().append(MESSAGES, 0, 0, &record).is_err()
+                if self.rules.is_enabled(&DURABLE)
+                    && ctx.disk().append(MESSAGES, 0, 0, &record).is_err()
                 {
                     return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "the disk is full");
                 }
-                self.keep(key, msg, request)
+                self.store_message(key, msg, request)
             }
         };
         ctx.reply(from, &Message::SendOk { offset });
@@ -277,19 +280,21 @@ impl Kafka {
         Some(match part {
             Message::Poll { offsets } => {
                 let found = offsets.into_iter().filter_map(|(key, from)| {
-                    let from = if self.rules.keep(&FROM) { from } else { from + 1 };
+                    let from = if self.rules.is_enabled(&FROM) { from } else { from + 1 };
                     let log = self.logs.get(&key)?;
                     let rest = log.get(usize::try_from(from).ok()?..)?;
                     let mut messages: Vec<_> =
                         (from..).zip(rest.iter().cloned()).take(POLLED_MAX).collect();
-                    if !self.rules.keep(&ORDER) {
+                    if !self.rules.is_enabled(&ORDER) {
                         messages.reverse();
                     }
                     (!messages.is_empty()).then_some((key, messages))
                 });
                 Message::PollOk { msgs: found.collect() }
             }
-            Message::CommitOffsets { .. } if !self.rules.keep(&COMMITS) => Message::CommitOffsetsOk,
+            Message::CommitOffsets { .. } if !self.rules.is_enabled(&COMMITS) => {
+                Message::CommitOffsetsOk
+            }
             Message::CommitOffsets { offsets } => {
                 let before = self.committed.clone();
                 for (key, offset) in offsets {
@@ -315,18 +320,23 @@ impl Kafka {
     }
 
     /// Handles an owner's response or timeout.
-    fn answered(&mut self, ctx: &mut Ctx<'_, Self>, pending: Pending, outcome: Outcome<Message>) {
+    fn handle_response(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        pending: Pending,
+        outcome: Outcome<Message>,
+    ) {
         let number = match pending {
             Pending::Whole(client) => {
                 return match outcome {
-                    Ok((_, answer)) => ctx.reply_after(Position(0), client, &answer),
+                    Ok((_, response)) => ctx.reply_after(Position(0), client, &response),
                     Err(error) => refuse(ctx, client, error),
                 };
             }
             Pending::Part(number) => number,
         };
-        let Some(gather) = self.gathers.get_mut(&number) else { return };
-        match (outcome, &mut gather.answer) {
+        let Some(gather) = self.partial_responses.get_mut(&number) else { return };
+        match (outcome, &mut gather.response) {
             (Ok((_, Message::PollOk { msgs })), Message::PollOk { msgs: all }) => all.extend(msgs),
             (
                 Ok((_, Message::ListCommittedOffsetsOk { offsets })),
@@ -335,15 +345,16 @@ impl Kafka {
             (Ok(_), _) => {}
             (Err(error), _) => {
                 let client = gather.client;
-                self.gathers.remove(&number);
+                self.partial_responses.remove(&number);
                 return refuse(ctx, client, error);
             }
         }
         gather.missing -= 1;
         if gather.missing == 0
-            && let Some(Gather { client, answer, .. }) = self.gathers.remove(&number)
+            && let Some(PartialResponse { client, response, .. }) =
+                self.partial_responses.remove(&number)
         {
-            ctx.reply(client, &answer);
+            ctx.reply(client, &response);
         }
     }
 }
@@ -357,7 +368,7 @@ fn refuse(ctx: &mut Ctx<'_, Kafka>, client: Sender, error: CallError) {
 }
 
 /// Splits a request by owner. The result always includes a part for this node.
-fn by_owner(
+fn split_by_owner(
     ctx: &Ctx<'_, Kafka>,
     offsets: impl IntoIterator<Item = (String, u64)>,
     part: impl Fn(Offsets) -> Message,
@@ -377,8 +388,8 @@ impl Node for Kafka {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => self.start(ctx),
-            Input::Message { from, body } => self.message(ctx, from, body),
-            Input::Reply { pending, outcome } => self.answered(ctx, pending, outcome),
+            Input::Message { from, body } => self.handle_message(ctx, from, body),
+            Input::Reply { pending, outcome } => self.handle_response(ctx, pending, outcome),
             Input::Timer(_)
             | Input::Synced(_)
             | Input::Quorum { .. }

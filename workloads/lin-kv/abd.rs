@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use squall_node::{
-    ActorId, Ctx, Duration, Form, Input, Need, Never, Node, Policy, QuorumOutcome, QuorumResult,
-    Sender, View, Wire, WireError, code, quoted,
+    ActorId, Ctx, Duration, Form, Input, Never, Node, Policy, QuorumOutcome, QuorumRequirement,
+    QuorumResult, Sender, View, Wire, WireError, code, to_json_string,
 };
 
 use squall_workload::decode;
@@ -80,7 +80,7 @@ pub enum Message {
 }
 
 #[derive(Deserialize)]
-struct Fields<'b> {
+struct MessageFields<'b> {
     #[serde(borrow, default)]
     key: Option<Cow<'b, str>>,
     #[serde(default)]
@@ -101,18 +101,25 @@ impl Wire for Message {
     }
 
     fn encode(&self, out: &mut Vec<u8>) {
-        let tag = |Tag(counter, node, life): &Tag| format!("[{counter},{node},{life}]");
+        let tag =
+            |Tag(counter, node, incarnation): &Tag| format!("[{counter},{node},{incarnation}]");
         let body = match self {
             Self::Kv(message) => return message.encode(out),
-            Self::Query { key } => format!("{{\"type\":\"query\",\"key\":{}}}", quoted(key)),
+            Self::Query { key } => {
+                format!("{{\"type\":\"query\",\"key\":{}}}", to_json_string(key))
+            }
             Self::Held { tag: t, value } => {
-                format!("{{\"type\":\"held\",\"tag\":{},\"value\":{}}}", tag(t), quoted(value))
+                format!(
+                    "{{\"type\":\"held\",\"tag\":{},\"value\":{}}}",
+                    tag(t),
+                    to_json_string(value)
+                )
             }
             Self::Store { key, tag: t, value } => format!(
                 "{{\"type\":\"store\",\"key\":{},\"tag\":{},\"value\":{}}}",
-                quoted(key),
+                to_json_string(key),
                 tag(t),
-                quoted(value)
+                to_json_string(value)
             ),
             Self::Stored => "{\"type\":\"stored\"}".to_owned(),
         };
@@ -125,13 +132,13 @@ impl Wire for Message {
             None => Err(WireError::Malformed(format!("{name} is missing"))),
         };
         Ok(match name {
-            "query" => Self::Query { key: text(decode::<Fields<'_>>(body)?.key, "key")? },
+            "query" => Self::Query { key: text(decode::<MessageFields<'_>>(body)?.key, "key")? },
             "held" => {
-                let Fields { tag, value, .. } = decode(body)?;
+                let MessageFields { tag, value, .. } = decode(body)?;
                 Self::Held { tag, value: text(value, "value")? }
             }
             "store" => {
-                let Fields { key, tag, value } = decode(body)?;
+                let MessageFields { key, tag, value } = decode(body)?;
                 Self::Store { key: text(key, "key")?, tag, value: text(value, "value")? }
             }
             "stored" => Self::Stored,
@@ -153,17 +160,17 @@ pub const LOG: &str = "stores";
 
 impl Replica {
     /// Replays a log record.
-    pub fn load(&mut self, payload: &[u8]) {
+    pub fn replay(&mut self, payload: &[u8]) {
         if let Ok(Message::Store { key, tag, value }) =
             Message::decode("store", Form::Json, payload)
         {
-            self.keep(key, tag, value);
+            self.store_if_newer(key, tag, value);
         }
     }
 
     /// Returns the value and tag of a key.
     #[must_use]
-    pub fn held(&self, key: &str) -> Message {
+    pub fn read_response(&self, key: &str) -> Message {
         let held = self.values.get(key).cloned();
         let (tag, value) = held.unwrap_or_else(|| (Tag::default(), "null".to_owned()));
         Message::Held { tag, value }
@@ -171,13 +178,13 @@ impl Replica {
 
     /// Returns whether `tag` is newer than the tag stored for `key`.
     #[must_use]
-    pub fn is_news(&self, key: &str, tag: Tag) -> bool {
+    pub fn is_newer(&self, key: &str, tag: Tag) -> bool {
         self.values.get(key).is_none_or(|(held, _)| *held < tag)
     }
 
     /// Stores a value if it is newer than the current one.
-    pub fn keep(&mut self, key: String, tag: Tag, value: String) {
-        if self.is_news(&key, tag) {
+    pub fn store_if_newer(&mut self, key: String, tag: Tag, value: String) {
+        if self.is_newer(&key, tag) {
             self.values.insert(key, (tag, value));
         }
     }
@@ -190,13 +197,13 @@ impl Replica {
             _ => None,
         };
         let answers = answers.iter().filter_map(|(_, answer)| held(answer));
-        answers.chain(held(&self.held(key))).max().unwrap_or_default()
+        answers.chain(held(&self.read_response(key))).max().unwrap_or_default()
     }
 
     /// Returns whether any response has a different tag, which means that a write is in progress or
     /// was interrupted.
     #[must_use]
-    pub fn is_half_done(tag: Tag, answers: &[(ActorId, Message)]) -> bool {
+    pub fn has_incomplete_write(tag: Tag, answers: &[(ActorId, Message)]) -> bool {
         answers
             .iter()
             .any(|(_, answer)| matches!(answer, Message::Held { tag: t, .. } if *t != tag))
@@ -204,14 +211,14 @@ impl Replica {
 
     /// Returns the number of keys stored on this replica.
     #[must_use]
-    pub fn keys(&self) -> usize {
+    pub fn key_count(&self) -> usize {
         self.values.len()
     }
 
     /// Returns a unique tag that is greater than `latest`.
-    pub fn next_tag(&mut self, latest: Tag, me: ActorId, life: u32) -> Tag {
+    pub fn next_tag(&mut self, latest: Tag, me: ActorId, incarnation: u32) -> Tag {
         self.issued = self.issued.max(latest.0) + 1;
-        Tag(self.issued, me.0, life)
+        Tag(self.issued, me.0, incarnation)
     }
 }
 
@@ -226,7 +233,7 @@ pub struct Abd {
 #[derive(Clone, Debug)]
 pub enum Round {
     /// The first round, which queries a majority.
-    Asked(Sender, Job),
+    Asked(Sender, ClientOperation),
     /// The second round, which stores the value on a majority. Holds the response to send
     /// afterwards.
     Stored(Sender, kv::Message),
@@ -234,7 +241,7 @@ pub enum Round {
 
 /// The operation that a client requested.
 #[derive(Clone, Debug)]
-pub enum Job {
+pub enum ClientOperation {
     /// Reads a key.
     Read(String),
     /// Writes a value to a key.
@@ -265,42 +272,52 @@ impl Abd {
         Ok(Self { options, replica: Replica::default() })
     }
 
-    fn ask(ctx: &mut Ctx<'_, Self>, message: &Message, round: Round) {
+    fn start_round(ctx: &mut Ctx<'_, Self>, message: &Message, round: Round) {
         let members = ctx.members().to_vec();
-        ctx.call_quorum(&members, message, Need::Majority(members.clone()), POLICY, round);
+        ctx.call_quorum(
+            &members,
+            message,
+            QuorumRequirement::Majority(members.clone()),
+            POLICY,
+            round,
+        );
     }
 
     /// Stores a value if it is newer. The write is durable before any reply is sent.
     fn store(&mut self, ctx: &mut Ctx<'_, Self>, message: &Message) -> bool {
         let Message::Store { key, tag, value } = message else { return false };
-        if !self.replica.is_news(key, *tag) {
+        if !self.replica.is_newer(key, *tag) {
             return true;
         }
         let mut record = Vec::new();
         message.encode(&mut record);
         let is_written = ctx.disk().append(LOG, 0, 0, &record).is_ok();
         if is_written {
-            self.replica.keep(key.clone(), *tag, value.clone());
+            self.replica.store_if_newer(key.clone(), *tag, value.clone());
         }
         is_written
     }
 
-    fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
+    fn handle_message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         match body {
             // A client request starts by querying a majority.
             Message::Kv(kv::Message::Read { key }) => {
                 let query = Message::Query { key: key.clone() };
-                Self::ask(ctx, &query, Round::Asked(from, Job::Read(key)));
+                Self::start_round(ctx, &query, Round::Asked(from, ClientOperation::Read(key)));
             }
             Message::Kv(kv::Message::Write { key, value }) => {
                 let query = Message::Query { key: key.clone() };
-                Self::ask(ctx, &query, Round::Asked(from, Job::Write(key, value)));
+                Self::start_round(
+                    ctx,
+                    &query,
+                    Round::Asked(from, ClientOperation::Write(key, value)),
+                );
             }
             Message::Kv(_) => {
                 ctx.refuse(from, code::NOT_SUPPORTED, "this register can read and write only");
             }
             // Another node is querying this replica.
-            Message::Query { key } => ctx.reply(from, &self.replica.held(&key)),
+            Message::Query { key } => ctx.reply(from, &self.replica.read_response(&key)),
             // Another node is replicating a value.
             Message::Store { .. } => {
                 if self.store(ctx, &body) {
@@ -313,7 +330,12 @@ impl Abd {
         }
     }
 
-    fn round(&mut self, ctx: &mut Ctx<'_, Self>, round: Round, end: QuorumOutcome<Message>) {
+    fn handle_round_outcome(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        round: Round,
+        end: QuorumOutcome<Message>,
+    ) {
         let (Round::Asked(client, _) | Round::Stored(client, _)) = round;
         if end.result != QuorumResult::Reached {
             ctx.refuse(client, code::TIMEOUT, "no majority answered");
@@ -321,35 +343,35 @@ impl Abd {
         }
         match round {
             // A majority has responded to the query.
-            Round::Asked(client, Job::Read(key)) => {
+            Round::Asked(client, ClientOperation::Read(key)) => {
                 let (tag, value) = self.replica.latest(&key, &end.answers);
                 let answer = kv::Message::ReadOk { value: value.clone() };
-                ctx.sometimes(Replica::is_half_done(tag, &end.answers), HALF_DONE);
+                ctx.sometimes(Replica::has_incomplete_write(tag, &end.answers), HALF_DONE);
                 if tag == Tag::default() || !self.options.write_back {
                     ctx.reply(client, &Message::Kv(answer));
                     return;
                 }
-                self.spread(ctx, Message::Store { key, tag, value }, (client, answer));
+                self.replicate(ctx, Message::Store { key, tag, value }, (client, answer));
             }
-            Round::Asked(client, Job::Write(key, value)) => {
+            Round::Asked(client, ClientOperation::Write(key, value)) => {
                 let (latest, _) = self.replica.latest(&key, &end.answers);
                 let tag = self.replica.next_tag(latest, ctx.me(), ctx.incarnation());
                 let store = Message::Store { key, tag, value };
-                self.spread(ctx, store, (client, kv::Message::WriteOk));
+                self.replicate(ctx, store, (client, kv::Message::WriteOk));
             }
             // A majority has stored the value, so no later read can miss it.
             Round::Stored(client, answer) => ctx.reply(client, &Message::Kv(answer)),
         }
     }
 
-    fn spread(
+    fn replicate(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         store: Message,
         (client, answer): (Sender, kv::Message),
     ) {
         if self.store(ctx, &store) {
-            Self::ask(ctx, &store, Round::Stored(client, answer));
+            Self::start_round(ctx, &store, Round::Stored(client, answer));
         } else {
             ctx.refuse(client, code::TEMPORARILY_UNAVAILABLE, "the disk is full");
         }
@@ -366,14 +388,14 @@ impl Node for Abd {
             // Restore the stored values from the log.
             Input::Start => {
                 let replica = &mut self.replica;
-                let read = ctx.disk().read_all(LOG, |record| replica.load(record.payload));
+                let read = ctx.disk().read_all(LOG, |record| replica.replay(record.payload));
                 // A node must not start without the data that it has acknowledged.
                 if let Err(error) = read {
                     ctx.halt(format!("the log of stores cannot be read: {error}"));
                 }
             }
-            Input::Message { from, body } => self.message(ctx, from, body),
-            Input::Quorum { pending, outcome } => self.round(ctx, pending, outcome),
+            Input::Message { from, body } => self.handle_message(ctx, from, body),
+            Input::Quorum { pending, outcome } => self.handle_round_outcome(ctx, pending, outcome),
             Input::Timer(_)
             | Input::Synced(_)
             | Input::Reply { .. }
@@ -384,6 +406,11 @@ impl Node for Abd {
     }
 
     fn view(&self, out: &mut View) {
-        out.set("keys", self.replica.keys());
+        out.set("keys", self.replica.key_count());
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::ClientOperation as Job;

@@ -8,13 +8,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_check::Outcome;
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_check::linear::NilRead;
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
 use squall_workload::Body;
-use squall_workload::{Evidence, Function, Machine, Probes, Request, Turn, Workload, field};
+use squall_workload::{CheckerInput, Function, Machine, Probes, Request, Turn, Workload, field};
 
 /// The `lin-kv` workload.
 pub(crate) static LIN_KV: Workload = Workload {
@@ -43,24 +43,28 @@ const VALUES: u64 = 5;
 /// On real servers, the number of operations after which a group moves to a new key.
 const OPERATIONS_PER_KEY: u64 = 24;
 
-fn check(seen: &Evidence<'_>) -> Outcome {
+fn check(seen: &CheckerInput<'_>) -> Outcome {
     let is_initial = seen.plan.text_knob("nil_read") == Some("initial");
     let nil_read = if is_initial { NilRead::Initial } else { NilRead::Any };
-    let reading = Reading { nil_read, is_keyed: Some(true), ..Reading::usual() };
-    seen.judged_as("register", &reading)
+    let reading = CheckSettings { nil_read, is_keyed: Some(true), ..CheckSettings::standard() };
+    seen.run_checker("register", &reading)
 }
 
 /// Returns the probes of a workload that reads and writes integers by key.
 pub(crate) fn probes() -> Probes {
     // Some servers return 0 for a missing key.
-    Probes::new((0..8).map(read), |reply| reply["value"].as_u64() > Some(0), |key| write(key, 1))
+    Probes::new(
+        (0..8).map(read_request),
+        |reply| reply["value"].as_u64() > Some(0),
+        |key| write_request(key, 1),
+    )
 }
 
-fn read(key: u64) -> Request {
+fn read_request(key: u64) -> Request {
     Request { f: "read", value: format!("[{key},null]"), fields: format!("\"key\":{key}") }
 }
 
-fn write(key: u64, value: u64) -> Request {
+fn write_request(key: u64, value: u64) -> Request {
     let fields = format!("\"key\":{key},\"value\":{value}");
     Request { f: "write", value: format!("[{key},{value}]"), fields }
 }
@@ -92,14 +96,14 @@ impl LinKv {
 
     /// Returns a worker's next final read. Every key is read through every node, because a key that
     /// was retired during an outage would otherwise hide a loss of data.
-    fn read_back(&mut self, worker: usize) -> Option<Request> {
+    fn next_final_read(&mut self, worker: usize) -> Option<Request> {
         let count = self.read_back.as_mut()?.entry(worker).or_default();
         let keys = if worker < self.nodes { self.next_key.max(1) } else { 1 };
         *count += 1;
-        (*count <= keys).then(|| read(*count - 1))
+        (*count <= keys).then(|| read_request(*count - 1))
     }
 
-    fn key(&mut self, at: Turn) -> u64 {
+    fn current_key(&mut self, at: Turn) -> u64 {
         let size = 2 * self.nodes;
         let limit = size.max(20);
         let group = self.groups.entry(at.worker / size).or_insert_with(|| {
@@ -120,14 +124,14 @@ impl LinKv {
 
 impl Machine for LinKv {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
-        let key = self.key(at);
+        let key = self.current_key(at);
         let is_reader = at.worker % (2 * self.nodes) < self.nodes;
         if is_reader {
-            return Some(read(key));
+            return Some(read_request(key));
         }
         let (writes, a, b) = (random.below(3) == 0, random.below(VALUES), random.below(VALUES));
         Some(if writes || !self.has_cas {
-            write(key, a)
+            write_request(key, a)
         } else {
             let fields = format!("\"key\":{key},\"from\":{a},\"to\":{b}");
             Request { f: "cas", value: format!("[{key},[{a},{b}]]"), fields }
@@ -135,27 +139,27 @@ impl Machine for LinKv {
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
-        self.read_back(at.worker).map(|request| (Duration::ZERO, request))
+        self.next_final_read(at.worker).map(|request| (Duration::ZERO, request))
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
         if self.read_back.is_some() {
-            return self.read_back(at.worker);
+            return self.next_final_read(at.worker);
         }
-        let key = self.key(at);
+        let key = self.current_key(at);
         if at.worker % (2 * self.nodes) < self.nodes {
-            return Some(read(key));
+            return Some(read_request(key));
         }
-        Some(write(key, at.slot % VALUES))
+        Some(write_request(key, at.slot % VALUES))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         if request.f != "read" {
-            reply.only(&[])?;
+            reply.deny_unknown_keys(&[])?;
             return Ok(request.value.clone());
         }
         let value = field(reply, "value")?.get();
-        reply.only(&["value"])?;
+        reply.deny_unknown_keys(&["value"])?;
         let key = request.value.split([',', '[']).nth(1).unwrap_or("null");
         Ok(format!("[{key},{value}]"))
     }

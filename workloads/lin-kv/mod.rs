@@ -10,8 +10,10 @@ pub mod raft;
 mod registers;
 
 use serde_json::{Value, json};
-use squall_workload::manual::{self, Manual};
-use squall_workload::{Descriptor, Embedded, Request, Starter, built_in, plain, starters, tasks};
+use squall_workload::manual::{self, ManualFunctions};
+use squall_workload::{
+    BuiltInNode, Descriptor, Request, Starter, async_launcher, built_in, handler_launcher, starters,
+};
 
 use squall_replica::groups::Level;
 
@@ -19,9 +21,9 @@ use crate::store;
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(
+    manual: ManualFunctions::new(
         &[("read", &["key"]), ("write", &["key", "value"]), ("cas", &["key", "from", "to"])],
-        request,
+        build_request,
     ),
     starter: Some(Starter {
         does: "Stores a value for each key.",
@@ -39,32 +41,32 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
-const NODES: &[Embedded] = &[
-    Embedded {
+const NODES: &[BuiltInNode] = &[
+    BuiltInNode {
         rules: proxy::RULES,
         ..built_in!(
             "lin-kv",
             "lin-kv",
             "forwards every request to the lin-kv service, or to the one given as an argument",
-            |args| proxy::Proxy::new(args).map(plain)
+            |args| proxy::Proxy::new(args).map(handler_launcher)
         )
     },
-    Embedded {
+    BuiltInNode {
         promises: RAFT_PROMISES,
         ..built_in!(
             "lin-kv",
             "raft",
             "a replicated log (Raft); read, write and cas without a service",
-            |args| raft::new(args).map(plain)
+            |args| raft::new(args).map(handler_launcher)
         )
     },
-    Embedded {
+    BuiltInNode {
         promises: RAFT_PROMISES,
         ..built_in!("lin-kv", "raft-kv", "the server that `squall run raft-kv` runs", |args| {
             store::node::launch_raft_kv(args)
         })
     },
-    Embedded {
+    BuiltInNode {
         promises: RAFT_PROMISES,
         ..built_in!(
             "lin-kv",
@@ -73,39 +75,39 @@ const NODES: &[Embedded] = &[
             |args| store::node::launch(args, Level::Leader)
         )
     },
-    Embedded {
+    BuiltInNode {
         functions: Some(&["read", "write"]),
         ..built_in!(
             "lin-kv",
             "abd",
             "a quorum register (Attiya, Bar-Noy, Dolev 1995) in handler style; read and write",
-            |args| abd::Abd::new(args).map(plain)
+            |args| abd::Abd::new(args).map(handler_launcher)
         )
     },
-    Embedded {
+    BuiltInNode {
         functions: Some(&["read", "write"]),
         ..built_in!("lin-kv", "abd-async", "the same quorum register in async style", |args| {
-            abd_async::Abd::new(args).map(tasks)
+            abd_async::Abd::new(args).map(async_launcher)
         })
     },
-    Embedded {
+    BuiltInNode {
         promises: &["promise", "accepted"],
         rules: paxos::RULES,
         ..built_in!(
             "lin-kv",
             "paxos",
             "a replicated log (Multi-Paxos) with a stable leader",
-            |args| { paxos::MultiPaxos::new(args).map(plain) }
+            |args| { paxos::MultiPaxos::new(args).map(handler_launcher) }
         )
     },
-    Embedded {
+    BuiltInNode {
         promises: &["prepare", "commit", "view-change"],
         rules: pbft::RULES,
         ..built_in!(
             "lin-kv",
             "pbft",
             "a replicated log (PBFT) that tolerates Byzantine nodes",
-            |args| { pbft::Pbft::new(args).map(plain) }
+            |args| { pbft::Pbft::new(args).map(handler_launcher) }
         )
     },
 ];
@@ -114,15 +116,17 @@ const NODES: &[Embedded] = &[
 pub(crate) const RAFT_PROMISES: &[&str] = &["vote-reply", "append-reply"];
 
 /// Builds a request about one key.
-pub(crate) fn request(f: &'static str, args: &[Value]) -> Request {
+pub(crate) fn build_request(f: &'static str, args: &[Value]) -> Request {
     let key = &args[0];
     match &args[1..] {
-        [value] => manual::request(f, &json!([key, value]), &[("key", key), ("value", value)]),
-        [from, to] => manual::request(
+        [value] => {
+            manual::build_request(f, &json!([key, value]), &[("key", key), ("value", value)])
+        }
+        [from, to] => manual::build_request(
             f,
             &json!([key, [from, to]]),
             &[("key", key), ("from", from), ("to", to)],
         ),
-        _ => manual::request(f, &json!([key, null]), &[("key", key)]),
+        _ => manual::build_request(f, &json!([key, null]), &[("key", key)]),
     }
 }

@@ -19,7 +19,7 @@ pub struct Proxy {
     name: &'static str,
     service: Option<ActorId>,
     /// A cache of the writes that this node has seen. It may be stale.
-    seen: BTreeMap<String, String>,
+    cache: BTreeMap<String, String>,
 }
 
 const SERVICES: [&str; 3] = ["lin-kv", "seq-kv", "lww-kv"];
@@ -62,31 +62,31 @@ impl Proxy {
         };
         let rules = match service {
             Some(_) => Rules::default(),
-            None => Rules::read(args, RULES).map_err(|error| {
+            None => Rules::parse(args, RULES).map_err(|error| {
                 format!("{error}; it also accepts a service name: {}", SERVICES.join(", "))
             })?,
         };
         let name = service.unwrap_or(&SERVICES[0]);
-        Ok(Self { rules, name, service: None, seen: BTreeMap::new() })
+        Ok(Self { rules, name, service: None, cache: BTreeMap::new() })
     }
 
     /// Forwards a client's request to the service.
-    fn ask(&mut self, ctx: &mut Ctx<'_, Self>, client: Sender, mut body: Message) {
+    fn forward(&mut self, ctx: &mut Ctx<'_, Self>, client: Sender, mut body: Message) {
         let Some(service) = self.service else {
             return ctx.refuse(client, code::NODE_NOT_FOUND, "there is no such service");
         };
-        if !self.rules.keep(&ASK) {
+        if !self.rules.is_enabled(&ASK) {
             if let Message::Read { key } = &body
-                && let Some(value) = self.seen.get(key).cloned()
+                && let Some(value) = self.cache.get(key).cloned()
             {
                 return ctx.reply(client, &Message::ReadOk { value });
             }
-            self.hear(&body);
+            self.update_cache(&body);
             ctx.peers().into_iter().for_each(|peer| ctx.send(peer, &body));
         }
         let is_cas = matches!(body, Message::Cas { .. });
         if let Message::Cas { key, to, .. } = &body
-            && !self.rules.keep(&COMPARE)
+            && !self.rules.is_enabled(&COMPARE)
         {
             body = Message::Write { key: key.clone(), value: to.clone() };
         }
@@ -94,10 +94,10 @@ impl Proxy {
     }
 
     /// Updates the cache: a write sets the key, and a cas invalidates it.
-    fn hear(&mut self, change: &Message) {
+    fn update_cache(&mut self, change: &Message) {
         match change {
-            Message::Write { key, value } => drop(self.seen.insert(key.clone(), value.clone())),
-            Message::Cas { key, .. } => drop(self.seen.remove(key)),
+            Message::Write { key, value } => drop(self.cache.insert(key.clone(), value.clone())),
+            Message::Cas { key, .. } => drop(self.cache.remove(key)),
             _ => {}
         }
     }
@@ -113,14 +113,14 @@ impl Node for Proxy {
         match input {
             Input::Start => self.service = ctx.actor(self.name),
             // A one-way notification from another node.
-            Input::Message { from, body } if from.msg_id.is_none() => self.hear(&body),
-            Input::Message { from, body } => self.ask(ctx, from, body),
+            Input::Message { from, body } if from.msg_id.is_none() => self.update_cache(&body),
+            Input::Message { from, body } => self.forward(ctx, from, body),
             // The service has responded.
             Input::Reply { pending: (client, is_cas), outcome: Ok((_, answer)) } => {
                 ctx.reply(client, if is_cas { &Message::CasOk } else { &answer });
             }
             Input::Reply { pending: (client, is_cas), outcome: Err(error) } => match error {
-                CallError::Refused(_) if is_cas && !self.rules.keep(&REFUSE) => {
+                CallError::Refused(_) if is_cas && !self.rules.is_enabled(&REFUSE) => {
                     ctx.reply(client, &Message::CasOk);
                 }
                 CallError::Refused(refusal) => ctx.refuse(client, refusal.code, refusal.text),

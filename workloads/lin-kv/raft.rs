@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use squall_node::binary::{put_bytes, put_u64};
 use squall_node::{Refusal, WireError, code, hash_text, mix};
-use squall_raft_kv::message::Word;
+use squall_raft_kv::message::Command;
 use squall_raft_kv::node::with_options;
 use squall_raft_kv::state::Kv;
-use squall_replica::{Ask, Replicated, Service, Source};
-use squall_workload::replicated::options;
+use squall_replica::{Replicated, Service, SnapshotSource, StateOperation};
+use squall_workload::replicated::parse_options;
 
 use squall_workload::kv::Message;
 
@@ -20,7 +20,7 @@ pub type Node = Replicated<Registers>;
 /// # Errors
 /// If an argument is unknown or has an invalid value.
 pub fn new(args: &[String]) -> Result<Node, String> {
-    options(args).map(with_options)
+    parse_options(args).map(with_options)
 }
 
 /// Maps the workload's messages onto the state machine of `squall run raft-kv`. Keys and values are
@@ -36,16 +36,18 @@ impl Service for Registers {
         Kv::default()
     }
 
-    fn ask(request: &Message) -> Result<Ask<Kv>, Refusal> {
+    fn ask(request: &Message) -> Result<StateOperation<Kv>, Refusal> {
         let bytes = |text: &String| text.as_bytes().to_vec();
         Ok(match request {
-            Message::Read { key } => Ask::Read(bytes(key)),
-            Message::Write { key, value } => {
-                Ask::Change(Word::Set { key: bytes(key), value: bytes(value), only_if: None })
-            }
+            Message::Read { key } => StateOperation::Read(bytes(key)),
+            Message::Write { key, value } => StateOperation::Change(Command::Set {
+                key: bytes(key),
+                value: bytes(value),
+                only_if: None,
+            }),
             Message::Cas { key, from, to, create } => {
                 let (key, expected, new) = (bytes(key), bytes(from), bytes(to));
-                Ask::Change(Word::Swap { key, expected, new, create: *create })
+                StateOperation::Change(Command::Swap { key, expected, new, create: *create })
             }
             Message::ReadOk { .. } | Message::WriteOk | Message::CasOk => {
                 let text = "an answer, but nothing was asked".to_owned();
@@ -54,20 +56,20 @@ impl Service for Registers {
         })
     }
 
-    fn answer(answer: Word) -> Message {
+    fn answer(answer: Command) -> Message {
         match answer {
-            Word::Value(value) => {
+            Command::Value(value) => {
                 let text = value.map(|value| String::from_utf8_lossy(&value).into_owned());
                 Message::ReadOk { value: text.unwrap_or_else(|| "null".to_owned()) }
             }
-            Word::Changed(_) => Message::CasOk,
+            Command::Changed(_) => Message::CasOk,
             _ => Message::WriteOk,
         }
     }
 }
 
 /// Writes a map of strings to a snapshot, one pair at a time.
-pub(crate) fn write_texts(
+pub(crate) fn write_string_map(
     pairs: impl ExactSizeIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
     sink: &mut dyn FnMut(&[u8]),
 ) {
@@ -82,9 +84,11 @@ pub(crate) fn write_texts(
     sink(&out);
 }
 
-/// Reads a map written by [`write_texts`].
-pub(crate) fn read_texts(from: &mut Source<'_>) -> Result<BTreeMap<String, String>, WireError> {
-    let text = |from: &mut Source<'_>| {
+/// Reads a map written by [`write_string_map`].
+pub(crate) fn read_string_map(
+    from: &mut SnapshotSource<'_>,
+) -> Result<BTreeMap<String, String>, WireError> {
+    let text = |from: &mut SnapshotSource<'_>| {
         let text = String::from_utf8(from.bytes()?);
         text.map_err(|error| WireError::Malformed(error.to_string()))
     };
@@ -93,7 +97,9 @@ pub(crate) fn read_texts(from: &mut Source<'_>) -> Result<BTreeMap<String, Strin
 }
 
 /// Returns a digest of a map of strings.
-pub(crate) fn digest_of(pairs: impl Iterator<Item = (impl AsRef<str>, impl AsRef<str>)>) -> u64 {
+pub(crate) fn string_map_digest(
+    pairs: impl Iterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
+) -> u64 {
     pairs.fold(0, |sum, (key, value)| {
         mix(sum ^ mix(hash_text(key.as_ref())) ^ hash_text(value.as_ref()))
     })

@@ -9,12 +9,12 @@ use squall_workload::kv;
 
 /// A message from or to a client, or a protocol message of type `P`.
 #[derive(Clone, Debug)]
-pub(crate) enum Traffic<P> {
+pub(crate) enum NodeMessage<P> {
     Client(kv::Message),
     Peer(P),
 }
 
-impl<P: Wire> Wire for Traffic<P> {
+impl<P: Wire> Wire for NodeMessage<P> {
     fn name(&self) -> Cow<'static, str> {
         match self {
             Self::Client(message) => message.name(),
@@ -59,7 +59,11 @@ enum Op {
 
 impl Command {
     /// Returns the command for a request, or `None` if the message is not a request.
-    pub(crate) fn of<N: Node>(ctx: &Ctx<'_, N>, from: Sender, body: kv::Message) -> Option<Self> {
+    pub(crate) fn from_request<N: Node>(
+        ctx: &Ctx<'_, N>,
+        from: Sender,
+        body: kv::Message,
+    ) -> Option<Self> {
         let op = match body {
             kv::Message::Read { key } => Op::Read(key),
             kv::Message::Write { key, value } => Op::Write(key, value),
@@ -82,7 +86,11 @@ pub(crate) enum Response {
 }
 
 impl Response {
-    pub(crate) fn send<P, N: Node<Message = Traffic<P>>>(self, ctx: &mut Ctx<'_, N>, to: Sender) {
+    pub(crate) fn send<P, N: Node<Message = NodeMessage<P>>>(
+        self,
+        ctx: &mut Ctx<'_, N>,
+        to: Sender,
+    ) {
         let reply = match self {
             Self::Value(value) => kv::Message::ReadOk { value },
             Self::Written => kv::Message::WriteOk,
@@ -92,7 +100,7 @@ impl Response {
                 return ctx.refuse(to, code::PRECONDITION_FAILED, "the value differs");
             }
         };
-        ctx.reply(to, &Traffic::Client(reply));
+        ctx.reply(to, &NodeMessage::Client(reply));
     }
 }
 
@@ -147,9 +155,9 @@ pub(crate) struct Pending {
 
 /// The pending commands, at most one per client.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Waiting(BTreeMap<String, Pending>);
+pub(crate) struct PendingCommands(BTreeMap<String, Pending>);
 
-impl Waiting {
+impl PendingCommands {
     pub(crate) fn add(&mut self, command: Command, client: Option<Sender>, now: Instant) {
         let fresh = Pending { command: command.clone(), since: now, client };
         let known = self.0.entry(command.client.clone()).or_insert(fresh);
@@ -165,7 +173,7 @@ impl Waiting {
     /// Responds to the commands that have been executed, and removes them.
     pub(crate) fn respond<P, N>(&mut self, ctx: &mut Ctx<'_, N>, registers: &Registers)
     where
-        N: Node<Message = Traffic<P>>,
+        N: Node<Message = NodeMessage<P>>,
     {
         self.0.retain(|name, Pending { command, client, .. }| {
             if let (Some((id, response)), Some(client)) = (registers.latest.get(name), *client)

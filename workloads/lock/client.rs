@@ -10,7 +10,7 @@
 
 use std::collections::BTreeSet;
 
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_node::Random;
 
 use squall_workload::Body;
@@ -30,7 +30,7 @@ pub(crate) static LOCK: Workload = Workload {
     concurrency_per_node: 1,
     timeout_ms: None,
     machine: |_| Box::new(Lock::default()),
-    check: |seen| seen.judged_as("owner-mutex", &Reading::usual()),
+    check: |seen| seen.run_checker("owner-mutex", &CheckSettings::standard()),
     figures: &[],
     options: &["byzantine"],
     promise: "one client at a time holds the lock",
@@ -49,7 +49,7 @@ impl Machine for Lock {
             return None;
         }
         let f = if self.holders.contains(&at.process) { "unlock" } else { "lock" };
-        Some(Request::bare(f))
+        Some(Request::without_fields(f))
     }
 
     fn name_of(&self, f: &'static str) -> &'static str {
@@ -57,7 +57,7 @@ impl Machine for Lock {
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
-        reply.only(&[]).map(|()| request.value.clone())
+        reply.deny_unknown_keys(&[]).map(|()| request.value.clone())
     }
 
     fn more(&mut self, process: i64, request: &Request, _reply: &Body<'_>) -> Option<Request> {

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 
 use squall_node::{
     ActorId, CallError, Ctx, Duration, Form, Input, Never, Node, Policy, Sender, Wire, WireError,
-    code, quoted,
+    code, to_json_string,
 };
 
 use squall_workload::kv;
@@ -70,7 +70,7 @@ impl Lock {
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, service: None })
+        Ok(Self { rules: Rules::parse(args, RULES)?, service: None })
     }
 }
 
@@ -87,15 +87,18 @@ impl Node for Lock {
                 let Some(service) = self.service else {
                     return ctx.refuse(client, code::NODE_NOT_FOUND, "there is no lin-kv service");
                 };
-                let name = ctx.name(client.actor).map(quoted);
-                let name = name.unwrap_or_else(|| quoted(&format!("{:?}", client.actor)));
-                let key =
-                    if self.rules.keep(&ONE) { KEY.to_owned() } else { ctx.me().0.to_string() };
+                let name = ctx.name(client.actor).map(to_json_string);
+                let name = name.unwrap_or_else(|| to_json_string(&format!("{:?}", client.actor)));
+                let key = if self.rules.is_enabled(&ONE) {
+                    KEY.to_owned()
+                } else {
+                    ctx.me().0.to_string()
+                };
                 let (from, to) = match body {
                     Message::Lock => (NOBODY.to_owned(), name),
                     _ => (name, NOBODY.to_owned()),
                 };
-                let change = if self.rules.keep(&COMPARE) {
+                let change = if self.rules.is_enabled(&COMPARE) {
                     kv::Message::Cas { key, from, to, create: true }
                 } else {
                     kv::Message::Write { key, value: to }
@@ -111,7 +114,7 @@ impl Node for Lock {
                 ctx.reply(client, if takes { &Message::LockOk } else { &Message::UnlockOk });
             }
             Input::Reply { pending: (client, takes), outcome: Err(error) } => match error {
-                CallError::Refused(_) if !self.rules.keep(&REFUSE) => {
+                CallError::Refused(_) if !self.rules.is_enabled(&REFUSE) => {
                     ctx.reply(client, if takes { &Message::LockOk } else { &Message::UnlockOk });
                 }
                 CallError::Refused(refusal) if refusal.code == code::PRECONDITION_FAILED => {

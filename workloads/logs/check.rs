@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use squall_check::{Anomaly, Class, OpRef, Outcome};
 use squall_history::{Kind, Operation};
-use squall_workload::{Evidence, shown, typed};
+use squall_workload::{CheckerInput, from_history_value, truncate_for_display};
 
-use super::line::{Filter, Found, Line, Row};
+use super::line::{Filter, Line, Row, RowContents};
 
 static LOST_LINE: Class = Class::new(
     "lost-line",
@@ -64,7 +64,7 @@ struct Checker<'h> {
     first_seen: BTreeMap<u64, Op<'h>>,
 }
 
-pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
+pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let operations = seen.history.operations();
     let all = || operations.list.iter();
     let number = |op: Op<'_>, key| Some(op.value().get(key)?.as_int()?.cast_unsigned());
@@ -73,9 +73,10 @@ pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
     let mut checker = Checker { writes: writes.collect(), first_seen: BTreeMap::new() };
     let mut succeeded: Vec<_> = all().filter(|op| op.outcome() == Kind::Ok).collect();
     succeeded.sort_by_key(|op| op.end);
-    let anomaly = succeeded.iter().filter(|op| id(op).is_none()).find_map(|op| checker.search(op));
+    let anomaly =
+        succeeded.iter().filter(|op| id(op).is_none()).find_map(|op| checker.check_search(op));
     let growth = succeeded.iter().filter_map(|op| number(op, "growth_mb")).max().unwrap_or(0);
-    Outcome::of(anomaly, checker.writes.len()).with_metric("memory-growth-mb", growth)
+    Outcome::from_anomaly(anomaly, checker.writes.len()).with_metric("memory-growth-mb", growth)
 }
 
 fn host<'h>(op: Op<'h>) -> &'h str {
@@ -83,17 +84,17 @@ fn host<'h>(op: Op<'h>) -> &'h str {
 }
 
 fn anomaly(class: &'static Class, title: String, ops: &[Op<'_>]) -> Option<Anomaly> {
-    Some(Anomaly::new(class, title, ops.iter().map(|op| OpRef::of(op)).collect()))
+    Some(Anomaly::new(class, title, ops.iter().map(|op| OpRef::from_operation(op)).collect()))
 }
 
 impl<'h> Checker<'h> {
-    fn search(&mut self, op: Op<'h>) -> Option<Anomaly> {
-        let Search { filter, lines } = typed(op.value())?;
+    fn check_search(&mut self, op: Op<'h>) -> Option<Anomaly> {
+        let Search { filter, lines } = from_history_value(op.value())?;
         let mut counts: BTreeMap<u64, usize> = BTreeMap::new();
         // For each host, the returned line whose write began last.
         let mut newest: BTreeMap<&str, (u64, Op<'h>)> = BTreeMap::new();
         for (reported, found) in &lines {
-            let (id, write) = match self.write_of(reported, found) {
+            let (id, write) = match self.find_write(reported, found) {
                 Ok(known) => known,
                 Err(title) => return anomaly(&CORRUPT_LINE, title, &[op]),
             };
@@ -116,17 +117,17 @@ impl<'h> Checker<'h> {
                 newest.insert(host(write), (id, write));
             }
         }
-        let omission = self.omission(op, &filter, &counts);
+        let omission = self.find_omission(op, &filter, &counts);
         counts.into_keys().for_each(|id| _ = self.first_seen.entry(id).or_insert(op));
         omission
     }
 
     /// Returns the ID and the write of a returned line, or a sentence on why it has none.
-    fn write_of(&self, reported: &str, found: &Found) -> Result<(u64, Op<'h>), String> {
-        let name = shown(reported);
+    fn find_write(&self, reported: &str, found: &RowContents) -> Result<(u64, Op<'h>), String> {
+        let name = truncate_for_display(reported);
         match found {
-            Found::Corrupt(text) => Err(format!("host {name} never wrote the line {text:?}")),
-            Found::Intact(id) => {
+            RowContents::Corrupt(text) => Err(format!("host {name} never wrote the line {text:?}")),
+            RowContents::Intact(id) => {
                 let write = self.writes.get(id).filter(|write| host(write) == reported);
                 write
                     .map(|it| (*id, *it))
@@ -136,7 +137,7 @@ impl<'h> Checker<'h> {
     }
 
     /// Looks for a line that a search had to return, given how often it returned each.
-    fn omission(
+    fn find_omission(
         &self,
         op: Op<'h>,
         filter: &Filter,

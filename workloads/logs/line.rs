@@ -63,14 +63,19 @@ impl Filter {
 }
 
 /// A line in a search result, with the host that the aggregator reports for it.
-pub type Row = (String, Found);
+pub type Row = (String, RowContents);
 
 /// The contents of a line in a search result.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(untagged)]
-pub enum Found {
+pub enum RowContents {
     /// The ID of a line whose timestamp and text are intact.
     Intact(u64),
     /// The beginning of any other line.
     Corrupt(String),
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::RowContents as Found;

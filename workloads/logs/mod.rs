@@ -54,7 +54,7 @@ impl Machine for Writers {
             return None;
         } else if random.below(SEARCH_EVERY) > 0 {
             self.written += 1;
-            return Some(Request::of_map("write", &json!({ "id": self.written })));
+            return Some(Request::from_map("write", &json!({ "id": self.written })));
         }
         // Aligned windows are searched repeatedly, which shows lines that have vanished.
         let first = random.below(self.written + 1) / WINDOW_LINES * WINDOW_LINES;
@@ -65,12 +65,12 @@ impl Machine for Writers {
             text: text.map(str::to_owned),
             between_ms: Some((since_ms, since_ms + WINDOW_LINES * line::INTERVAL_MS)),
         };
-        Some(Request::of_map("search", &json!({ "filter": filter })))
+        Some(Request::from_map("search", &json!({ "filter": filter })))
     }
 
     fn last(&mut self, _at: Turn) -> Option<Request> {
         let filter = Filter { is_own_host: true, text: None, between_ms: None };
-        Some(Request::of_map("read", &json!({ "filter": filter })))
+        Some(Request::from_map("read", &json!({ "filter": filter })))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {

@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use squall_check::{Anomaly, Class, OpRef, Outcome, in_force};
 use squall_history::{Kind, Operation};
-use squall_workload::{Evidence, shown, typed};
+use squall_workload::{CheckerInput, from_history_value, truncate_for_display};
 
-use super::input::{SPLITS, words};
+use super::input::{SPLITS, words_in_split};
 
 /// A request that failed sooner was refused, or had a short `--rpc-timeout`.
 const STUCK_NS: u64 = 10_000_000_000;
@@ -43,44 +43,48 @@ pub(super) struct Output {
     pub(super) counts: Vec<(String, u64)>,
 }
 
-pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
+pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let operations = seen.history.operations();
     let succeeded = || operations.list.iter().filter(|op| op.outcome() == Kind::Ok);
     let anomaly = succeeded()
-        .find_map(|op| miscount(seen.plan.seed, op))
-        .or_else(|| operations.list.iter().find_map(|op| stuck(seen, op)));
+        .find_map(|op| check_counts(seen.plan.seed, op))
+        .or_else(|| operations.list.iter().find_map(|op| check_progress(seen, op)));
     let mut times_ms: Vec<_> = succeeded().map(|op| duration_ns(op) / 1_000_000).collect();
     times_ms.sort_unstable();
     let percentiles = [("job-p50", 50), ("job-p90", 90)].into_iter();
     percentiles
         .filter_map(|(name, percent)| Some((name, *times_ms.get(times_ms.len() * percent / 100)?)))
-        .fold(Outcome::of(anomaly, times_ms.len()), |it, (name, ms)| it.with_metric(name, ms))
+        .fold(Outcome::from_anomaly(anomaly, times_ms.len()), |it, (name, ms)| {
+            it.with_metric(name, ms)
+        })
 }
 
 fn duration_ns(op: &Operation<'_>) -> u64 {
     op.last_event().time.saturating_sub(op.invocation.time)
 }
 
-fn miscount(seed: u64, op: &Operation<'_>) -> Option<Anomaly> {
-    let Output { job, counts } = typed(op.value())?;
+fn check_counts(seed: u64, op: &Operation<'_>) -> Option<Anomaly> {
+    let Output { job, counts } = from_history_value(op.value())?;
     // Each word's reported and true count.
     let mut both: BTreeMap<_, _> = counts.iter().map(|(word, n)| (&**word, (*n, 0))).collect();
-    for word in (0..SPLITS).flat_map(|split| words(seed, job, split)) {
+    for word in (0..SPLITS).flat_map(|split| words_in_split(seed, job, split)) {
         both.entry(word).or_default().1 += 1;
     }
     let (word, (count, truth)) = both.into_iter().find(|(_, (count, truth))| count != truth)?;
     let class = if count > truth { &OVERCOUNT } else { &UNDERCOUNT };
-    let title =
-        format!("job {job} counted {:?} {count} times, but the input has {truth}", shown(word));
-    Some(Anomaly::new(class, title, vec![OpRef::of(op)]))
+    let title = format!(
+        "job {job} counted {:?} {count} times, but the input has {truth}",
+        truncate_for_display(word)
+    );
+    Some(Anomaly::new(class, title, vec![OpRef::from_operation(op)]))
 }
 
-fn stuck(seen: &Evidence<'_>, op: &Operation<'_>) -> Option<Anomaly> {
+fn check_progress(seen: &CheckerInput<'_>, op: &Operation<'_>) -> Option<Anomaly> {
     let is_stuck = op.outcome() != Kind::Ok
         && duration_ns(op) >= STUCK_NS
         && !in_force(seen.faults, op.invocation.time, op.last_event().time);
     let job = op.invocation.value.get("job").filter(|_| is_stuck)?.to_edn();
     let seconds = duration_ns(op) / 1_000_000_000;
     let title = format!("job {job} did not finish in {seconds} s without faults");
-    Some(Anomaly::new(&JOB_STUCK, title, vec![OpRef::of(op)]))
+    Some(Anomaly::new(&JOB_STUCK, title, vec![OpRef::from_operation(op)]))
 }

@@ -35,8 +35,8 @@ struct Submitters {
     jobs: BTreeMap<usize, u64>,
 }
 
-pub(super) fn run(job: u64) -> Request {
-    Request::of_map("run", &json!({ "job": job, "splits": SPLITS }))
+pub(super) fn run_request(job: u64) -> Request {
+    Request::from_map("run", &json!({ "job": job, "splits": SPLITS }))
 }
 
 impl Machine for Submitters {
@@ -49,18 +49,18 @@ impl Machine for Submitters {
             self.started += 1;
             self.started
         });
-        Some(run(*job))
+        Some(run_request(*job))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let counts: BTreeMap<String, u64> =
             typed_field(reply, "counts", "a map from words to their counts")?;
-        reply.only(&["counts"])?;
+        reply.deny_unknown_keys(&["counts"])?;
         Ok(request.value_with("counts", json!(Vec::from_iter(counts))))
     }
 
     fn more(&mut self, _process: i64, request: &Request, _reply: &Body<'_>) -> Option<Request> {
-        self.jobs.retain(|_, job| run(*job) != *request);
+        self.jobs.retain(|_, job| run_request(*job) != *request);
         None
     }
 

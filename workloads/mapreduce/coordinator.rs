@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use squall_node::{ActorId, Duration, Instant, Sender, code};
 use squall_workload::rules::Rules;
 
-use super::messages::{Counts, Location, Message, REDUCERS, add};
+use super::messages::{Counts, Location, Message, REDUCERS, merge_counts};
 use super::node::Step;
 use super::rules::{BACKUPS, BARRIER, COMMIT_ONCE, LEASES, RERUN_MAPS};
 
@@ -84,7 +84,7 @@ impl Coordinator {
         Self { rules, jobs: BTreeMap::new(), attempts: 0, failed_at: BTreeMap::new() }
     }
 
-    pub(super) fn jobs(&self) -> usize {
+    pub(super) fn job_count(&self) -> usize {
         self.jobs.len()
     }
 
@@ -105,7 +105,7 @@ impl Coordinator {
         self.advance(step, id);
     }
 
-    pub(super) fn renew(&mut self, step: &Step<'_, '_>, worker: ActorId, attempts: &[u64]) {
+    pub(super) fn renew_leases(&mut self, step: &Step<'_, '_>, worker: ActorId, attempts: &[u64]) {
         self.failed_at.remove(&worker);
         let running = self.jobs.values_mut().flat_map(|job| &mut job.running);
         for (_, attempt) in running.filter(|(id, _)| attempts.contains(id)) {
@@ -124,15 +124,15 @@ impl Coordinator {
         let Some(finished) = job.running.remove(&attempt) else { return };
         let is_redundant = job.is_committed(finished.task);
         step.ctx.sometimes(is_redundant, "a second attempt of a task finished");
-        if !is_redundant || !self.rules.keep(&COMMIT_ONCE) {
+        if !is_redundant || !self.rules.is_enabled(&COMMIT_ONCE) {
             job.committed.insert(attempt, finished);
-            add(&mut job.counts, &output.unwrap_or_default());
+            merge_counts(&mut job.counts, &output.unwrap_or_default());
         }
         self.advance(step, id);
     }
 
     /// Handles a reduce attempt that could not fetch the outputs of the `lost` map attempts.
-    pub(super) fn recover(
+    pub(super) fn handle_lost_outputs(
         &mut self,
         step: &mut Step<'_, '_>,
         (id, attempt): (u64, u64),
@@ -140,7 +140,7 @@ impl Coordinator {
     ) {
         let Some(job) = self.jobs.get_mut(&id) else { return };
         job.running.remove(&attempt);
-        if self.rules.keep(&RERUN_MAPS) {
+        if self.rules.is_enabled(&RERUN_MAPS) {
             for map in lost.iter().filter_map(|lost| job.committed.remove(lost)) {
                 step.ctx.sometimes(true, "a committed map output was lost");
                 self.failed_at.insert(map.worker, step.ctx.now());
@@ -153,7 +153,7 @@ impl Coordinator {
     pub(super) fn tick(&mut self, step: &mut Step<'_, '_>) {
         let now = step.ctx.now();
         self.failed_at.retain(|_, at| now.since(*at) < QUARANTINE);
-        for job in self.jobs.values_mut().filter(|_| self.rules.keep(&LEASES)) {
+        for job in self.jobs.values_mut().filter(|_| self.rules.is_enabled(&LEASES)) {
             job.running.retain(|_, attempt| {
                 let has_expired = now.since(attempt.renewed) >= LEASE;
                 step.ctx.sometimes(has_expired, "a lease expired");
@@ -179,12 +179,12 @@ impl Coordinator {
             self.jobs.remove(&id);
             return;
         }
-        if tasks.len() <= usize::from(!self.rules.keep(&BARRIER)) {
+        if tasks.len() <= usize::from(!self.rules.is_enabled(&BARRIER)) {
             tasks.extend(reduces);
         }
         let now = step.ctx.now();
         let is_straggler = |it: &Attempt| {
-            self.rules.keep(&BACKUPS)
+            self.rules.is_enabled(&BACKUPS)
                 && it.renewed.since(it.started) >= BACKUP_AFTER
                 && now.since(it.renewed) < LEASE
         };
@@ -192,10 +192,10 @@ impl Coordinator {
             let attempts = || job.running.values().filter(|it| it.task == *task);
             attempts().all(is_straggler) && attempts().count() < ATTEMPTS_MAX
         });
-        tasks.into_iter().for_each(|task| self.start(step, id, task));
+        tasks.into_iter().for_each(|task| self.start_attempt(step, id, task));
     }
 
-    fn start(&mut self, step: &mut Step<'_, '_>, id: u64, task: Task) {
+    fn start_attempt(&mut self, step: &mut Step<'_, '_>, id: u64, task: Task) {
         let Some(job) = self.jobs.get_mut(&id) else { return };
         let (me, now, mut workers) = (step.ctx.me(), step.ctx.now(), step.ctx.members().to_vec());
         step.ctx.random().shuffle(&mut workers);

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use squall_node::{ActorId, Ctx, Duration, Input, Instant, Never, Node, Random, Sender, code, mix};
 use squall_stdio::Json;
-use squall_workload::plain;
+use squall_workload::handler_launcher;
 use squall_workload::servers::Servers;
 
 pub(super) const SERVERS: Servers = Servers {
     count: 1,
     launch: |plan, _| {
         let stall = Duration::from_secs(plan.number_knob("stall").unwrap_or(STALL_SECONDS));
-        plain(FileServer { seed: plan.seed, stall, idle_at: BTreeMap::new(), reads: 0 })
+        handler_launcher(FileServer { seed: plan.seed, stall, idle_at: BTreeMap::new(), reads: 0 })
     },
 };
 /// The name of the file server.
@@ -32,7 +32,7 @@ const STALL_EVERY: u64 = 20;
 const STALL_SECONDS: u64 = 2;
 
 /// Returns the words of a split.
-pub(super) fn words(seed: u64, job: u64, split: u64) -> Vec<&'static str> {
+pub(super) fn words_in_split(seed: u64, job: u64, split: u64) -> Vec<&'static str> {
     let mut random = Random::new(mix(mix(mix(seed) ^ job) ^ split));
     (0..WORDS_PER_SPLIT).filter_map(|_| random.pick(VOCABULARY).copied()).collect()
 }
@@ -70,7 +70,7 @@ impl Node for FileServer {
             }
             Input::Timer((serial, from, job, split)) => {
                 // As in a real shuffle, the order of the records differs between attempts.
-                let mut words = words(self.seed, job, split);
+                let mut words = words_in_split(self.seed, job, split);
                 Random::new(serial).shuffle(&mut words);
                 let body = json!({ "type": "read_ok", "job": job, "split": split, "words": words });
                 ctx.reply(from, &Json(body));

@@ -35,7 +35,7 @@ messages! {
 }
 
 /// Adds one set of counts to another.
-pub(super) fn add(total: &mut Counts, part: &Counts) {
+pub(super) fn merge_counts(total: &mut Counts, part: &Counts) {
     for (word, count) in part {
         *total.entry(word.clone()).or_default() += count;
     }

@@ -9,29 +9,29 @@ mod node;
 mod rules;
 mod worker;
 
-use squall_workload::manual::Manual;
-use squall_workload::{Descriptor, Embedded, built_in, plain, typed};
+use squall_workload::manual::ManualFunctions;
+use squall_workload::{BuiltInNode, Descriptor, built_in, from_history_value, handler_launcher};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     servers: Some(input::SERVERS),
-    manual: Manual::new(&[("run", &["number"])], |_, args| {
-        client::run(args[0].as_u64().unwrap_or(0))
+    manual: ManualFunctions::new(&[("run", &["number"])], |_, args| {
+        client::run_request(args[0].as_u64().unwrap_or(0))
     }),
     wording: |f, value| {
-        let check::Output { job, counts } = typed(value).filter(|_| f == "run")?;
+        let check::Output { job, counts } = from_history_value(value).filter(|_| f == "run")?;
         let total = counts.iter().fold(0, |sum, (_, count)| count.saturating_add(sum));
         Some(format!("counted {total} words in job {job}"))
     },
     ..Descriptor::new(&client::MAPREDUCE, NODES)
 };
 
-const NODES: &[Embedded] = &[Embedded {
+const NODES: &[BuiltInNode] = &[BuiltInNode {
     rules: rules::ALL,
     ..built_in!(
         "mapreduce",
         "mapreduce",
         "a worker, and the coordinator of its clients' jobs: leases, shuffle and backup tasks",
-        |args| node::MapReduce::new(args).map(plain)
+        |args| node::MapReduce::new(args).map(handler_launcher)
     )
 }];

@@ -35,7 +35,7 @@ impl Step<'_, '_> {
 
 impl MapReduce {
     pub(super) fn new(args: &[String]) -> Result<Self, String> {
-        let rules = Rules::read(args, rules::ALL)?;
+        let rules = Rules::parse(args, rules::ALL)?;
         Ok(Self {
             coordinator: Coordinator::new(rules),
             worker: Worker::new(rules),
@@ -46,7 +46,9 @@ impl MapReduce {
     fn receive(&mut self, step: &mut Step<'_, '_>, from: Sender, message: Message) {
         match message {
             Message::Run { job, splits } => self.coordinator.submit(step, from, job, splits),
-            Message::Heartbeat { attempts } => self.coordinator.renew(step, from.actor, &attempts),
+            Message::Heartbeat { attempts } => {
+                self.coordinator.renew_leases(step, from.actor, &attempts);
+            }
             Message::MapDone { job, attempt } => {
                 self.coordinator.commit(step, (job, attempt), None);
             }
@@ -54,7 +56,7 @@ impl MapReduce {
                 self.coordinator.commit(step, (job, attempt), Some(counts));
             }
             Message::ReduceFailed { job, attempt, lost } => {
-                self.coordinator.recover(step, (job, attempt), &lost);
+                self.coordinator.handle_lost_outputs(step, (job, attempt), &lost);
             }
             other => self.worker.receive(step, from.actor, other),
         }
@@ -83,15 +85,15 @@ impl Node for MapReduce {
                 self.receive(&mut step, me, message);
             }
         }
-        if !self.is_ticking && self.coordinator.jobs() + self.worker.running() > 0 {
+        if !self.is_ticking && self.coordinator.job_count() + self.worker.running_count() > 0 {
             self.is_ticking = true;
             ctx.arm(TICK, ());
         }
     }
 
     fn view(&self, out: &mut View) {
-        out.set("jobs", self.coordinator.jobs() as u64);
+        out.set("jobs", self.coordinator.job_count() as u64);
         out.set("tasks left", self.coordinator.tasks_left() as u64);
-        out.set("running", self.worker.running() as u64);
+        out.set("running", self.worker.running_count() as u64);
     }
 }

@@ -6,7 +6,7 @@ use squall_node::{ActorId, Duration, Instant, hash_text};
 use squall_workload::rules::Rules;
 
 use super::input::SERVER;
-use super::messages::{Counts, Location, Message, REDUCERS, add};
+use super::messages::{Counts, Location, Message, REDUCERS, merge_counts};
 use super::node::Step;
 use super::rules::{COMPLETE_SHUFFLE, HASH_PARTITION};
 
@@ -53,7 +53,7 @@ impl Worker {
         Self { rules, attempts: BTreeMap::new() }
     }
 
-    pub(super) fn running(&self) -> usize {
+    pub(super) fn running_count(&self) -> usize {
         self.attempts.values().filter(|attempt| attempt.is_running()).count()
     }
 
@@ -67,7 +67,7 @@ impl Worker {
                     step.send(server, Message::Read { job, split });
                 }
             }
-            Message::ReadOk { job, split, words } => self.map(step, (job, split), &words),
+            Message::ReadOk { job, split, words } => self.run_map(step, (job, split), &words),
             Message::Reduce { job, attempt, partition, inputs } => {
                 let missing = inputs.iter().map(|(_, attempt)| *attempt).collect();
                 let state = State::Fetching { missing, counts: Counts::new() };
@@ -86,9 +86,9 @@ impl Worker {
                     self.attempts.get_mut(&reader).map(|it| &mut it.state)
                     && missing.remove(&attempt)
                 {
-                    add(counts, &part);
+                    merge_counts(counts, &part);
                     if missing.is_empty() {
-                        self.end_reduce(step, reader);
+                        self.finish_reduce(step, reader);
                     }
                 }
             }
@@ -112,18 +112,18 @@ impl Worker {
                 _ => running.entry(attempt.coordinator).or_default().push(*id),
             }
         }
-        overdue.into_iter().for_each(|id| self.end_reduce(step, id));
+        overdue.into_iter().for_each(|id| self.finish_reduce(step, id));
         for (coordinator, attempts) in running {
             step.send(coordinator, Message::Heartbeat { attempts });
         }
     }
 
     /// Finishes the attempts that are waiting for this split.
-    fn map(&mut self, step: &mut Step<'_, '_>, (job, split): (u64, u64), words: &[String]) {
+    fn run_map(&mut self, step: &mut Step<'_, '_>, (job, split): (u64, u64), words: &[String]) {
         let mut output = <[Counts; REDUCERS]>::default();
         for (position, word) in words.iter().enumerate() {
             let hash = usize::from(hash_text(word).to_le_bytes()[0]);
-            let partition = if self.rules.keep(&HASH_PARTITION) { hash } else { position };
+            let partition = if self.rules.is_enabled(&HASH_PARTITION) { hash } else { position };
             *output[partition % REDUCERS].entry(word.clone()).or_default() += 1;
         }
         for (id, attempt) in self.attempts.iter_mut().filter(|(_, attempt)| attempt.job == job) {
@@ -134,13 +134,13 @@ impl Worker {
         }
     }
 
-    fn end_reduce(&mut self, step: &mut Step<'_, '_>, attempt: u64) {
+    fn finish_reduce(&mut self, step: &mut Step<'_, '_>, attempt: u64) {
         let Some(Attempt { coordinator, job, state: State::Fetching { missing, counts }, .. }) =
             self.attempts.remove(&attempt)
         else {
             return;
         };
-        let report = if missing.is_empty() || !self.rules.keep(&COMPLETE_SHUFFLE) {
+        let report = if missing.is_empty() || !self.rules.is_enabled(&COMPLETE_SHUFFLE) {
             Message::ReduceDone { job, attempt, counts }
         } else {
             Message::ReduceFailed { job, attempt, lost: missing.into_iter().collect() }

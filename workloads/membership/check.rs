@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_check::{Anomaly, Class, OpRef, Outcome};
 use squall_history::{Kind, Operation};
-use squall_workload::Evidence;
+use squall_workload::CheckerInput;
 
 use super::faults::{self, Effect, Fault};
 
@@ -45,11 +45,11 @@ struct Expected<'h> {
     is_settled: bool,
 }
 
-pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
+pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let nodes: BTreeSet<&str> = seen.plan.nodes.iter().map(String::as_str).collect();
     let period_ns = u64::from(nodes.len().max(1).ilog10() + 1) * SECONDS_PER_DIGIT * SECOND_NS;
-    let (faults, operations) = (faults::of(seen), seen.history.operations());
-    let failed: Vec<_> = faults.iter().map(|fault| failed(&nodes, fault)).collect();
+    let (faults, operations) = (faults::relevant_faults(seen), seen.history.operations());
+    let failed: Vec<_> = faults.iter().map(|fault| failed_nodes(&nodes, fault)).collect();
     // Many views share their faults, and working out the connectivity takes quadratic time.
     let mut known: BTreeMap<Vec<usize>, Expected<'_>> = BTreeMap::new();
     let (mut anomaly, mut detection_ns, mut views) = (None, 0, 0);
@@ -61,7 +61,7 @@ pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
         let recent: Vec<usize> = (0..faults.len()).filter(overlaps).collect();
         let expected = known
             .entry(recent.clone())
-            .or_insert_with(|| expected(&nodes, recent.iter().map(|at| &faults[*at].effect)));
+            .or_insert_with(|| expected_view(&nodes, recent.iter().map(|at| &faults[*at].effect)));
         views += 1;
         let observer = op.last_event().node.as_deref().or(op.invocation.node.as_deref());
         let Some(observer) = observer.filter(|name| expected.healthy.contains(name)) else {
@@ -82,7 +82,7 @@ pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
                 let seconds = waited_ns / SECOND_NS;
                 let title =
                     format!("node {observer} still listed {node} {seconds} s after it had failed");
-                anomaly = Some(about(&UNDETECTED_FAILURE, title, op));
+                anomaly = Some(anomaly_for_op(&UNDETECTED_FAILURE, title, op));
             }
         }
         // The initial joins get one period, too.
@@ -95,22 +95,22 @@ pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
             let title = format!(
                 "node {observer} did not list {node}, which had been healthy for {seconds} s"
             );
-            anomaly = Some(about(&FALSE_DEATH, title, op));
+            anomaly = Some(anomaly_for_op(&FALSE_DEATH, title, op));
         }
     }
-    Outcome::of(anomaly, views).with_metric("detection-ms", detection_ns / 1_000_000)
+    Outcome::from_anomaly(anomaly, views).with_metric("detection-ms", detection_ns / 1_000_000)
 }
 
-fn about(class: &'static Class, title: String, op: &Operation<'_>) -> Anomaly {
-    Anomaly::new(class, title, vec![OpRef::of(op)])
+fn anomaly_for_op(class: &'static Class, title: String, op: &Operation<'_>) -> Anomaly {
+    Anomaly::new(class, title, vec![OpRef::from_operation(op)])
 }
 
 /// Returns the nodes from which the majority receives nothing while the fault lasts.
-fn failed<'h>(nodes: &BTreeSet<&'h str>, fault: &Fault<'h>) -> BTreeSet<&'h str> {
+fn failed_nodes<'h>(nodes: &BTreeSet<&'h str>, fault: &Fault<'h>) -> BTreeSet<&'h str> {
     match &fault.effect {
         Effect::Kill(targets) | Effect::Pause(targets) => targets.clone(),
         Effect::Cut(links) => {
-            let majority = faults::connected(nodes, links, nodes.len());
+            let majority = faults::majority_connected_nodes(nodes, links, nodes.len());
             let minority = nodes - &majority;
             let is_mute = |from: &&str| majority.iter().all(|to| links.contains(&(*from, *to)));
             if minority.iter().all(is_mute) { minority } else { BTreeSet::new() }
@@ -119,7 +119,7 @@ fn failed<'h>(nodes: &BTreeSet<&'h str>, fault: &Fault<'h>) -> BTreeSet<&'h str>
     }
 }
 
-fn expected<'f, 'h: 'f>(
+fn expected_view<'f, 'h: 'f>(
     nodes: &BTreeSet<&'h str>,
     effects: impl Iterator<Item = &'f Effect<'h>>,
 ) -> Expected<'h> {
@@ -132,7 +132,7 @@ fn expected<'f, 'h: 'f>(
             Effect::Asynchrony => running.clear(),
         }
     }
-    let mut healthy = faults::connected(&running, &cut, nodes.len());
+    let mut healthy = faults::majority_connected_nodes(&running, &cut, nodes.len());
     if 2 * healthy.len() <= nodes.len() {
         healthy.clear();
     }

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use squall_node::Random;
-use squall_workload::{Body, Function, Machine, Request, Turn, Workload, field, shown};
+use squall_workload::{
+    Body, Function, Machine, Request, Turn, Workload, field, truncate_for_display,
+};
 
 pub(super) static MEMBERSHIP: Workload = Workload {
     name: "membership",
@@ -31,19 +33,22 @@ struct Clients {
 
 impl Machine for Clients {
     fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
-        (!at.is_down).then(|| Request::bare("members"))
+        (!at.is_down).then(|| Request::without_fields("members"))
     }
 
     fn last(&mut self, _at: Turn) -> Option<Request> {
-        Some(Request::bare("members"))
+        Some(Request::without_fields("members"))
     }
 
     fn reply(&self, _request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let text = field(reply, "alive")?.get();
-        reply.only(&["alive"])?;
+        reply.deny_unknown_keys(&["alive"])?;
         match serde_json::from_str::<BTreeSet<String>>(text) {
             Ok(alive) if alive.is_subset(&self.nodes) => Ok(serde_json::json!(alive).to_string()),
-            _ => Err(format!("\"alive\" must be a list of node names, got {}", shown(text))),
+            _ => Err(format!(
+                "\"alive\" must be a list of node names, got {}",
+                truncate_for_display(text)
+            )),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use squall_history::{Event, Value};
-use squall_workload::Evidence;
+use squall_workload::CheckerInput;
 
 /// A failure detector must tolerate this much message loss, in parts per million.
 const LOSS_PPM_MAX: u64 = 200_000;
@@ -27,7 +27,7 @@ pub(super) enum Effect<'h> {
 }
 
 /// Returns the faults that matter to a failure detector.
-pub(super) fn of<'h>(seen: &Evidence<'h>) -> Vec<Fault<'h>> {
+pub(super) fn relevant_faults<'h>(seen: &CheckerInput<'h>) -> Vec<Fault<'h>> {
     let events = seen.history.events.iter().filter(|event| !event.process.is_client());
     let fault = |event: &'h Event| {
         let spans = seen.faults.iter().filter(|span| span.begin_ns == event.time);
@@ -37,28 +37,28 @@ pub(super) fn of<'h>(seen: &Evidence<'h>) -> Vec<Fault<'h>> {
         let targets = event.value.as_list()?;
         let mut kinds = squall_world::faults::FAULTS.iter();
         let effect = match kinds.find(|kind| kind.ops.0 == event.f)?.name {
-            "kill" | "torn-write" => Effect::Kill(names(targets).collect()),
-            "pause" => Effect::Pause(names(targets).collect()),
+            "kill" | "torn-write" => Effect::Kill(node_names(targets).collect()),
+            "pause" => Effect::Pause(node_names(targets).collect()),
             "drop" if is_light_loss(seen, end_ns[1] - event.time) => return None,
             "drop" | "delay" | "reorder" | "clock-skew" => Effect::Asynchrony,
             "dup" => {
                 end_ns[1] = end_ns[1].saturating_add(longest_duplicate_delay(seen)?);
                 Effect::Asynchrony
             }
-            _ => Effect::Cut(links(targets.get(1)?)?),
+            _ => Effect::Cut(parse_blocked_links(targets.get(1)?)?),
         };
         Some(Fault { begin_ns: event.time, end_ns, effect })
     };
     let mut faults: Vec<_> = events.filter_map(fault).collect();
     for at in 0..faults.len() {
-        let resumed = faults.iter().filter_map(|other| interruption(&faults[at], other));
+        let resumed = faults.iter().filter_map(|other| pause_interrupted_at(&faults[at], other));
         faults[at].end_ns[0] = resumed.fold(faults[at].end_ns[0], u64::min);
     }
     faults
 }
 
 /// Returns the time at which a kill hits a paused node, which then restarts without the pause.
-fn interruption(pause: &Fault<'_>, kill: &Fault<'_>) -> Option<u64> {
+fn pause_interrupted_at(pause: &Fault<'_>, kill: &Fault<'_>) -> Option<u64> {
     let (Effect::Pause(paused), Effect::Kill(killed)) = (&pause.effect, &kill.effect) else {
         return None;
     };
@@ -66,23 +66,23 @@ fn interruption(pause: &Fault<'_>, kill: &Fault<'_>) -> Option<u64> {
     is_hit.then_some(kill.begin_ns)
 }
 
-fn names(list: &[Value]) -> impl Iterator<Item = &str> {
+fn node_names(list: &[Value]) -> impl Iterator<Item = &str> {
     list.iter().filter_map(Value::as_text)
 }
 
 /// Reads a map from each node to the set of nodes that it cannot receive from.
-fn links(blocked: &Value) -> Option<BTreeSet<(&str, &str)>> {
+fn parse_blocked_links(blocked: &Value) -> Option<BTreeSet<(&str, &str)>> {
     let Value::Map(pairs) = blocked else { return None };
     let mut links = BTreeSet::new();
     for (receiver, senders) in pairs.iter() {
         let (Some(receiver), Value::Set(senders)) = (receiver.as_text(), senders) else { continue };
-        links.extend(names(senders).map(|sender| (sender, receiver)));
+        links.extend(node_names(senders).map(|sender| (sender, receiver)));
     }
     Some(links)
 }
 
 /// The history has no loss rate, so the plan's event is identified by its duration.
-fn is_light_loss(seen: &Evidence<'_>, duration_ns: u64) -> bool {
+fn is_light_loss(seen: &CheckerInput<'_>, duration_ns: u64) -> bool {
     let events = seen.plan.events.iter();
     let events = events.filter(|it| it.what == "drop" && it.for_us == duration_ns / 1_000);
     let rate = events.filter_map(|event| event.words.get("ppm")?.as_u64()).max();
@@ -91,7 +91,7 @@ fn is_light_loss(seen: &Evidence<'_>, duration_ns: u64) -> bool {
 
 /// Returns the longest delay of a duplicate in ns, unless all are short. A late one can make a dead
 /// node appear alive to a node that has restarted.
-fn longest_duplicate_delay(seen: &Evidence<'_>) -> Option<u64> {
+fn longest_duplicate_delay(seen: &CheckerInput<'_>) -> Option<u64> {
     let events = seen.plan.events.iter().filter(|event| event.what == "dup");
     let longest_us = events.filter_map(|event| event.words.get("by_us")?[1].as_u64()).max();
     longest_us.filter(|us| *us > 1_000_000).map(|us| us.saturating_mul(1_000))
@@ -99,7 +99,7 @@ fn longest_duplicate_delay(seen: &Evidence<'_>) -> Option<u64> {
 
 /// Returns those of the `running` nodes that can exchange messages with a majority of the cluster.
 /// Any two of them can communicate, at least through a third node.
-pub(super) fn connected<'h>(
+pub(super) fn majority_connected_nodes<'h>(
     running: &BTreeSet<&'h str>,
     cut: &BTreeSet<(&'h str, &'h str)>,
     cluster_size: usize,

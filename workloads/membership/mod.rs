@@ -5,12 +5,14 @@ mod client;
 mod faults;
 mod node;
 
-use squall_workload::manual::Manual;
-use squall_workload::{Descriptor, Embedded, Request, Starter, built_in, plain, starters};
+use squall_workload::manual::ManualFunctions;
+use squall_workload::{
+    BuiltInNode, Descriptor, Request, Starter, built_in, handler_launcher, starters,
+};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("members", &[])], |f, _| Request::bare(f)),
+    manual: ManualFunctions::new(&[("members", &[])], |f, _| Request::without_fields(f)),
     starter: Some(Starter {
         does: "Reports that this node is alive.",
         to_do: Some("probe the other nodes, and list those that respond."),
@@ -29,12 +31,12 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 
 const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
-const NODES: &[Embedded] = &[Embedded {
+const NODES: &[BuiltInNode] = &[BuiltInNode {
     rules: node::RULES,
     ..built_in!(
         "membership",
         "swim",
         "SWIM with Lifeguard, the core of squall run gossip",
-        |args| { node::Member::new(args).map(plain) }
+        |args| { node::Member::new(args).map(handler_launcher) }
     )
 }];

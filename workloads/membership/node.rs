@@ -47,13 +47,14 @@ pub(super) struct Tick;
 
 impl Member {
     pub(super) fn new(args: &[String]) -> Result<Self, String> {
-        let (rules, mut config) = (Rules::read(args, RULES)?, Config::default());
+        let (rules, mut config) = (Rules::parse(args, RULES)?, Config::default());
         config.probe_interval = Duration::from_millis(500);
         config.probe_timeout = Duration::from_millis(250);
-        config.sync_interval = Duration::from_secs(if rules.keep(&REJOIN) { 1 } else { NEVER });
-        if !rules.keep(&SUSPICION) {
+        config.sync_interval =
+            Duration::from_secs(if rules.is_enabled(&REJOIN) { 1 } else { NEVER });
+        if !rules.is_enabled(&SUSPICION) {
             (config.suspicion_factor, config.indirect_probes) = (0, 0);
-        } else if !rules.keep(&EXPIRY) {
+        } else if !rules.is_enabled(&EXPIRY) {
             config.suspicion_factor = NEVER;
         }
         Ok(Self { config, swim: None })
@@ -73,7 +74,7 @@ impl Member {
     }
 }
 
-fn message(swim: &mut Swim, ctx: &mut Ctx<'_, Member>, from: Sender, body: &Json) {
+fn handle_message(swim: &mut Swim, ctx: &mut Ctx<'_, Member>, from: Sender, body: &Json) {
     if body.kind() == "members" {
         let alive = swim.members().filter(|claim| claim.state.is_live());
         let alive: Vec<_> = alive.map(|claim| claim.member.name()).collect();
@@ -96,7 +97,7 @@ impl Node for Member {
         }
         let Some(swim) = &mut self.swim else { return };
         match input {
-            Input::Message { from, body } => message(swim, ctx, from, &body),
+            Input::Message { from, body } => handle_message(swim, ctx, from, &body),
             Input::Timer(Tick) => swim.tick(ctx.now()),
             _ => {}
         }
@@ -106,7 +107,9 @@ impl Node for Member {
                     ctx.actor(&address).into_iter().for_each(|to| ctx.send(to, &encode(&packet)));
                 }
                 Output::Changed(claim) if claim.state != State::Alive => {
-                    ctx.note(claim.state.name(), |view| view.show("node", claim.member.name()));
+                    ctx.note(claim.state.name(), |view| {
+                        view.set_display("node", claim.member.name());
+                    });
                 }
                 _ => {}
             }
@@ -119,7 +122,7 @@ impl Node for Member {
             let claims = self.swim.iter().flat_map(Swim::members).filter(|it| it.state == state);
             let names: Vec<_> = claims.map(|claim| claim.member.name()).collect();
             if !names.is_empty() {
-                out.show(state.name(), names.join(" "));
+                out.set_display(state.name(), names.join(" "));
             }
         }
     }

@@ -5,7 +5,7 @@ use squall_check::placement;
 use squall_node::Random;
 
 use squall_workload::Body;
-use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, truncate_for_display};
 
 /// The `placement` workload.
 pub(crate) static PLACEMENT: Workload = Workload {
@@ -19,7 +19,7 @@ pub(crate) static PLACEMENT: Workload = Workload {
     timeout_ms: None,
     machine: |plan| {
         let keys = plan.knobs.get("key_count").and_then(Value::as_u64);
-        Box::new(Questions { keys: keys.unwrap_or(u64::MAX).max(1) })
+        Box::new(PlacementClients { keys: keys.unwrap_or(u64::MAX).max(1) })
     },
     check: |seen| placement::check(seen.history),
     figures: &["moved-percent", "fullest-percent"],
@@ -34,30 +34,31 @@ const SERVERS: [&str; 5] = ["a", "b", "c", "d", "e"];
 const QUESTIONS: [usize; 3] = [4, 4, 5];
 
 #[derive(Clone)]
-struct Questions {
+struct PlacementClients {
     keys: u64,
 }
 
 /// Builds a request to place `key` on one of the first `servers` servers.
-pub(crate) fn place(key: &str, servers: usize) -> Request {
+pub(crate) fn place_request(key: &str, servers: usize) -> Request {
     let servers = &SERVERS[..servers.clamp(1, SERVERS.len())];
-    Request::of_map("place", &json!({ "key": key, "servers": servers }))
+    Request::from_map("place", &json!({ "key": key, "servers": servers }))
 }
 
-impl Machine for Questions {
+impl Machine for PlacementClients {
     fn next(&mut self, at: Turn, _random: &mut Random) -> Option<Request> {
         let count = QUESTIONS.len() as u64;
         let servers = QUESTIONS[usize::try_from(at.slot % count).unwrap_or(0)];
-        (!at.is_down).then(|| place(&format!("key-{}", at.slot / count % self.keys), servers))
+        (!at.is_down)
+            .then(|| place_request(&format!("key-{}", at.slot / count % self.keys), servers))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let text = field(reply, "server")?.get();
-        reply.only(&["server"])?;
+        reply.deny_unknown_keys(&["server"])?;
         let mut asked: Value = serde_json::from_str(&request.value).unwrap_or_default();
         let server: Value = serde_json::from_str(text).unwrap_or_default();
         if !asked["servers"].as_array().is_some_and(|servers| servers.contains(&server)) {
-            let (servers, text) = (&asked["servers"], shown(text));
+            let (servers, text) = (&asked["servers"], truncate_for_display(text));
             return Err(format!("\"server\" must be one of {servers}, got {text}"));
         }
         asked["server"] = server;

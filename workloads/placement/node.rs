@@ -40,17 +40,17 @@ pub(crate) struct Ring {
 
 impl Ring {
     pub(crate) fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)? })
+        Ok(Self { rules: Rules::parse(args, RULES)? })
     }
 
-    fn place<'s>(self, key: &str, servers: &[&'s str], me: u64) -> Option<&'s str> {
-        let salt = if self.rules.keep(&SAME_HASH) { 0 } else { me };
+    fn server_for_key<'s>(self, key: &str, servers: &[&'s str], me: u64) -> Option<&'s str> {
+        let salt = if self.rules.is_enabled(&SAME_HASH) { 0 } else { me };
         let hash = |text: &str, point: u64| mix(mix(hash_text(text) ^ salt) ^ point);
         let at = hash(key, 0);
-        if !self.rules.keep(&RING) {
+        if !self.rules.is_enabled(&RING) {
             return Some(servers[usize::try_from(at.checked_rem(servers.len() as u64)?).ok()?]);
         }
-        let points = if self.rules.keep(&MANY_POINTS) { POINTS } else { 1 };
+        let points = if self.rules.is_enabled(&MANY_POINTS) { POINTS } else { 1 };
         let distance = |server: &&str| (0..points).map(|n| hash(server, n).wrapping_sub(at)).min();
         servers.iter().copied().min_by_key(distance)
     }
@@ -68,7 +68,10 @@ impl Node for Ring {
         }
         let servers = body["servers"].as_array().into_iter().flatten();
         let servers: Vec<&str> = servers.filter_map(|server| server.as_str()).collect();
-        match body["key"].as_str().and_then(|key| self.place(key, &servers, ctx.me().0.into())) {
+        match body["key"]
+            .as_str()
+            .and_then(|key| self.server_for_key(key, &servers, ctx.me().0.into()))
+        {
             Some(server) => ctx.reply(from, &Json(json!({ "type": "place_ok", "server": server }))),
             None => ctx.refuse(from, code::MALFORMED_REQUEST, "a key and servers are needed"),
         }

@@ -1,11 +1,11 @@
 //! `g-counter` and `pn-counter`: every node eventually returns the sum of all additions.
 
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_node::Random;
 
 use squall_workload::Body;
 use squall_workload::{
-    Function, Machine, Probes, Request, Turn, Workload, field, is_integer, shown,
+    Function, Machine, Probes, Request, Turn, Workload, field, is_integer, truncate_for_display,
 };
 
 /// A counter that can increase and decrease.
@@ -23,8 +23,8 @@ pub(crate) const COUNTER: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |_| Box::new(Counter { shrinks: true }),
-    check: |seen| seen.judged_as("counter", &Reading::usual()),
+    machine: |_| Box::new(Counter { allows_decrements: true }),
+    check: |seen| seen.run_checker("counter", &CheckSettings::standard()),
     figures: &[],
     options: &[],
     promise: "every node eventually reads the sum of all additions",
@@ -35,7 +35,7 @@ pub(crate) const COUNTER: Workload = Workload {
 /// read.
 #[derive(Clone)]
 pub(crate) struct Counter {
-    pub(crate) shrinks: bool,
+    pub(crate) allows_decrements: bool,
 }
 
 const READ: Request = Request { f: "read", value: String::new(), fields: String::new() };
@@ -48,7 +48,7 @@ impl Machine for Counter {
             }
             let delta = i64::try_from(random.below(10)).unwrap_or(0) - 5;
             // A grow-only counter uses the same random stream, but skips negative deltas.
-            if delta >= 0 || self.shrinks {
+            if delta >= 0 || self.allows_decrements {
                 let fields = format!("\"delta\":{delta}");
                 return Some(Request { f: "add", value: delta.to_string(), fields });
             }
@@ -61,13 +61,16 @@ impl Machine for Counter {
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         if request.f == "add" {
-            reply.only(&[])?;
+            reply.deny_unknown_keys(&[])?;
             return Ok(request.value.clone());
         }
         let value = field(reply, "value")?.get();
-        reply.only(&["value"])?;
+        reply.deny_unknown_keys(&["value"])?;
         if !is_integer(value) {
-            return Err(format!("\"value\" must be an integer, got {}", shown(value)));
+            return Err(format!(
+                "\"value\" must be an integer, got {}",
+                truncate_for_display(value)
+            ));
         }
         Ok(value.to_owned())
     }

@@ -5,13 +5,17 @@ pub mod node;
 mod rpc_counter;
 pub mod seq_counter;
 
-use squall_workload::manual::{Manual, Numbers, single};
-use squall_workload::{Descriptor, Embedded, Starter, built_in, plain, starters, tasks};
+use squall_workload::manual::{ManualFunctions, NumberRange, single_arg_request};
+use squall_workload::{
+    BuiltInNode, Descriptor, Starter, async_launcher, built_in, handler_launcher, starters,
+};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("add", &["number"]), ("read", &[])], |f, args| single(f, "delta", args))
-        .with_numbers(Numbers::Signed),
+    manual: ManualFunctions::new(&[("add", &["number"]), ("read", &[])], |f, args| {
+        single_arg_request(f, "delta", args)
+    })
+    .with_numbers(NumberRange::Signed),
     starter: Some(Starter {
         does: "Maintains a counter that can increase and decrease.",
         to_do: Some("send each node's own sum to the others; a read adds up all the sums."),
@@ -25,23 +29,23 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
-const NODES: &[Embedded] = &[
-    Embedded {
+const NODES: &[BuiltInNode] = &[
+    BuiltInNode {
         rules: node::RULES,
         ..built_in!("pn-counter", "pn-counter", "a CRDT that merges per-node totals", |args| {
-            node::Counter::new(args).map(plain)
+            node::Counter::new(args).map(handler_launcher)
         })
     },
-    Embedded {
+    BuiltInNode {
         rules: seq_counter::RULES,
         ..built_in!(
             "pn-counter",
             "seq-counter",
             "one sum in the seq-kv service, updated by compare-and-set",
-            |args| seq_counter::SeqCounter::new(args).map(tasks)
+            |args| seq_counter::SeqCounter::new(args).map(async_launcher)
         )
     },
-    Embedded {
+    BuiltInNode {
         rules: rpc_counter::RULES,
         ..built_in!(
             "pn-counter",

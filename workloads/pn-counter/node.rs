@@ -64,15 +64,15 @@ pub struct Counter {
     rules: Rules,
     totals: BTreeMap<ActorId, Totals>,
     peers: BTreeMap<ActorId, Peer>,
-    is_gathering: bool,
+    is_batching: bool,
 }
 
 /// A peer's progress in acknowledging this node's totals.
 #[derive(Clone, Debug)]
 struct Peer {
-    knows: Totals,
-    is_asked: bool,
-    patience: Duration,
+    acked: Totals,
+    is_push_in_flight: bool,
+    timeout: Duration,
 }
 
 /// Messages exchanged with clients and other nodes.
@@ -101,7 +101,7 @@ pub struct Push {
 
 /// The timer that ends a batching interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Gathered;
+pub struct BatchTimer;
 
 impl Counter {
     /// Creates the node from its arguments.
@@ -109,24 +109,26 @@ impl Counter {
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         match ctx.disk().get(TOTALS) {
-            Ok(cell) => self.totals = unpack(&cell.unwrap_or_default()).collect(),
+            Ok(cell) => self.totals = decode_totals(&cell.unwrap_or_default()).collect(),
             // A node must not start without the data that it has acknowledged.
             Err(error) => return ctx.halt(format!("the totals cannot be read: {error}")),
         }
-        let peer = Peer { knows: [0; 2], is_asked: false, patience: ACK_TIMEOUT_MIN };
+        let peer = Peer { acked: [0; 2], is_push_in_flight: false, timeout: ACK_TIMEOUT_MIN };
         self.peers = ctx.peers().into_iter().map(|id| (id, peer.clone())).collect();
         self.push(ctx);
     }
 
     /// Durably sets the totals of `node`. Returns `false` if the disk is full.
-    fn keep(&mut self, ctx: &mut Ctx<'_, Self>, node: ActorId, totals: Totals) -> bool {
+    fn persist_totals(&mut self, ctx: &mut Ctx<'_, Self>, node: ActorId, totals: Totals) -> bool {
         let before = self.totals.insert(node, totals);
-        if !self.rules.keep(&DURABLE) || ctx.disk().put(TOTALS, &pack(&self.totals)).is_ok() {
+        if !self.rules.is_enabled(&DURABLE)
+            || ctx.disk().put(TOTALS, &encode_totals(&self.totals)).is_ok()
+        {
             return true;
         }
         match before {
@@ -137,55 +139,60 @@ impl Counter {
     }
 
     /// Returns the node whose totals this node updates.
-    fn place(&self, ctx: &Ctx<'_, Self>) -> ActorId {
-        if self.rules.keep(&OWN) { ctx.me() } else { ctx.members()[0] }
+    fn totals_owner(&self, ctx: &Ctx<'_, Self>) -> ActorId {
+        if self.rules.is_enabled(&OWN) { ctx.me() } else { ctx.members()[0] }
     }
 
-    fn own(&self, ctx: &Ctx<'_, Self>) -> Totals {
-        self.totals.get(&self.place(ctx)).copied().unwrap_or_default()
+    fn local_totals(&self, ctx: &Ctx<'_, Self>) -> Totals {
+        self.totals.get(&self.totals_owner(ctx)).copied().unwrap_or_default()
     }
 
     /// Sends this node's totals to every peer that has not acknowledged them.
     fn push(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let totals = self.own(ctx);
+        let totals = self.local_totals(ctx);
         for (&to, peer) in &mut self.peers {
-            if peer.knows != totals && !peer.is_asked {
-                peer.is_asked = true;
+            if peer.acked != totals && !peer.is_push_in_flight {
+                peer.is_push_in_flight = true;
                 let push = Push { to, totals };
-                ctx.call(to, &Message::Merge(totals), Policy::once(peer.patience), push);
+                ctx.call(to, &Message::Merge(totals), Policy::once(peer.timeout), push);
             }
         }
     }
 
     /// Handles the acknowledgment or timeout of a push.
-    fn pushed(&mut self, ctx: &mut Ctx<'_, Self>, push: Push, outcome: &Outcome<Message>) {
+    fn handle_push_outcome(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        push: Push,
+        outcome: &Outcome<Message>,
+    ) {
         let Some(peer) = self.peers.get_mut(&push.to) else { return };
-        peer.is_asked = false;
-        if outcome.is_ok() || !self.rules.keep(&PUSH_AGAIN) {
-            (peer.knows, peer.patience) = (push.totals, ACK_TIMEOUT_MIN);
+        peer.is_push_in_flight = false;
+        if outcome.is_ok() || !self.rules.is_enabled(&PUSH_AGAIN) {
+            (peer.acked, peer.timeout) = (push.totals, ACK_TIMEOUT_MIN);
         } else {
-            peer.patience = peer.patience.times(2).min(ACK_TIMEOUT_MAX);
+            peer.timeout = peer.timeout.saturating_mul(2).min(ACK_TIMEOUT_MAX);
         }
-        self.push_soon(ctx);
+        self.schedule_push(ctx);
     }
 
-    fn push_soon(&mut self, ctx: &mut Ctx<'_, Self>) {
-        if !self.is_gathering {
-            self.is_gathering = true;
-            ctx.arm(GATHER, Gathered);
+    fn schedule_push(&mut self, ctx: &mut Ctx<'_, Self>) {
+        if !self.is_batching {
+            self.is_batching = true;
+            ctx.arm(GATHER, BatchTimer);
         }
     }
 
-    fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: &Message) {
-        let (place, full) = (self.place(ctx), "the disk is full");
+    fn handle_message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: &Message) {
+        let (place, full) = (self.totals_owner(ctx), "the disk is full");
         match *body {
             // The response is held until the new totals are durable.
             Message::Add(delta) => {
-                let mut totals = self.own(ctx);
+                let mut totals = self.local_totals(ctx);
                 totals[usize::from(delta < 0)] += delta.unsigned_abs();
-                if self.keep(ctx, place, totals) {
+                if self.persist_totals(ctx, place, totals) {
                     ctx.reply(from, &Message::AddOk);
-                    self.push_soon(ctx);
+                    self.schedule_push(ctx);
                 } else {
                     ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, full);
                 }
@@ -197,11 +204,12 @@ impl Counter {
                 ctx.reply(from, &Message::ReadOk(self.totals.values().map(sum).sum()));
             }
             Message::Merge(totals) => {
-                let whose = if self.rules.keep(&OWN) { from.actor } else { place };
+                let whose = if self.rules.is_enabled(&OWN) { from.actor } else { place };
                 let known = self.totals.get(&whose).copied().unwrap_or_default();
-                let merge = if self.rules.keep(&GREATER) { u64::max } else { u64::saturating_add };
+                let merge =
+                    if self.rules.is_enabled(&GREATER) { u64::max } else { u64::saturating_add };
                 let merged = [merge(known[0], totals[0]), merge(known[1], totals[1])];
-                if merged == known || self.keep(ctx, whose, merged) {
+                if merged == known || self.persist_totals(ctx, whose, merged) {
                     ctx.reply(from, &Message::MergeOk);
                 } else {
                     ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, full);
@@ -214,18 +222,18 @@ impl Counter {
 
 impl Node for Counter {
     type Message = Message;
-    type Timer = Gathered;
+    type Timer = BatchTimer;
     type Pending = Push;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => self.start(ctx),
-            Input::Message { from, body } => self.message(ctx, from, &body),
-            Input::Timer(Gathered) => {
-                self.is_gathering = false;
+            Input::Message { from, body } => self.handle_message(ctx, from, &body),
+            Input::Timer(BatchTimer) => {
+                self.is_batching = false;
                 self.push(ctx);
             }
-            Input::Reply { pending, outcome } => self.pushed(ctx, pending, &outcome),
+            Input::Reply { pending, outcome } => self.handle_push_outcome(ctx, pending, &outcome),
             Input::Synced(_)
             | Input::Quorum { .. }
             | Input::Disk(_)
@@ -240,12 +248,12 @@ impl Node for Counter {
         };
         // Skip zero totals, which other nodes never need to receive.
         let some = self.totals.iter().filter(|(_, totals)| **totals != [0; 2]);
-        out.replicated("totals", some.map(digest).fold(0, u64::wrapping_add));
+        out.set_replica_digest("totals", some.map(digest).fold(0, u64::wrapping_add));
     }
 }
 
 /// Encodes each node id with its totals in 20 bytes, little-endian.
-fn pack(totals: &BTreeMap<ActorId, Totals>) -> Vec<u8> {
+fn encode_totals(totals: &BTreeMap<ActorId, Totals>) -> Vec<u8> {
     let mut out = Vec::new();
     for (id, [plus, minus]) in totals {
         out.extend_from_slice(&id.0.to_le_bytes());
@@ -255,7 +263,7 @@ fn pack(totals: &BTreeMap<ActorId, Totals>) -> Vec<u8> {
     out
 }
 
-fn unpack(bytes: &[u8]) -> impl Iterator<Item = (ActorId, Totals)> {
+fn decode_totals(bytes: &[u8]) -> impl Iterator<Item = (ActorId, Totals)> {
     bytes.as_chunks::<20>().0.iter().map(|chunk| {
         let long = |at: usize| chunk[at..].first_chunk().map_or(0, |&b| u64::from_le_bytes(b));
         let id = chunk.first_chunk().map_or(0, |&b| u32::from_le_bytes(b));
@@ -264,12 +272,12 @@ fn unpack(bytes: &[u8]) -> impl Iterator<Item = (ActorId, Totals)> {
 }
 
 #[derive(Deserialize)]
-struct Delta {
+struct AddBody {
     delta: i64,
 }
 
 #[derive(Deserialize)]
-struct Told {
+struct TotalsBody {
     totals: Totals,
 }
 
@@ -297,11 +305,16 @@ impl Wire for Message {
 
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
         Ok(match name {
-            "add" => Self::Add(decode::<Delta>(body)?.delta),
+            "add" => Self::Add(decode::<AddBody>(body)?.delta),
             "read" => Self::Read,
-            "merge" => Self::Merge(decode::<Told>(body)?.totals),
+            "merge" => Self::Merge(decode::<TotalsBody>(body)?.totals),
             "merge_ok" => Self::MergeOk,
             _ => return Err(WireError::UnknownName),
         })
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::BatchTimer as Gathered;

@@ -10,7 +10,7 @@ use std::sync::{Arc, mpsc};
 use serde_json::{Value, json};
 use squall_node::{Ctx, Duration, Input, Launcher, Never, Node, Sender, View, code};
 use squall_rpc::sim::Endpoint;
-use squall_rpc::{Client, Context, Error, Outcome, Policy, Semantics, Server, service};
+use squall_rpc::{Client, Context, Error, Outcome, Policy, RetrySemantics, Server, service};
 use squall_stdio::Json;
 use squall_workload::rules::{Rule, Rules};
 
@@ -53,7 +53,7 @@ impl Counter for Sum {
 }
 
 /// A client's request, and the body of its response or its error.
-type Finished = (Sender, Result<Value, Error>);
+type CompletedRequest = (Sender, Result<Value, Error>);
 type Channel<T> = (mpsc::Sender<T>, mpsc::Receiver<T>);
 
 #[derive(Debug)]
@@ -65,16 +65,16 @@ struct RpcCounter {
     /// The ids of all adds that have run.
     ids: BTreeSet<u64>,
     adds: Channel<(u64, i64)>,
-    finished: Channel<Finished>,
+    finished: Channel<CompletedRequest>,
 }
 
 /// The timer for the endpoint's next timeout or retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Wake;
+struct WakeTimer;
 
 /// Creates the node from its arguments.
 pub(crate) fn launch(args: &[String]) -> Result<Launcher, String> {
-    let rules = Rules::read(args, RULES)?;
+    let rules = Rules::parse(args, RULES)?;
     Ok(Launcher::new(move || RpcCounter {
         rules,
         running: None,
@@ -107,12 +107,12 @@ impl RpcCounter {
         self.running = Some((endpoint, CounterClient(client)));
     }
 
-    fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, Json(mut body): Json) {
+    fn handle_message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, Json(mut body): Json) {
         let Some((endpoint, counter)) = &mut self.running else { return };
         let (counter, finished, context) =
             (counter.clone(), self.finished.0.clone(), Context::default());
         let id = ctx.random().next_u64() >> 11;
-        let has_tokens = self.rules.keep(&TOKENS);
+        let has_tokens = self.rules.is_enabled(&TOKENS);
         match (body["type"].as_str(), body["delta"].as_i64()) {
             (Some("rpc_request" | "rpc_response"), _) => {
                 endpoint.receive(from.actor, body["rpc"].take(), ctx.now());
@@ -123,7 +123,7 @@ impl RpcCounter {
                 } else {
                     counter
                         .0
-                        .call(context, ("add", Semantics::Idempotent), json!([id, delta]))
+                        .call(context, ("add", RetrySemantics::Idempotent), json!([id, delta]))
                         .await
                         .map(drop)
                 };
@@ -148,7 +148,7 @@ impl RpcCounter {
         let output = endpoint.advance(now);
         for (id, delta) in self.adds.1.try_iter() {
             ctx.always(
-                self.ids.insert(id) || !self.rules.keep(&TOKENS),
+                self.ids.insert(id) || !self.rules.is_enabled(&TOKENS),
                 "an add runs at most once",
             );
             if ctx.disk().append(LOG, id, 0, &delta.to_le_bytes()).is_err() {
@@ -160,7 +160,7 @@ impl RpcCounter {
             ctx.send(to, &Json(json!({ "type": kind, "rpc": rpc })));
         }
         if let Some(at) = output.wake_at {
-            ctx.arm(at.since(now), Wake);
+            ctx.arm(at.since(now), WakeTimer);
         }
         for (client, result) in self.finished.1.try_iter() {
             match result {
@@ -176,13 +176,13 @@ impl RpcCounter {
 
 impl Node for RpcCounter {
     type Message = Json;
-    type Timer = Wake;
+    type Timer = WakeTimer;
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => self.start(ctx),
-            Input::Message { from, body } => self.message(ctx, from, body),
+            Input::Message { from, body } => self.handle_message(ctx, from, body),
             _ => {}
         }
         self.advance(ctx);

@@ -42,7 +42,7 @@ pub(crate) const RULES: &[Rule] = &[COMPARE, CATCH_UP];
 pub struct SeqCounter {
     rules: Rules,
     /// Number of unique values written so far.
-    fresh: u64,
+    unique_write_count: u64,
 }
 
 /// Messages exchanged with clients and the service.
@@ -60,11 +60,11 @@ impl SeqCounter {
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, fresh: 0 })
+        Ok(Self { rules: Rules::parse(args, RULES)?, unique_write_count: 0 })
     }
 }
 
-async fn ask(cx: &Cx<SeqCounter>, question: kv::Message) -> Result<Message, Refusal> {
+async fn call_service(cx: &Cx<SeqCounter>, question: kv::Message) -> Result<Message, Refusal> {
     let refusal = |code, text: &str| Refusal { code, text: text.to_owned() };
     let Some(service) = cx.actor("seq-kv") else {
         return Err(refusal(code::NODE_NOT_FOUND, "there is no seq-kv service"));
@@ -78,8 +78,8 @@ async fn ask(cx: &Cx<SeqCounter>, question: kv::Message) -> Result<Message, Refu
 }
 
 /// Reads the sum from the service, or returns 0 if it does not exist.
-async fn seen(cx: &Cx<SeqCounter>) -> Result<i128, Refusal> {
-    match ask(cx, kv::Message::Read { key: SUM.to_owned() }).await {
+async fn read_sum(cx: &Cx<SeqCounter>) -> Result<i128, Refusal> {
+    match call_service(cx, kv::Message::Read { key: SUM.to_owned() }).await {
         Ok(Message::Service(kv::Message::ReadOk { value })) => value
             .parse()
             .map_err(|_| Refusal { code: code::CRASH, text: format!("the sum is {value}") }),
@@ -90,39 +90,40 @@ async fn seen(cx: &Cx<SeqCounter>) -> Result<i128, Refusal> {
 }
 
 /// Writes a unique value, so that later reads reflect all earlier updates.
-async fn catch_up(cx: &Cx<SeqCounter>) -> Result<(), Refusal> {
+async fn write_barrier(cx: &Cx<SeqCounter>) -> Result<(), Refusal> {
     let fresh = cx.with(|node| {
-        node.fresh += 1;
-        node.fresh
+        node.unique_write_count += 1;
+        node.unique_write_count
     });
-    let (me, life) = (cx.me().0, cx.incarnation());
-    let write = kv::Message::Write { key: me.to_string(), value: format!("[{life},{fresh}]") };
-    ask(cx, write).await.map(drop)
+    let (me, incarnation) = (cx.me().0, cx.incarnation());
+    let write =
+        kv::Message::Write { key: me.to_string(), value: format!("[{incarnation},{fresh}]") };
+    call_service(cx, write).await.map(drop)
 }
 
 async fn add(cx: &Cx<SeqCounter>, delta: i64) -> Result<counter::Message, Refusal> {
     loop {
-        let sum = seen(cx).await?;
+        let sum = read_sum(cx).await?;
         let (from, to) = (sum.to_string(), (sum + i128::from(delta)).to_string());
-        let change = if cx.with(|node| node.rules.keep(&COMPARE)) {
+        let change = if cx.with(|node| node.rules.is_enabled(&COMPARE)) {
             kv::Message::Cas { key: SUM.to_owned(), from, to, create: true }
         } else {
             kv::Message::Write { key: SUM.to_owned(), value: to }
         };
-        match ask(cx, change).await {
+        match call_service(cx, change).await {
             Ok(_) => return Ok(counter::Message::AddOk),
             // The sum changed after it was read.
-            Err(Refusal { code: code::PRECONDITION_FAILED, .. }) => catch_up(cx).await?,
+            Err(Refusal { code: code::PRECONDITION_FAILED, .. }) => write_barrier(cx).await?,
             Err(refusal) => return Err(refusal),
         }
     }
 }
 
 async fn read(cx: &Cx<SeqCounter>) -> Result<counter::Message, Refusal> {
-    if cx.with(|node| node.rules.keep(&CATCH_UP)) {
-        catch_up(cx).await?;
+    if cx.with(|node| node.rules.is_enabled(&CATCH_UP)) {
+        write_barrier(cx).await?;
     }
-    seen(cx).await.map(counter::Message::ReadOk)
+    read_sum(cx).await.map(counter::Message::ReadOk)
 }
 
 impl AsyncNode for SeqCounter {
@@ -141,7 +142,7 @@ impl AsyncNode for SeqCounter {
     }
 
     fn view(&self, out: &mut View) {
-        out.set("fresh", self.fresh);
+        out.set("fresh", self.unique_write_count);
     }
 }
 

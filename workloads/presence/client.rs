@@ -6,7 +6,7 @@ use squall_node::Random;
 use squall_world::Plan;
 
 use squall_workload::Body;
-use squall_workload::{Function, Machine, Request, Turn, Workload, field, shown};
+use squall_workload::{Function, Machine, Request, Turn, Workload, field, truncate_for_display};
 
 /// The `presence` workload.
 pub(crate) static PRESENCE: Workload = Workload {
@@ -21,14 +21,14 @@ pub(crate) static PRESENCE: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |plan| Box::new(People { slot_ns: plan.ops.gap_max_ns / 2 }),
+    machine: |plan| Box::new(PresenceClients { slot_ns: plan.ops.gap_max_ns / 2 }),
     check: |seen| {
         let usual = presence::Options::default();
         let options = presence::Options {
             faults: seen.faults.to_vec(),
             spread_ns: usual.spread_ns + HOPS * latency_ns(seen.plan),
         };
-        seen.with_cores("presence", presence::check(seen.history, &options))
+        seen.with_counterexamples("presence", presence::check(seen.history, &options))
     },
     figures: &[],
     options: &[],
@@ -48,22 +48,22 @@ fn latency_ns(plan: &Plan) -> u64 {
 }
 
 #[derive(Clone)]
-struct People {
+struct PresenceClients {
     /// Mean time between two slots.
     slot_ns: u64,
 }
 
 /// Builds a heartbeat request for `user`.
-pub(crate) fn alive(user: &str) -> Request {
-    Request::of_map("alive", &json!({ "user": user }))
+pub(crate) fn heartbeat_request(user: &str) -> Request {
+    Request::from_map("alive", &json!({ "user": user }))
 }
 
 /// Builds a request for the list of online users.
-pub(crate) fn online() -> Request {
-    Request::bare("online")
+pub(crate) fn online_users_request() -> Request {
+    Request::without_fields("online")
 }
 
-impl Machine for People {
+impl Machine for PresenceClients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         if at.is_down {
             return None;
@@ -72,24 +72,31 @@ impl Machine for People {
         let stays = at.slot * self.slot_ns / STAY_NS + at.worker as u64;
         let is_there = stays.is_multiple_of(2);
         let user = format!("user-{}", at.worker);
-        Some(if is_there && random.below(2) == 0 { alive(&user) } else { online() })
+        Some(if is_there && random.below(2) == 0 {
+            heartbeat_request(&user)
+        } else {
+            online_users_request()
+        })
     }
 
     fn last(&mut self, _at: Turn) -> Option<Request> {
-        Some(online())
+        Some(online_users_request())
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         if request.f == "alive" {
-            return reply.only(&[]).map(|()| request.value.clone());
+            return reply.deny_unknown_keys(&[]).map(|()| request.value.clone());
         }
         let users = field(reply, "users")?.get();
-        reply.only(&["users"])?;
+        reply.deny_unknown_keys(&["users"])?;
         match serde_json::from_str(users) {
             // Go encodes a nil slice as null.
             Ok(Value::Null) => Ok("[]".to_owned()),
             Ok(Value::Array(all)) if all.iter().all(Value::is_string) => Ok(users.to_owned()),
-            _ => Err(format!("\"users\" must be a list of names, got {}", shown(users))),
+            _ => Err(format!(
+                "\"users\" must be a list of names, got {}",
+                truncate_for_display(users)
+            )),
         }
     }
 

@@ -45,7 +45,7 @@ pub(crate) const RULES: &[Rule] = &[TELL, GROW, FORGET];
 pub struct Presence {
     rules: Rules,
     /// Each user's heartbeat counter, and the time at which it last grew.
-    known: BTreeMap<String, (u64, Instant)>,
+    heartbeats: BTreeMap<String, (u64, Instant)>,
 }
 
 /// Messages exchanged with clients and other nodes.
@@ -65,7 +65,7 @@ pub enum Message {
 
 /// The gossip timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Repeat;
+pub struct GossipTimer;
 
 impl Presence {
     /// Creates the node from its arguments.
@@ -73,48 +73,52 @@ impl Presence {
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
     /// Merges heartbeat counters into the local state.
-    fn note(&mut self, ctx: &mut Ctx<'_, Self>, counts: impl IntoIterator<Item = (String, u64)>) {
+    fn merge_heartbeats(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        counts: impl IntoIterator<Item = (String, u64)>,
+    ) {
         let (now, mut has_news) = (ctx.now(), false);
         for (user, count) in counts {
-            let known = self.known.entry(user).or_insert((0, now));
-            if count > known.0 || !self.rules.keep(&GROW) {
+            let known = self.heartbeats.entry(user).or_insert((0, now));
+            if count > known.0 || !self.rules.is_enabled(&GROW) {
                 has_news |= count > known.0;
                 *known = (count, now);
             }
         }
         if has_news {
-            let bytes = serde_json::to_vec(&self.counts())
+            let bytes = serde_json::to_vec(&self.heartbeat_counts())
                 .expect("a map of strings to numbers serializes to JSON");
             // If the disk is full, the counters stay in memory only, like the timestamps.
             ctx.disk().put(CELL, &bytes).ok();
         }
     }
 
-    fn counts(&self) -> BTreeMap<String, u64> {
-        self.known.iter().map(|(user, (count, _))| (user.clone(), *count)).collect()
+    fn heartbeat_counts(&self) -> BTreeMap<String, u64> {
+        self.heartbeats.iter().map(|(user, (count, _))| (user.clone(), *count)).collect()
     }
 
-    fn online(&self, now: Instant) -> Vec<String> {
+    fn online_users(&self, now: Instant) -> Vec<String> {
         let is_there = |(_, (_, at)): &(&String, &(u64, Instant))| {
-            now.0 - at.0 < OFFLINE_AFTER.0 || !self.rules.keep(&FORGET)
+            now.0 - at.0 < OFFLINE_AFTER.0 || !self.rules.is_enabled(&FORGET)
         };
-        self.known.iter().filter(is_there).map(|(user, _)| user.clone()).collect()
+        self.heartbeats.iter().filter(is_there).map(|(user, _)| user.clone()).collect()
     }
 
-    fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
+    fn handle_message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         match body {
             Message::Alive(user) => {
-                let count = self.known.get(&user).map_or(0, |(count, _)| *count);
-                self.note(ctx, [(user, count + 1)]);
+                let count = self.heartbeats.get(&user).map_or(0, |(count, _)| *count);
+                self.merge_heartbeats(ctx, [(user, count + 1)]);
                 ctx.reply(from, &Message::AliveOk);
             }
-            Message::Online => ctx.reply(from, &Message::OnlineOk(self.online(ctx.now()))),
+            Message::Online => ctx.reply(from, &Message::OnlineOk(self.online_users(ctx.now()))),
             // Gossip from another node.
-            Message::Counts(counts) => self.note(ctx, counts),
+            Message::Counts(counts) => self.merge_heartbeats(ctx, counts),
             Message::AliveOk | Message::OnlineOk(_) => {}
         }
     }
@@ -122,25 +126,25 @@ impl Presence {
 
 impl Node for Presence {
     type Message = Message;
-    type Timer = Repeat;
+    type Timer = GossipTimer;
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => {
-                ctx.arm(REPEAT, Repeat);
+                ctx.arm(REPEAT, GossipTimer);
                 // No user has been seen in this incarnation yet.
                 let long_ago = Instant(0);
                 let bytes = ctx.disk().get(CELL).ok().flatten().unwrap_or_default();
                 let counts: BTreeMap<_, _> = serde_json::from_slice(&bytes).unwrap_or_default();
                 let known = counts.into_iter().map(|(user, count)| (user, (count, long_ago)));
-                self.known = known.collect();
+                self.heartbeats = known.collect();
             }
-            Input::Message { from, body } => self.message(ctx, from, body),
-            Input::Timer(Repeat) => {
-                ctx.arm(REPEAT, Repeat);
-                let counts = Message::Counts(self.counts());
-                for peer in ctx.peers().into_iter().filter(|_| self.rules.keep(&TELL)) {
+            Input::Message { from, body } => self.handle_message(ctx, from, body),
+            Input::Timer(GossipTimer) => {
+                ctx.arm(REPEAT, GossipTimer);
+                let counts = Message::Counts(self.heartbeat_counts());
+                for peer in ctx.peers().into_iter().filter(|_| self.rules.is_enabled(&TELL)) {
                     ctx.send(peer, &counts);
                 }
             }
@@ -154,12 +158,12 @@ impl Node for Presence {
     }
 
     fn view(&self, out: &mut View) {
-        out.set("known", self.known.len());
+        out.set("known", self.heartbeats.len());
     }
 }
 
 #[derive(Deserialize)]
-struct Fields {
+struct MessageFields {
     #[serde(default)]
     user: String,
     #[serde(default)]
@@ -189,10 +193,15 @@ impl Wire for Message {
 
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
         Ok(match name {
-            "alive" => Self::Alive(decode::<Fields>(body)?.user),
+            "alive" => Self::Alive(decode::<MessageFields>(body)?.user),
             "online" => Self::Online,
-            "counts" => Self::Counts(decode::<Fields>(body)?.counts),
+            "counts" => Self::Counts(decode::<MessageFields>(body)?.counts),
             _ => return Err(WireError::UnknownName),
         })
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::GossipTimer as Repeat;

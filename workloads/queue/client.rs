@@ -7,13 +7,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
 use squall_workload::Body;
 use squall_workload::{
-    CRASH, Function, Machine, Probes, Request, Turn, Workload, field, is_integer, shown,
+    CRASH, Function, Machine, Probes, Request, Turn, Workload, field, is_integer,
+    truncate_for_display,
 };
 
 /// The `queue` workload.
@@ -33,8 +34,8 @@ pub(crate) static QUEUE: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |plan| Box::new(Work::new(plan)),
-    check: |seen| seen.judged_as("queue", &Reading::usual()),
+    machine: |plan| Box::new(QueueClients::new(plan)),
+    check: |seen| seen.run_checker("queue", &CheckSettings::standard()),
     figures: &["accepted-count", "completed-count", "dead-count", "attempt-count", "late-count"],
     options: &[],
     promise: "every accepted job is done, by one worker at a time",
@@ -64,23 +65,23 @@ const PAUSE: Duration = Duration::from_millis(200);
 const LAST_MAX: u32 = 50;
 
 #[derive(Clone, Debug)]
-struct Work {
+struct QueueClients {
     /// The optional request types and fields that the clients do not pass on to a real server.
     omitted: Vec<&'static str>,
     lease_ms: u64,
     jobs_count: u64,
     /// The job that each process holds.
-    held: BTreeMap<i64, Held>,
+    leases: BTreeMap<i64, LeasedJob>,
     /// Each worker's last request, unless it succeeded.
-    asked: BTreeMap<usize, (i64, Request)>,
+    pending: BTreeMap<usize, (i64, Request)>,
     /// The job that each worker will enqueue again.
-    doubtful: BTreeMap<usize, Request>,
+    to_resend: BTreeMap<usize, Request>,
     /// Accepted jobs that are not yet known to be finished.
-    open: BTreeSet<String>,
+    unfinished: BTreeSet<String>,
     /// Jobs that are known to be finished or are dead letters.
-    settled: BTreeSet<String>,
+    finished: BTreeSet<String>,
     /// Clients that have just completed a job.
-    fresh: BTreeSet<i64>,
+    just_completed: BTreeSet<i64>,
     /// Each worker's number of empty responses in the final phase.
     empty_responses: BTreeMap<usize, u32>,
     /// Number of jobs completed in the final phase.
@@ -89,23 +90,23 @@ struct Work {
 
 /// A job leased to a worker.
 #[derive(Clone, Debug)]
-struct Held {
+struct LeasedJob {
     job: Value,
     id: Value,
     token: Value,
     /// Number of slots that the worker skips before its next request.
-    sleeps: u64,
-    said: u32,
+    slots_to_skip: u64,
+    report_count: u32,
 }
 
-impl Work {
+impl QueueClients {
     fn new(plan: &Plan) -> Self {
         let workers = plan.number_knob("concurrency").unwrap_or(plan.nodes.len() as u64);
         let gap_ms = (plan.ops.gap_max_ns / 2).saturating_mul(workers) / 1_000_000;
         let functions = ["fail", "heartbeat", "dead_letters"].map(|name| ("functions", name));
         let fields = ["priority", "delay_ms", "attempts", "key", "limit", "lease_ms"];
         let optional = functions.into_iter().chain(fields.map(|name| ("fields", name)));
-        let omitted = optional.filter(|(knob, name)| !plan.passes_on(knob, name));
+        let omitted = optional.filter(|(knob, name)| !plan.is_forwarded(knob, name));
         let mut omitted: Vec<_> = omitted.map(|(_, name)| name).collect();
         if omitted.contains(&"dead_letters") {
             // A job that ran out of attempts would look lost.
@@ -115,41 +116,45 @@ impl Work {
             omitted,
             lease_ms: gap_ms.saturating_mul(LEASE).clamp(LEASE_MS_MIN, LEASE_MS_MAX),
             jobs_count: 0,
-            held: BTreeMap::new(),
-            asked: BTreeMap::new(),
-            doubtful: BTreeMap::new(),
-            open: BTreeSet::new(),
-            settled: BTreeSet::new(),
-            fresh: BTreeSet::new(),
+            leases: BTreeMap::new(),
+            pending: BTreeMap::new(),
+            to_resend: BTreeMap::new(),
+            unfinished: BTreeSet::new(),
+            finished: BTreeSet::new(),
+            just_completed: BTreeSet::new(),
             empty_responses: BTreeMap::new(),
             drained: 0,
         }
     }
 
-    fn enqueue(&mut self, at: Turn, random: &mut Random) -> Request {
+    fn next_enqueue_request(&mut self, at: Turn, random: &mut Random) -> Request {
         // Without a key, a repeated enqueue would create a second job.
-        let repeated = self.doubtful.remove(&at.worker).filter(|_| !self.omitted.contains(&"key"));
+        let repeated = self.to_resend.remove(&at.worker).filter(|_| !self.omitted.contains(&"key"));
         if let Some(request) = repeated {
             return request;
         }
         self.jobs_count += 1;
         let job = self.jobs_count;
         let delay_ms = if random.below(6) == 0 { self.lease_ms / 2 + random.below(500) } else { 0 };
-        request("enqueue", &enqueue_fields(&json!(job), random.below(3), delay_ms), &self.omitted)
+        build_request(
+            "enqueue",
+            &enqueue_fields(&json!(job), random.below(3), delay_ms),
+            &self.omitted,
+        )
     }
 
-    fn dequeue(&self) -> Request {
-        request("dequeue", &[("lease_ms", self.lease_ms.to_string())], &self.omitted)
+    fn next_dequeue_request(&self) -> Request {
+        build_request("dequeue", &[("lease_ms", self.lease_ms.to_string())], &self.omitted)
     }
 
     /// Builds a `complete`, `fail` or `heartbeat` request for the job that `process` holds.
-    fn say(&mut self, process: i64, f: &'static str) -> Option<Request> {
-        let held = self.held.get_mut(&process)?;
-        held.said += 1;
+    fn report_request(&mut self, process: i64, f: &'static str) -> Option<Request> {
+        let held = self.leases.get_mut(&process)?;
+        held.report_count += 1;
         let value = json!({ "job": held.job, "id": held.id, "token": held.token }).to_string();
         let fields = format!("\"id\":{},\"token\":{}", held.id, held.token);
-        if held.said >= REPORTS_MAX && f != "heartbeat" {
-            self.held.remove(&process);
+        if held.report_count >= REPORTS_MAX && f != "heartbeat" {
+            self.leases.remove(&process);
         }
         Some(Request { f, value, fields })
     }
@@ -157,31 +162,31 @@ impl Work {
     /// Handles a worker's last request if it did not succeed. An enqueue is retried. A job whose
     /// completion has an unknown outcome is no longer waited for.
     fn handle_unfinished(&mut self, at: Turn) {
-        let Some((process, request)) = self.asked.remove(&at.worker) else { return };
+        let Some((process, request)) = self.pending.remove(&at.worker) else { return };
         match request.f {
-            "enqueue" => drop(self.doubtful.insert(at.worker, request)),
-            "complete" if process != at.process => self.settle(job_of(&request)),
+            "enqueue" => drop(self.to_resend.insert(at.worker, request)),
+            "complete" if process != at.process => self.mark_finished(request_job(&request)),
             _ => {}
         }
     }
 
     /// Marks jobs as finished.
-    fn settle(&mut self, jobs: impl IntoIterator<Item = String>) {
+    fn mark_finished(&mut self, jobs: impl IntoIterator<Item = String>) {
         for job in jobs {
-            self.open.remove(&job);
-            self.settled.insert(job);
+            self.unfinished.remove(&job);
+            self.finished.insert(job);
         }
     }
 
-    fn asks(&mut self, at: Turn, request: Request) -> Request {
-        self.asked.insert(at.worker, (at.process, request.clone()));
+    fn track_request(&mut self, at: Turn, request: Request) -> Request {
+        self.pending.insert(at.worker, (at.process, request.clone()));
         request
     }
 }
 
 /// Builds a request to enqueue a job.
-pub(crate) fn enqueue(job: &Value, priority: u64, delay_ms: u64) -> Request {
-    request("enqueue", &enqueue_fields(job, priority, delay_ms), &[])
+pub(crate) fn enqueue_request(job: &Value, priority: u64, delay_ms: u64) -> Request {
+    build_request("enqueue", &enqueue_fields(job, priority, delay_ms), &[])
 }
 
 fn enqueue_fields(job: &Value, priority: u64, delay_ms: u64) -> [(&'static str, String); 6] {
@@ -196,12 +201,12 @@ fn enqueue_fields(job: &Value, priority: u64, delay_ms: u64) -> [(&'static str, 
 }
 
 /// Builds a request to lease a job for `lease_ms`.
-pub(crate) fn dequeue(lease_ms: u64) -> Request {
-    request("dequeue", &[("lease_ms", lease_ms.to_string())], &[])
+pub(crate) fn dequeue_request(lease_ms: u64) -> Request {
+    build_request("dequeue", &[("lease_ms", lease_ms.to_string())], &[])
 }
 
 /// Builds a request whose value in the history has the same fields as its body.
-fn request(f: &'static str, fields: &[(&str, String)], omitted: &[&str]) -> Request {
+fn build_request(f: &'static str, fields: &[(&str, String)], omitted: &[&str]) -> Request {
     let fields = fields.iter().filter(|(name, _)| !omitted.contains(name));
     let fields: Vec<String> = fields.map(|(name, value)| format!("\"{name}\":{value}")).collect();
     let fields = fields.join(",");
@@ -209,31 +214,35 @@ fn request(f: &'static str, fields: &[(&str, String)], omitted: &[&str]) -> Requ
 }
 
 /// Returns the job that a request refers to, as JSON.
-fn job_of(request: &Request) -> Option<String> {
+fn request_job(request: &Request) -> Option<String> {
     let value: Value = serde_json::from_str(&request.value).ok()?;
     value.get("job").map(Value::to_string)
 }
 
 /// Returns the request's value, extended with the given fields of the reply.
-fn with(request: &Request, reply: &Body<'_>, keys: &[&str]) -> Result<String, String> {
+fn value_with_reply_fields(
+    request: &Request,
+    reply: &Body<'_>,
+    keys: &[&str],
+) -> Result<String, String> {
     let mut value = request.value.trim_end_matches('}').to_owned();
     for key in keys {
         let comma = if value == "{" { "" } else { "," };
         value.push_str(&format!("{comma}\"{key}\":{}", field(reply, key)?.get()));
     }
-    reply.only(keys)?;
+    reply.deny_unknown_keys(keys)?;
     Ok(value + "}")
 }
 
-impl Machine for Work {
+impl Machine for QueueClients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         if at.is_down {
             return None;
         }
         self.handle_unfinished(at);
-        if let Some(held) = self.held.get_mut(&at.process) {
-            if held.sleeps > 0 {
-                held.sleeps -= 1;
+        if let Some(held) = self.leases.get_mut(&at.process) {
+            if held.slots_to_skip > 0 {
+                held.slots_to_skip -= 1;
                 return None;
             }
             let f = match random.below(16) {
@@ -249,103 +258,111 @@ impl Machine for Work {
                 }
             };
             let f = if self.omitted.contains(&f) { "complete" } else { f };
-            let request = self.say(at.process, f)?;
-            return Some(self.asks(at, request));
+            let request = self.report_request(at.process, f)?;
+            return Some(self.track_request(at, request));
         }
         let puts = random.below(2) == 0;
-        let request = if puts { self.enqueue(at, random) } else { self.dequeue() };
-        Some(self.asks(at, request))
+        let request =
+            if puts { self.next_enqueue_request(at, random) } else { self.next_dequeue_request() };
+        Some(self.track_request(at, request))
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
         self.handle_unfinished(at);
-        self.held.remove(&at.process);
-        Some(self.dequeue())
+        self.leases.remove(&at.process);
+        Some(self.next_dequeue_request())
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
         self.handle_unfinished(at);
-        if self.held.contains_key(&at.process) {
-            let request = self.say(at.process, "complete")?;
-            return Some((Duration::ZERO, self.asks(at, request)));
+        if self.leases.contains_key(&at.process) {
+            let request = self.report_request(at.process, "complete")?;
+            return Some((Duration::ZERO, self.track_request(at, request)));
         }
-        if self.fresh.remove(&at.process) {
+        if self.just_completed.remove(&at.process) {
             // A node that hands out completed jobs again would keep the workers going forever.
             self.drained += 1;
-            let known = self.open.len() + self.settled.len() + LAST_MAX as usize;
+            let known = self.unfinished.len() + self.finished.len() + LAST_MAX as usize;
             let jobs = known.saturating_add(usize::try_from(self.jobs_count).unwrap_or(usize::MAX));
-            return (self.drained <= jobs).then(|| (Duration::ZERO, self.dequeue()));
+            return (self.drained <= jobs).then(|| (Duration::ZERO, self.next_dequeue_request()));
         }
         let empty_responses = self.empty_responses.entry(at.worker).or_default();
         *empty_responses += 1;
         // On every other attempt, check whether the missing jobs are dead letters.
         if *empty_responses % 2 == 1 {
-            let request = Request::bare("dead_letters");
+            let request = Request::without_fields("dead_letters");
             return Some((Duration::ZERO, request));
         }
-        let is_over = self.open.is_empty() || *empty_responses > 2 * LAST_MAX;
-        (!is_over).then(|| (PAUSE, self.dequeue()))
+        let is_over = self.unfinished.is_empty() || *empty_responses > 2 * LAST_MAX;
+        (!is_over).then(|| (PAUSE, self.next_dequeue_request()))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         match request.f {
-            "enqueue" => with(request, reply, &["id"]),
+            "enqueue" => value_with_reply_fields(request, reply, &["id"]),
             "dequeue" => {
                 let token = field(reply, "token")?.get();
                 if !is_integer(token) {
-                    return Err(format!("\"token\" must be an integer, got {}", shown(token)));
+                    return Err(format!(
+                        "\"token\" must be an integer, got {}",
+                        truncate_for_display(token)
+                    ));
                 }
-                with(request, reply, &["job", "id", "token"])
+                value_with_reply_fields(request, reply, &["job", "id", "token"])
             }
             "dead_letters" => {
                 let jobs = field(reply, "jobs")?.get();
-                reply.only(&["jobs"])?;
+                reply.deny_unknown_keys(&["jobs"])?;
                 match serde_json::from_str(jobs) {
                     Ok(Value::Array(_)) => Ok(jobs.to_owned()),
                     // Go encodes a nil slice as null.
                     Ok(Value::Null) => Ok("[]".to_owned()),
-                    _ => Err(format!("\"jobs\" must be a list of jobs, got {}", shown(jobs))),
+                    _ => Err(format!(
+                        "\"jobs\" must be a list of jobs, got {}",
+                        truncate_for_display(jobs)
+                    )),
                 }
             }
-            _ => reply.only(&[]).map(|()| request.value.clone()),
+            _ => reply.deny_unknown_keys(&[]).map(|()| request.value.clone()),
         }
     }
 
     fn more(&mut self, process: i64, request: &Request, reply: &Body<'_>) -> Option<Request> {
-        let asked = self.asked.iter().find(|(_, (other, _))| *other == process);
+        let asked = self.pending.iter().find(|(_, (other, _))| *other == process);
         let worker = asked.map(|(worker, _)| *worker);
-        let asked = worker.and_then(|worker| self.asked.remove(&worker));
+        let asked = worker.and_then(|worker| self.pending.remove(&worker));
         let value =
             |key: &str| -> Option<Value> { serde_json::from_str(reply.field(key)?.get()).ok() };
         match request.f {
             "enqueue" => {
-                let job = job_of(request)?;
+                let job = request_job(request)?;
                 let is_chosen = job.parse().is_ok_and(|job: u64| job.is_multiple_of(REPEATED));
-                let is_new = !self.settled.contains(&job) && self.open.insert(job);
+                let is_new = !self.finished.contains(&job) && self.unfinished.insert(job);
                 // Occasionally enqueue an accepted job again, to test deduplication.
                 if let Some((worker, (_, asked))) = worker.zip(asked)
                     && is_new
                     && is_chosen
                 {
-                    self.doubtful.insert(worker, asked);
+                    self.to_resend.insert(worker, asked);
                 }
             }
             "dequeue" => {
                 let (job, id, token) = (value("job")?, value("id")?, value("token")?);
                 // One lease in eight simulates a slow worker, and expires before the worker
                 // responds.
-                let sleeps = if token.as_u64()?.is_multiple_of(8) { 2 * LEASE } else { 0 };
-                self.held.insert(process, Held { job, id, token, sleeps, said: 0 });
+                let slots_to_skip = if token.as_u64()?.is_multiple_of(8) { 2 * LEASE } else { 0 };
+                self.leases
+                    .insert(process, LeasedJob { job, id, token, slots_to_skip, report_count: 0 });
             }
             "complete" => {
-                self.held.remove(&process);
-                self.fresh.insert(process);
-                self.settle(job_of(request));
+                self.leases.remove(&process);
+                self.just_completed.insert(process);
+                self.mark_finished(request_job(request));
             }
-            "fail" => drop(self.held.remove(&process)),
+            "fail" => drop(self.leases.remove(&process)),
             "dead_letters" => {
                 let dead = value("jobs")?;
-                self.settle(dead.as_array()?.iter().map(Value::to_string));
+                self.mark_finished(dead.as_array()?.iter().map(Value::to_string));
             }
             _ => {}
         }
@@ -358,8 +375,9 @@ impl Machine for Work {
     }
 
     fn probes(&self) -> Option<Probes> {
-        let enqueue = |job| request("enqueue", &enqueue_fields(&json!(job), 0, 0), &self.omitted);
-        Some(Probes::new([self.dequeue()], |reply| !reply["job"].is_null(), enqueue))
+        let enqueue =
+            |job| build_request("enqueue", &enqueue_fields(&json!(job), 0, 0), &self.omitted);
+        Some(Probes::new([self.next_dequeue_request()], |reply| !reply["job"].is_null(), enqueue))
     }
 
     fn assumed_response(&self, f: &str) -> Option<&'static str> {

@@ -4,8 +4,8 @@
 //! each of its rules is disabled.
 
 use squall_node::{Launcher, Sender};
-use squall_queue::door::Word;
-use squall_queue::jobs::{Jobs, Message};
+use squall_queue::json_lines::{JsonLinesService, Message};
+use squall_queue::service::ServiceMessage;
 use squall_queue::{Queue, Rule as Law};
 use squall_replica::{Options, Replicated, Service};
 use squall_workload::{Dialect, gateway, replicated};
@@ -13,7 +13,7 @@ use squall_workload::{Dialect, gateway, replicated};
 use squall_workload::rules::{self, Rule};
 
 /// The node: `Replicated<Jobs>`.
-pub type Node = Replicated<Jobs>;
+pub type Node = Replicated<JsonLinesService>;
 
 const fn rule(law: Law, anomaly: &'static str, flags: &'static str) -> Rule {
     let known = law.known();
@@ -43,41 +43,43 @@ pub(crate) const RULES: &[Rule] = &[
 /// # Errors
 /// If an argument is unknown or invalid.
 pub fn new(args: &[String]) -> Result<Node, String> {
-    settings(args).map(|(options, initial)| Node::new(options).beginning_with(initial))
+    parse_settings(args).map(|(options, initial)| Node::new(options).with_initial_state(initial))
 }
 
 /// Launches the production node behind a gateway, with the same arguments as [`new`].
 pub(super) fn launch(args: &[String]) -> Result<Launcher, String> {
-    settings(args)
-        .map(|(options, initial)| gateway::<Json>(squall_queue::launcher(options, initial)))
+    parse_settings(args)
+        .map(|(options, initial)| gateway::<JsonDialect>(squall_queue::launcher(options, initial)))
 }
 
 /// The replication options, and the constructor of the initial state.
 type Settings = (Options, fn() -> Queue);
 
-fn settings(args: &[String]) -> Result<Settings, String> {
-    let Some(law) = rules::without(args, RULES)?.and_then(Law::find) else {
-        return Ok((replicated::options(args)?, Queue::default));
+fn parse_settings(args: &[String]) -> Result<Settings, String> {
+    let Some(law) = rules::parse_disabled_rule(args, RULES)?.and_then(Law::find) else {
+        return Ok((replicated::parse_options(args)?, Queue::default));
     };
     let needs_snapshots = law == Law::KeepReserved;
     let options =
-        if needs_snapshots { replicated::with_frequent_snapshots() } else { Options::usual() };
+        if needs_snapshots { replicated::with_frequent_snapshots() } else { Options::standard() };
     Ok((options, law.known().initial))
 }
 
 #[derive(Clone, Default)]
-struct Json;
+struct JsonDialect;
 
-impl Dialect for Json {
+impl Dialect for JsonDialect {
     type Json = Message;
-    type Native = Word;
+    type Native = ServiceMessage;
 
-    fn request(&mut self, _: Sender, request: &Message) -> Option<Word> {
-        request.to_word()
+    fn request(&mut self, _: Sender, request: &Message) -> Option<ServiceMessage> {
+        request.to_service_message()
     }
 
-    fn response(&mut self, _: Sender, response: Word) -> Message {
-        let Word::Answer(answer) = response else { unreachable!("a member sends only answers") };
-        Jobs::answer(answer)
+    fn response(&mut self, _: Sender, response: ServiceMessage) -> Message {
+        let ServiceMessage::Answer(answer) = response else {
+            unreachable!("a member sends only answers")
+        };
+        JsonLinesService::answer(answer)
     }
 }

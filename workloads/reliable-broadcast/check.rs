@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_check::{Anomaly, Class, OpRef, Outcome};
 use squall_history::{Kind, Operation, Value};
-use squall_workload::Evidence;
+use squall_workload::CheckerInput;
 use squall_world::{Twins, node_id};
 
 static FORGED_MESSAGE: Class = Class::new(
@@ -44,31 +44,31 @@ type Op<'h> = &'h Operation<'h>;
 /// A message's sender and number.
 type Id<'h> = (&'h str, &'h Value);
 
-fn node_of(op: Op<'_>) -> &str {
+fn node_name(op: Op<'_>) -> &str {
     op.invocation.node.as_deref().unwrap_or_default()
 }
 
-fn messages(read: Op<'_>) -> impl Iterator<Item = (Id<'_>, &Value)> {
+fn delivered_messages(read: Op<'_>) -> impl Iterator<Item = (Id<'_>, &Value)> {
     read.value().as_list().unwrap_or_default().iter().filter_map(|message| {
         let [sender, seq, value] = message.as_list()? else { return None };
         Some(((sender.as_text()?, seq), value))
     })
 }
 
-fn named((sender, seq): Id<'_>) -> String {
+fn format_message_id((sender, seq): Id<'_>) -> String {
     format!("message {} of {sender}", seq.to_edn())
 }
 
 fn anomaly(class: &'static Class, title: String, ops: &[Op<'_>]) -> Option<Anomaly> {
-    Some(Anomaly::new(class, title, ops.iter().copied().map(OpRef::of).collect()))
+    Some(Anomaly::new(class, title, ops.iter().copied().map(OpRef::from_operation).collect()))
 }
 
-pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
-    let (nodes, twins) = (&seen.plan.nodes, Twins::of(seen.plan));
+pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
+    let (nodes, twins) = (&seen.plan.nodes, Twins::from_plan(seen.plan));
     let operations = seen.history.operations();
     let mut log = Log::default();
     for op in &operations.list {
-        let Some(node) = node_id(nodes, node_of(op)) else { continue };
+        let Some(node) = node_id(nodes, node_name(op)) else { continue };
         let is_trusted = op.outcome() == Kind::Ok && !twins.is_byzantine(node);
         let asked = &op.invocation.value;
         if let (Some(seq), Some(value)) = (asked.get("seq"), asked.get("value")) {
@@ -80,7 +80,7 @@ pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
         }
     }
     let found = log.check_safety().or_else(|| log.check_liveness());
-    Outcome::of(found, log.reads.len().min(log.acknowledged.len()))
+    Outcome::from_anomaly(found, log.reads.len().min(log.acknowledged.len()))
 }
 
 #[derive(Default)]
@@ -98,9 +98,15 @@ struct Log<'h> {
 impl Log<'_> {
     fn check_safety(&mut self) -> Option<Anomaly> {
         for &read in &self.reads {
-            for (id, value) in messages(read) {
-                let told =
-                    || format!("{} delivered {} as {}", node_of(read), value.to_edn(), named(id));
+            for (id, value) in delivered_messages(read) {
+                let told = || {
+                    format!(
+                        "{} delivered {} as {}",
+                        node_name(read),
+                        value.to_edn(),
+                        format_message_id(id)
+                    )
+                };
                 if self.sent.get(&(id, value)).is_none_or(|&start| Some(start) > read.end) {
                     return anomaly(
                         &FORGED_MESSAGE,
@@ -110,8 +116,12 @@ impl Log<'_> {
                 }
                 let (first, other) = *self.delivered.entry(id).or_insert((read, value));
                 if other != value {
-                    let title =
-                        format!("{}, but {} delivered {}", told(), node_of(first), other.to_edn());
+                    let title = format!(
+                        "{}, but {} delivered {}",
+                        told(),
+                        node_name(first),
+                        other.to_edn()
+                    );
                     return anomaly(&EQUIVOCATION, title, &[first, read]);
                 }
             }
@@ -121,14 +131,19 @@ impl Log<'_> {
 
     fn check_liveness(&self) -> Option<Anomaly> {
         self.reads.iter().filter(|read| read.is_final()).find_map(|&read| {
-            let has: BTreeSet<Id<'_>> = messages(read).map(|(id, _)| id).collect();
-            let node = node_of(read);
+            let has: BTreeSet<Id<'_>> = delivered_messages(read).map(|(id, _)| id).collect();
+            let node = node_name(read);
             if let Some(&(id, send)) = self.acknowledged.iter().find(|(id, _)| !has.contains(id)) {
-                let title = format!("{node} never delivered {}, an honest sender", named(id));
+                let title =
+                    format!("{node} never delivered {}, an honest sender", format_message_id(id));
                 return anomaly(&UNDELIVERED, title, &[send, read]);
             }
             let (&id, &(first, _)) = self.delivered.iter().find(|(id, _)| !has.contains(id))?;
-            let title = format!("{} delivered {}, but {node} never did", node_of(first), named(id));
+            let title = format!(
+                "{} delivered {}, but {node} never did",
+                node_name(first),
+                format_message_id(id)
+            );
             anomaly(&PARTIAL_DELIVERY, title, &[first, read])
         })
     }

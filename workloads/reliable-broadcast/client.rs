@@ -5,7 +5,9 @@
 
 use serde_json::{Value, json};
 use squall_node::{ActorId, Random};
-use squall_workload::{Body, Function, Machine, Request, Turn, Workload, field, shown};
+use squall_workload::{
+    Body, Function, Machine, Request, Turn, Workload, field, truncate_for_display,
+};
 use squall_world::Twins;
 
 pub(super) static RELIABLE_BROADCAST: Workload = Workload {
@@ -20,7 +22,9 @@ pub(super) static RELIABLE_BROADCAST: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |plan| Box::new(Senders { twins: Twins::of(plan), sent: vec![0; plan.nodes.len()] }),
+    machine: |plan| {
+        Box::new(Senders { twins: Twins::from_plan(plan), sent: vec![0; plan.nodes.len()] })
+    },
     check: super::check::check,
     figures: &[],
     options: &["byzantine"],
@@ -52,28 +56,28 @@ impl Machine for Senders {
             return None;
         }
         if self.is_honest(at) && random.below(2) == 0 {
-            return Some(Request::bare("delivered"));
+            return Some(Request::without_fields("delivered"));
         }
         let node = self.node(at);
         self.sent[node] += 1;
-        Some(Request::of_map("send", &json!({ "seq": self.sent[node], "value": at.slot + 1 })))
+        Some(Request::from_map("send", &json!({ "seq": self.sent[node], "value": at.slot + 1 })))
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
-        self.is_honest(at).then(|| Request::bare("delivered"))
+        self.is_honest(at).then(|| Request::without_fields("delivered"))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         if request.f == "send" {
-            return reply.only(&[]).map(|()| request.value.clone());
+            return reply.deny_unknown_keys(&[]).map(|()| request.value.clone());
         }
         let text = field(reply, "messages")?.get();
-        reply.only(&["messages"])?;
+        reply.deny_unknown_keys(&["messages"])?;
         match serde_json::from_str::<Vec<(String, u64, Value)>>(text) {
             Ok(_) => Ok(text.to_owned()),
             Err(_) => Err(format!(
                 "\"messages\" must be a list of [sender, seq, value] triples, got {}",
-                shown(text)
+                truncate_for_display(text)
             )),
         }
     }

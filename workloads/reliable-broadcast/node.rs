@@ -88,7 +88,7 @@ pub(super) struct Bracha {
 
 impl Bracha {
     pub(super) fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
     fn broadcast(&mut self, ctx: &mut Ctx<'_, Self>, step: Step, payload: &Payload) {
@@ -99,13 +99,20 @@ impl Bracha {
             Step::Ready => Message::Ready { message },
         };
         ctx.peers().into_iter().for_each(|peer| ctx.call(peer, &vote, RETRY, ()));
-        self.count(ctx, ctx.me(), step, payload);
+        self.record_vote(ctx, ctx.me(), step, payload);
     }
 
-    fn count(&mut self, ctx: &mut Ctx<'_, Self>, from: ActorId, step: Step, payload: &Payload) {
+    fn record_vote(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        from: ActorId,
+        step: Step,
+        payload: &Payload,
+    ) {
         let (n, rules, (sender, seq, value)) = (ctx.members().len(), self.rules, payload);
         let f = (n - 1) / 3;
-        let echo_quorum = if rules.keep(&ECHO_QUORUM) { usize::midpoint(n, f) } else { n / 2 } + 1;
+        let echo_quorum =
+            if rules.is_enabled(&ECHO_QUORUM) { usize::midpoint(n, f) } else { n / 2 } + 1;
         let instance = self.instances.entry((sender.clone(), *seq)).or_default();
         let voters = instance.votes.entry((step, value.to_string())).or_default();
         if !voters.insert(from) || step == Step::Initial && ctx.name(from) != Some(sender) {
@@ -113,14 +120,14 @@ impl Bracha {
         }
         let (is_ready, delivers) = match step {
             Step::Initial => (false, false),
-            Step::Echo if rules.keep(&READY_PHASE) => (voters.len() >= echo_quorum, false),
+            Step::Echo if rules.is_enabled(&READY_PHASE) => (voters.len() >= echo_quorum, false),
             Step::Echo => (false, voters.len() >= echo_quorum),
-            Step::Ready => (voters.len() > f && rules.keep(&AMPLIFY), voters.len() > 2 * f),
+            Step::Ready => (voters.len() > f && rules.is_enabled(&AMPLIFY), voters.len() > 2 * f),
         };
         if delivers {
             instance.delivered.get_or_insert_with(|| value.clone());
         }
-        if step == Step::Initial && !(instance.has_echoed && rules.keep(&ECHO_ONCE)) {
+        if step == Step::Initial && !(instance.has_echoed && rules.is_enabled(&ECHO_ONCE)) {
             instance.has_echoed = true;
             self.broadcast(ctx, Step::Echo, payload);
         } else if is_ready && !instance.is_ready {
@@ -133,7 +140,7 @@ impl Bracha {
     fn apply(&mut self, ctx: &mut Ctx<'_, Self>, (from, step, payload): (String, Step, Payload)) {
         match ctx.actor(&from) {
             Some(from) if from == ctx.me() => self.broadcast(ctx, step, &payload),
-            Some(from) => self.count(ctx, from, step, &payload),
+            Some(from) => self.record_vote(ctx, from, step, &payload),
             None => {}
         }
     }

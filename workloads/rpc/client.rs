@@ -4,7 +4,9 @@ use serde_json::{Value, json};
 use squall_check::{Anomaly, Class, OpRef, Outcome};
 use squall_history::{Kind, Operation};
 use squall_node::Random;
-use squall_workload::{Body, Evidence, Function, Machine, Request, Turn, Workload, field, shown};
+use squall_workload::{
+    Body, CheckerInput, Function, Machine, Request, Turn, Workload, field, truncate_for_display,
+};
 use squall_world::Plan;
 
 use super::server::{self, SERVERS};
@@ -56,14 +58,14 @@ struct Clients {
     servers: &'static [String],
 }
 
-pub(super) fn lookup(server: &str, id: u64) -> Request {
-    Request::of_map("lookup", &json!({ "server": server, "id": id }))
+pub(super) fn lookup_request(server: &str, id: u64) -> Request {
+    Request::from_map("lookup", &json!({ "server": server, "id": id }))
 }
 
 impl Machine for Clients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         let server = random.pick(self.servers).filter(|_| !at.is_down)?;
-        Some(lookup(server, random.below(USERS)))
+        Some(lookup_request(server, random.below(USERS)))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
@@ -73,10 +75,15 @@ impl Machine for Clients {
             event[name] = match reply.text(name) {
                 Some(text) => text.into(),
                 None if name == "email" && text == "null" => Value::Null,
-                None => return Err(format!("{name:?} must be a string, got {}", shown(text))),
+                None => {
+                    return Err(format!(
+                        "{name:?} must be a string, got {}",
+                        truncate_for_display(text)
+                    ));
+                }
             };
         }
-        reply.only(&["name", "email"]).map(|()| event.to_string())
+        reply.deny_unknown_keys(&["name", "email"]).map(|()| event.to_string())
     }
 
     fn copy(&self) -> Box<dyn Machine> {
@@ -84,7 +91,7 @@ impl Machine for Clients {
     }
 }
 
-fn check(seen: &Evidence<'_>) -> Outcome {
+fn check(seen: &CheckerInput<'_>) -> Outcome {
     let operations = seen.history.operations();
     let (succeeded, failed): (Vec<&Operation<'_>>, Vec<_>) =
         operations.list.iter().partition(|op| op.outcome() == Kind::Ok);
@@ -95,25 +102,26 @@ fn check(seen: &Evidence<'_>) -> Outcome {
     let failure = failure.map(|op| {
         let server = op.invocation.value.get("server").and_then(|name| name.as_text());
         let title = format!("a lookup on {} failed without any fault", server.unwrap_or_default());
-        Anomaly::new(&FAILED_CALL, title, vec![OpRef::of(op)])
+        Anomaly::new(&FAILED_CALL, title, vec![OpRef::from_operation(op)])
     });
-    let mismatch = succeeded.iter().find_map(|op| mismatch(seen.plan, op));
-    Outcome::of(mismatch.or(failure), succeeded.len())
+    let mismatch = succeeded.iter().find_map(|op| find_mismatch(seen.plan, op));
+    Outcome::from_anomaly(mismatch.or(failure), succeeded.len())
 }
 
-fn mismatch(plan: &Plan, op: &Operation<'_>) -> Option<Anomaly> {
+fn find_mismatch(plan: &Plan, op: &Operation<'_>) -> Option<Anomaly> {
     let text = |name| op.value().get(name).and_then(|value| value.as_text());
     let (id, server) = (op.value().get("id")?.as_int()?, text("server")?);
     let index = SERVERS.names(plan).iter().position(|name| name == server)?;
-    let (name, email) = server::user(plan.seed, id.cast_unsigned());
-    let email = server::is_new(plan, index as u64).then_some(email.as_str());
+    let (name, email) = server::generate_user(plan.seed, id.cast_unsigned());
+    let email = server::has_new_schema(plan, index as u64).then_some(email.as_str());
     let (class, field, expected) = match text("name") == Some(&name) {
         true => (&WRONG_EMAIL, "email", email),
         false => (&WRONG_USER, "name", Some(name.as_str())),
     };
     (text(field) != expected).then(|| {
-        let (got, expected) = (shown(&json!(text(field)).to_string()), json!(expected));
+        let (got, expected) =
+            (truncate_for_display(&json!(text(field)).to_string()), json!(expected));
         let title = format!("user {id} has the {field} {expected} on {server}, not {got}");
-        Anomaly::new(class, title, vec![OpRef::of(op)])
+        Anomaly::new(class, title, vec![OpRef::from_operation(op)])
     })
 }

@@ -6,7 +6,7 @@ use squall_rpc::Encoding;
 
 const LENGTH_BYTES: usize = 4;
 
-pub(super) fn frame(encoding: Encoding, message: &Value) -> Vec<u8> {
+pub(super) fn encode_frame(encoding: Encoding, message: &Value) -> Vec<u8> {
     let mut bytes = Vec::new();
     encoding.encode(message, &mut bytes);
     let length = u32::try_from(bytes.len()).expect("messages are far below 4 GiB");
@@ -14,13 +14,14 @@ pub(super) fn frame(encoding: Encoding, message: &Value) -> Vec<u8> {
 }
 
 /// Returns the length that the first frame in `buffer` declares.
-pub(super) fn next_length(buffer: &[u8]) -> Option<usize> {
+pub(super) fn peek_frame_length(buffer: &[u8]) -> Option<usize> {
     buffer.first_chunk().map(|length| u32::from_be_bytes(*length) as usize)
 }
 
 /// Removes the first frame from `buffer` if it is complete, and returns its message.
-pub(super) fn take(buffer: &mut Vec<u8>) -> Option<Vec<u8>> {
-    let length = next_length(buffer).filter(|length| *length <= buffer.len() - LENGTH_BYTES)?;
+pub(super) fn take_frame(buffer: &mut Vec<u8>) -> Option<Vec<u8>> {
+    let length =
+        peek_frame_length(buffer).filter(|length| *length <= buffer.len() - LENGTH_BYTES)?;
     Some(buffer.drain(..LENGTH_BYTES + length).skip(LENGTH_BYTES).collect())
 }
 

@@ -45,7 +45,7 @@ pub(super) struct Stub {
 struct Link {
     /// Null until the server has accepted the connection.
     connection: Value,
-    is_old: bool,
+    has_old_schema: bool,
     last_id: u64,
     /// The client and the user of each call, by request id.
     calls: BTreeMap<u64, (Sender, Value)>,
@@ -55,11 +55,11 @@ struct Link {
 
 impl Link {
     fn call(&mut self, client: Sender, user: Value) {
-        let params = if self.is_old { json!([user]) } else { json!([user, true]) };
+        let params = if self.has_old_schema { json!([user]) } else { json!([user, true]) };
         self.last_id += 1;
         let request =
             json!({"jsonrpc":"2.0", "id":self.last_id, "method":"get_user", "params":params});
-        self.unsent.extend(frames::frame(Encoding::Json, &request));
+        self.unsent.extend(frames::encode_frame(Encoding::Json, &request));
         self.calls.insert(self.last_id, (client, user));
     }
 
@@ -73,9 +73,9 @@ impl Link {
 
     fn receive(&mut self, ctx: &mut Ctx<'_, Stub>, bytes: &[u8], rules: Rules) {
         self.received.extend(bytes);
-        while let Some(message) = frames::take(&mut self.received) {
+        while let Some(message) = frames::take_frame(&mut self.received) {
             let response = Encoding::Json.decode(&message).unwrap_or_default();
-            let call = match rules.keep(&IDS) {
+            let call = match rules.is_enabled(&IDS) {
                 true => response["id"].as_u64().and_then(|id| self.calls.remove(&id)),
                 false => self.calls.pop_first().map(|(_, call)| call),
             };
@@ -88,15 +88,15 @@ impl Link {
                 );
             } else if response["error"]["code"] == Error::INVALID_PARAMS
                 && user.is_u64()
-                && rules.keep(&FALLBACK)
+                && rules.is_enabled(&FALLBACK)
             {
-                self.is_old = true;
+                self.has_old_schema = true;
                 self.call(client, user);
             } else {
                 ctx.refuse(client, code::ABORT, response["error"]["data"].to_string());
             }
         }
-        if !rules.keep(&BUFFERING) {
+        if !rules.is_enabled(&BUFFERING) {
             self.received.clear();
         }
     }
@@ -104,7 +104,7 @@ impl Link {
 
 impl Stub {
     pub(super) fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
     fn lookup(&mut self, ctx: &mut Ctx<'_, Self>, client: Sender, body: &Json) {
@@ -120,7 +120,7 @@ impl Stub {
         link.flush(ctx, server);
     }
 
-    fn socket_replied(&mut self, ctx: &mut Ctx<'_, Self>, server: ActorId, body: &Json) {
+    fn handle_socket_reply(&mut self, ctx: &mut Ctx<'_, Self>, server: ActorId, body: &Json) {
         let Some(link) = self.links.get_mut(&server) else { return };
         match body.kind() {
             "connect_ok" => link.connection = body["connection"].clone(),
@@ -145,7 +145,7 @@ impl Node for Stub {
         match input {
             Input::Message { from, body } => self.lookup(ctx, from, &body),
             Input::Reply { pending: server, outcome: Ok((_, body)) } => {
-                self.socket_replied(ctx, server, &body);
+                self.handle_socket_reply(ctx, server, &body);
             }
             // The connection is closed. The next lookup opens a new one.
             Input::Reply { pending: server, outcome: Err(_) } => {

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use squall_node::{ActorId, Ctx, Duration, Input, Never, Node, Sender, code, mix};
 use squall_rpc::{Context, Encoding, Error, Server, service};
 use squall_stdio::Json;
-use squall_workload::plain;
+use squall_workload::handler_launcher;
 use squall_workload::servers::Servers;
 use squall_world::Plan;
 
@@ -19,12 +19,12 @@ pub(super) const SERVERS: Servers = Servers {
     count: 2,
     launch: |plan, index| {
         let users = Users { seed: plan.seed };
-        let server = if is_new(plan, index) {
+        let server = if has_new_schema(plan, index) {
             Server::new(NewSchema::dispatcher(users), 0)
         } else {
             Server::new(OldSchema::dispatcher(users), 0)
         };
-        plain(Socket { server, connections: BTreeMap::new(), last_number: 0 })
+        handler_launcher(Socket { server, connections: BTreeMap::new(), last_number: 0 })
     },
 };
 
@@ -38,12 +38,12 @@ const READ_BYTES_MAX: u64 = 160;
 const CALL_TIME_MAX: Duration = Duration::from_millis(40);
 
 /// Returns whether a server has the new schema. A single server has the old one.
-pub(super) fn is_new(plan: &Plan, index: u64) -> bool {
+pub(super) fn has_new_schema(plan: &Plan, index: u64) -> bool {
     SERVERS.names(plan).len() > 1 && (index ^ mix(plan.seed)) & 1 == 1
 }
 
 /// Returns a user's name and email address. Names have multi-byte characters.
-pub(super) fn user(seed: u64, id: u64) -> (String, String) {
+pub(super) fn generate_user(seed: u64, id: u64) -> (String, String) {
     const NAMES: [&str; 4] = ["Zoë", "José", "Søren", "美咲"];
     let [choice, a, b, c, ..] = mix(mix(seed) ^ id).to_le_bytes();
     let tag = frames::to_hex(&[a, b, c]);
@@ -68,7 +68,7 @@ struct Users {
 
 impl OldSchema for Users {
     async fn get_user(&self, _: Context, id: u64) -> Result<Value, Error> {
-        Ok(json!({ "name": user(self.seed, id).0 }))
+        Ok(json!({ "name": generate_user(self.seed, id).0 }))
     }
 }
 
@@ -79,7 +79,7 @@ impl NewSchema for Users {
         id: u64,
         with_email: Option<bool>,
     ) -> Result<Value, Error> {
-        let (name, email) = user(self.seed, id);
+        let (name, email) = generate_user(self.seed, id);
         // Clients must ignore the field that they do not know.
         let mut user = json!({ "name": name, "verified": true });
         if with_email == Some(true) {
@@ -119,7 +119,7 @@ impl Connection {
 }
 
 impl Socket {
-    fn request(
+    fn handle_request(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: Sender,
@@ -157,14 +157,14 @@ impl Socket {
     fn run_calls(&mut self, ctx: &mut Ctx<'_, Self>, node: ActorId) -> Result<(), String> {
         let Some(connection) = self.connections.get_mut(&node) else { return Ok(()) };
         let mut random = ctx.random();
-        while let Some(length) = frames::next_length(&connection.input) {
+        while let Some(length) = frames::peek_frame_length(&connection.input) {
             if length > FRAME_BYTES_MAX {
                 return Err(format!("a frame starts with the length {length}, which is too large"));
             } else if connection.output.len() > UNREAD_BYTES_MAX {
                 return Err("too many responses are unread".into());
             }
-            let Some(message) = frames::take(&mut connection.input) else { break };
-            let encoding = Encoding::of(&message);
+            let Some(message) = frames::take_frame(&mut connection.input) else { break };
+            let encoding = Encoding::detect(&message);
             let request = encoding.decode(&message);
             let request = request.map_err(|error| format!("a frame cannot be decoded: {error}"))?;
             // These handlers never wait.
@@ -173,7 +173,9 @@ impl Socket {
                 call.poll(&mut task::Context::from_waker(Waker::noop()))
             {
                 self.last_number += 1;
-                connection.running.insert(self.last_number, frames::frame(encoding, &response));
+                connection
+                    .running
+                    .insert(self.last_number, frames::encode_frame(encoding, &response));
                 ctx.arm(Duration(random.below(CALL_TIME_MAX.0)), (node, self.last_number));
             }
         }
@@ -190,7 +192,7 @@ impl Node for Socket {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Message { from, body } => {
-                if let Err(why) = self.request(ctx, from, &body) {
+                if let Err(why) = self.handle_request(ctx, from, &body) {
                     ctx.refuse(from, code::MALFORMED_REQUEST, why);
                 }
             }

@@ -4,7 +4,7 @@
 use serde::Deserialize;
 use squall_check::{Anomaly, Class, OpRef, Outcome};
 use squall_history::{Kind, Operation};
-use squall_workload::{Evidence, shown, typed};
+use squall_workload::{CheckerInput, from_history_value, truncate_for_display};
 
 use super::client::{ENTRIES, Entry, Mode};
 
@@ -56,14 +56,14 @@ struct Search {
     results: Vec<Entry>,
 }
 
-pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
+pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let operations = seen.history.operations();
     let succeeded = || operations.list.iter().filter(|op| op.outcome() == Kind::Ok);
-    Outcome::of(succeeded().find_map(mismatch), succeeded().count())
+    Outcome::from_anomaly(succeeded().find_map(find_mismatch), succeeded().count())
 }
 
 /// Returns every match, best first.
-fn brute_force(query: &str, mode: Mode) -> Vec<&'static Entry> {
+fn brute_force_search(query: &str, mode: Mode) -> Vec<&'static Entry> {
     let distance = |word: &str| match mode {
         Mode::Exact => (word == query).then_some(0),
         Mode::Prefix => word.starts_with(query).then_some(0),
@@ -76,24 +76,24 @@ fn brute_force(query: &str, mode: Mode) -> Vec<&'static Entry> {
     matches.into_iter().map(|(_, entry)| entry).collect()
 }
 
-fn mismatch(op: &Operation<'_>) -> Option<Anomaly> {
-    let Search { query, mode, limit, mut results } = typed(op.value())?;
+fn find_mismatch(op: &Operation<'_>) -> Option<Anomaly> {
+    let Search { query, mode, limit, mut results } = from_history_value(op.value())?;
     results.iter_mut().for_each(|(_, definitions)| definitions.sort());
-    let matches = brute_force(&query.trim().to_lowercase(), mode);
-    let (class, problem) = compare(&results, &matches, limit)?;
+    let matches = brute_force_search(&query.trim().to_lowercase(), mode);
+    let (class, problem) = compare_results(&results, &matches, limit)?;
     let mode = format!("{mode:?}").to_lowercase();
     let title = format!("the {mode} search for {query:?} {problem}");
-    Some(Anomaly::new(class, title, vec![OpRef::of(op)]))
+    Some(Anomaly::new(class, title, vec![OpRef::from_operation(op)]))
 }
 
-fn compare(
+fn compare_results(
     results: &[Entry],
     matches: &[&Entry],
     limit: usize,
 ) -> Option<(&'static Class, String)> {
     for (at, (word, _)) in results.iter().enumerate() {
         if matches.iter().all(|it| it.0 != *word) {
-            let text = format!("returned {:?}, which is not a match", shown(word));
+            let text = format!("returned {:?}, which is not a match", truncate_for_display(word));
             return Some((&UNEXPECTED_WORD, text));
         } else if results[..at].iter().any(|it| it.0 == *word) {
             return Some((&DUPLICATE_WORD, format!("returned {word:?} twice")));

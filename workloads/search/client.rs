@@ -1,4 +1,5 @@
-//! The clients of `search`, which look up words, their beginnings, and misspellings of them.
+//! The clients of `random_search_request`, which look up words, their beginnings, and misspellings
+//! of them.
 
 use std::sync::LazyLock;
 
@@ -18,7 +19,7 @@ pub(super) static SEARCH: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 1,
     timeout_ms: None,
-    machine: |_| Box::new(Readers),
+    machine: |_| Box::new(SearchClients),
     check: super::check::check,
     figures: &[],
     options: &[],
@@ -44,9 +45,9 @@ pub(super) enum Mode {
 }
 
 #[derive(Clone)]
-struct Readers;
+struct SearchClients;
 
-fn search(random: &mut Random) -> Option<Request> {
+fn random_search_request(random: &mut Random) -> Option<Request> {
     let word = &random.pick(&ENTRIES)?.0;
     let (mode, query) = match random.below(10) {
         0 => (Mode::Exact, misspell(word, random)),
@@ -57,7 +58,7 @@ fn search(random: &mut Random) -> Option<Request> {
     };
     let query = if random.below(8) == 0 { format!(" {} ", query.to_uppercase()) } else { query };
     let limit = *random.pick(&[1, 3, 5, 10, 20])?;
-    Some(Request::of_map("search", &json!({ "query": query, "mode": mode, "limit": limit })))
+    Some(Request::from_map("search", &json!({ "query": query, "mode": mode, "limit": limit })))
 }
 
 /// Deletes, inserts or replaces one letter, which may be the first.
@@ -67,14 +68,17 @@ fn misspell(word: &str, random: &mut Random) -> String {
     [&word[..at], added, &word[at + removed..]].concat()
 }
 
-impl Machine for Readers {
+impl Machine for SearchClients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
-        search(random).filter(|_| !at.is_down)
+        random_search_request(random).filter(|_| !at.is_down)
     }
 
     /// A prefix has matches in every shard, so this search also shows that all of them are ready.
     fn last(&mut self, _at: Turn) -> Option<Request> {
-        Some(Request::of_map("search", &json!({ "query": "b", "mode": Mode::Prefix, "limit": 20 })))
+        Some(Request::from_map(
+            "search",
+            &json!({ "query": "b", "mode": Mode::Prefix, "limit": 20 }),
+        ))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {

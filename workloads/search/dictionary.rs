@@ -42,14 +42,15 @@ impl Dictionary {
             let mut lemmas = BTreeMap::new();
             for _ in 0..count {
                 let earlier = random.pick(&used).cloned().filter(|_| random.below(4) == 0);
-                let lemma = earlier.unwrap_or_else(|| lemma(&mut random));
+                let lemma = earlier.unwrap_or_else(|| random_lemma(&mut random));
                 if words.len() < size {
-                    words.insert(word(&lemma));
+                    words.insert(lemma_to_word(&lemma));
                     used.push(lemma.clone());
-                    lemmas.insert(word(&lemma), lemma);
+                    lemmas.insert(lemma_to_word(&lemma), lemma);
                 }
             }
-            let gloss = format!("a {}; \"to {}\"", stem(&mut random), stem(&mut random));
+            let gloss =
+                format!("a {}; \"to {}\"", random_stem(&mut random), random_stem(&mut random));
             let file = synsets.len() % FILES.len();
             synsets.push(Synset { file, lemmas: lemmas.into_values().collect(), gloss });
         }
@@ -68,7 +69,7 @@ impl Dictionary {
         let mut entries: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for synset in &self.0 {
             for lemma in &synset.lemmas {
-                entries.entry(word(lemma)).or_default().push(synset.gloss.clone());
+                entries.entry(lemma_to_word(lemma)).or_default().push(synset.gloss.clone());
             }
         }
         entries.values_mut().for_each(|definitions| definitions.sort());
@@ -90,26 +91,28 @@ impl Dictionary {
     }
 }
 
-fn word(lemma: &str) -> String {
+fn lemma_to_word(lemma: &str) -> String {
     lemma.to_lowercase().replace('_', " ")
 }
 
-fn lemma(random: &mut Random) -> String {
-    let first = stem(random);
+fn random_lemma(random: &mut Random) -> String {
+    let first = random_stem(random);
     match random.below(20) {
-        0 => format!("{first}_{}", stem(random)),
-        1 => format!("{first}-{}", stem(random)),
+        0 => format!("{first}_{}", random_stem(random)),
+        1 => format!("{first}-{}", random_stem(random)),
         2 => first[..1].to_uppercase() + &first[1..],
         _ => first,
     }
 }
 
 /// Returns a pronounceable word of four to nine letters.
-pub(crate) fn stem(random: &mut Random) -> String {
+pub(crate) fn random_stem(random: &mut Random) -> String {
     let length = random.range(4..10);
-    (0..length).map(|at| letter(if at % 2 == 0 { CONSONANTS } else { VOWELS }, random)).collect()
+    (0..length)
+        .map(|at| random_letter(if at % 2 == 0 { CONSONANTS } else { VOWELS }, random))
+        .collect()
 }
 
-fn letter(letters: &[u8], random: &mut Random) -> char {
+fn random_letter(letters: &[u8], random: &mut Random) -> char {
     random.pick(letters).map_or('a', |letter| char::from(*letter))
 }

@@ -4,16 +4,16 @@
 //! coincides with the last write to some key. In the final phase, each key is read from several
 //! nodes.
 
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_check::sessions::Guarantee;
-use squall_check::store::Promise;
+use squall_check::store::StoreGuarantee;
 use squall_check::{Outcome, Verdict};
 use squall_node::{Duration, Random};
 use squall_world::Plan;
 
 use squall_workload::{Body, ConsistencyLevel};
 use squall_workload::{
-    Evidence, Function, Machine, Probes, Request, Turn, Workload, add_note, field,
+    CheckerInput, Function, Machine, Probes, Request, Turn, Workload, add_note, field,
 };
 
 use super::siblings::{self, Siblings};
@@ -32,9 +32,9 @@ pub(crate) static STORE: Workload = Workload {
     keeps_client: false,
     concurrency_per_node: 2,
     timeout_ms: Some(|latency_ms| (10 * latency_ms).max(1_500)),
-    machine: |plan| match level(plan).eq_ignore_ascii_case(SIBLINGS) {
-        true => Box::new(Siblings::new(Box::new(Keys::new(plan)))),
-        false => Box::new(Keys::new(plan)),
+    machine: |plan| match consistency_level(plan).eq_ignore_ascii_case(SIBLINGS) {
+        true => Box::new(Siblings::new(Box::new(StoreClients::new(plan)))),
+        false => Box::new(StoreClients::new(plan)),
     },
     check,
     figures: &[],
@@ -59,46 +59,46 @@ const SIBLINGS: &str = "siblings";
 pub(super) const WITHOUT_DELETES: Option<&[&str]> = Some(&["read", "write"]);
 
 pub(super) const LEVELS: &[ConsistencyLevel] = &[
-    ConsistencyLevel { name: Promise::Linearizable.name(), functions: None },
-    ConsistencyLevel { name: Promise::Fresh.name(), functions: None },
-    ConsistencyLevel { name: Promise::Durable.name(), functions: None },
+    ConsistencyLevel { name: StoreGuarantee::Linearizable.name(), functions: None },
+    ConsistencyLevel { name: StoreGuarantee::Fresh.name(), functions: None },
+    ConsistencyLevel { name: StoreGuarantee::Durable.name(), functions: None },
     ConsistencyLevel { name: Guarantee::Sequential.name(), functions: WITHOUT_DELETES },
     ConsistencyLevel { name: Guarantee::Causal.name(), functions: WITHOUT_DELETES },
     ConsistencyLevel { name: Guarantee::ReadYourWrites.name(), functions: WITHOUT_DELETES },
     ConsistencyLevel { name: Guarantee::MonotonicReads.name(), functions: WITHOUT_DELETES },
     ConsistencyLevel { name: SIBLINGS, functions: WITHOUT_DELETES },
-    ConsistencyLevel { name: Promise::Eventual.name(), functions: None },
+    ConsistencyLevel { name: StoreGuarantee::Eventual.name(), functions: None },
 ];
 
-fn level(plan: &Plan) -> &str {
+fn consistency_level(plan: &Plan) -> &str {
     plan.text_knob("consistency_models").unwrap_or_default().trim()
 }
 
-fn check(seen: &Evidence<'_>) -> Outcome {
-    let level = level(seen.plan);
-    let reading = Reading { is_keyed: Some(true), ..Reading::usual() };
+fn check(seen: &CheckerInput<'_>) -> Outcome {
+    let level = consistency_level(seen.plan);
+    let reading = CheckSettings { is_keyed: Some(true), ..CheckSettings::standard() };
     let (mut outcome, name, text) = if level.eq_ignore_ascii_case(SIBLINGS) {
         let text =
             "concurrent writes are all kept, until a client that has read them replaces them";
         (siblings::check(seen.history), SIBLINGS, text)
-    } else if let Some(guarantee) = Guarantee::named(level) {
+    } else if let Some(guarantee) = Guarantee::from_name(level) {
         // Nodes that never replicate would satisfy most of these, so the replicas must converge
         // too.
-        let own = seen.judged_as(guarantee.name(), &reading);
+        let own = seen.run_checker(guarantee.name(), &reading);
         let eventual = (own.verdict != Verdict::Broken)
-            .then(|| seen.judged_as(Promise::Eventual.checker(), &reading))
+            .then(|| seen.run_checker(StoreGuarantee::Eventual.checker(), &reading))
             .filter(|eventual| eventual.verdict > own.verdict);
         (eventual.unwrap_or(own), guarantee.name(), guarantee.text())
     } else {
-        let promise = Promise::named(level).unwrap_or(Promise::Linearizable);
-        (seen.judged_as(promise.checker(), &reading), promise.name(), promise.text())
+        let promise = StoreGuarantee::from_name(level).unwrap_or(StoreGuarantee::Linearizable);
+        (seen.run_checker(promise.checker(), &reading), promise.name(), promise.text())
     };
     add_note(&mut outcome, format!("checked as {name}: {text}"));
     outcome
 }
 
 #[derive(Clone)]
-struct Keys {
+struct StoreClients {
     /// One more than the largest key so far.
     keys: u64,
     /// Each worker's progress in the final phase: all smaller keys have been read or left to other
@@ -111,11 +111,11 @@ struct Keys {
     has_servers: bool,
 }
 
-fn of_key(f: &'static str, key: u64) -> Request {
+fn key_request(f: &'static str, key: u64) -> Request {
     Request { f, value: format!("[{key},null]"), fields: format!("\"key\":{key}") }
 }
 
-impl Keys {
+impl StoreClients {
     fn new(plan: &Plan) -> Self {
         let workers = plan.knobs.get("concurrency").and_then(serde_json::Value::as_u64);
         let workers = workers.and_then(|count| usize::try_from(count).ok());
@@ -125,8 +125,8 @@ impl Keys {
             keys: 0,
             read_upto,
             has_private_keys,
-            has_delete: plan.passes_on("functions", "delete"),
-            has_sessions: Guarantee::named(level(plan)).is_some(),
+            has_delete: plan.is_forwarded("functions", "delete"),
+            has_sessions: Guarantee::from_name(consistency_level(plan)).is_some(),
             has_servers: plan.has_servers(),
         }
     }
@@ -136,11 +136,11 @@ impl Keys {
         let upto = self.read_upto.get_mut(worker)?;
         let key = (*upto..self.keys).find(|key| (key + worker as u64) % workers < FINAL_READERS)?;
         *upto = key + 1;
-        Some(of_key("read", key))
+        Some(key_request("read", key))
     }
 }
 
-impl Machine for Keys {
+impl Machine for StoreClients {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         let key = if self.has_private_keys {
             let workers = self.read_upto.len() as u64;
@@ -153,18 +153,18 @@ impl Machine for Keys {
         self.keys = self.keys.max(key + 1);
         let value = at.slot + 1;
         let request = match random.below(if self.has_sessions { 16 } else { 8 }) {
-            0 if self.has_delete => of_key("delete", key),
+            0 if self.has_delete => key_request("delete", key),
             0..4 => {
                 let fields = format!("\"key\":{key},\"value\":{value}");
                 Request { f: "write", value: format!("[{key},{value}]"), fields }
             }
-            _ => of_key("read", key),
+            _ => key_request("read", key),
         };
         (!at.is_down).then_some(request)
     }
 
     fn last(&mut self, at: Turn) -> Option<Request> {
-        self.final_read(at.worker).or_else(|| Some(of_key("read", 0)))
+        self.final_read(at.worker).or_else(|| Some(key_request("read", 0)))
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
@@ -173,11 +173,11 @@ impl Machine for Keys {
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         if request.f != "read" {
-            return reply.only(&[]).map(|()| request.value.clone());
+            return reply.deny_unknown_keys(&[]).map(|()| request.value.clone());
         }
         // JavaScript omits undefined fields.
         let value = field(reply, "value").map_or("null", |value| value.get());
-        reply.only(&["value"])?;
+        reply.deny_unknown_keys(&["value"])?;
         let key = request.value.split([',', '[']).nth(1).unwrap_or("null");
         Ok(format!("[{key},{value}]"))
     }

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use squall_node::{Form, Sender, Wire, WireError};
-use squall_raft_kv::message::Word;
+use squall_raft_kv::message::Command;
 use squall_workload::Dialect;
 use squall_workload::kv::Message;
 
@@ -19,43 +19,43 @@ pub(super) enum Request {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct Json {
+pub(super) struct JsonDialect {
     /// Whether the node has been sent a delete. Its native response is the same as that of a
     /// compare-and-set, and no workload sends both.
     has_deletes: bool,
 }
 
-impl Dialect for Json {
+impl Dialect for JsonDialect {
     type Json = Request;
-    type Native = Word;
+    type Native = Command;
 
-    fn request(&mut self, _: Sender, request: &Request) -> Option<Word> {
+    fn request(&mut self, _: Sender, request: &Request) -> Option<Command> {
         let bytes = |text: &String| text.as_bytes().to_vec();
         self.has_deletes |= matches!(request, Request::Delete { .. });
         Some(match request {
-            Request::Register(Message::Read { key }) => Word::Get(bytes(key)),
+            Request::Register(Message::Read { key }) => Command::Get(bytes(key)),
             Request::Register(Message::Write { key, value }) => {
-                Word::Set { key: bytes(key), value: bytes(value), only_if: None }
+                Command::Set { key: bytes(key), value: bytes(value), only_if: None }
             }
-            Request::Register(Message::Cas { key, from, to, create }) => Word::Swap {
+            Request::Register(Message::Cas { key, from, to, create }) => Command::Swap {
                 key: bytes(key),
                 expected: bytes(from),
                 new: bytes(to),
                 create: *create,
             },
-            Request::Delete { key } => Word::Del(vec![bytes(key)]),
+            Request::Delete { key } => Command::Del(vec![bytes(key)]),
             Request::Register(_) | Request::DeleteOk => return None,
         })
     }
 
-    fn response(&mut self, _: Sender, response: Word) -> Request {
+    fn response(&mut self, _: Sender, response: Command) -> Request {
         Request::Register(match response {
-            Word::Value(value) => {
+            Command::Value(value) => {
                 let text = value.map(|value| String::from_utf8_lossy(&value).into_owned());
                 Message::ReadOk { value: text.unwrap_or_else(|| "null".to_owned()) }
             }
-            Word::Changed(_) if self.has_deletes => return Request::DeleteOk,
-            Word::Changed(_) => Message::CasOk,
+            Command::Changed(_) if self.has_deletes => return Request::DeleteOk,
+            Command::Changed(_) => Message::CasOk,
             _ => Message::WriteOk,
         })
     }

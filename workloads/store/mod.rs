@@ -8,24 +8,25 @@ mod rules;
 mod siblings;
 mod single;
 
-use squall_workload::manual::Manual;
+use squall_workload::manual::ManualFunctions;
 use squall_workload::wording::key_name;
 use squall_workload::{
-    Consistency, Descriptor, Embedded, Starter, built_in, no_args, plain, starters,
+    BuiltInNode, Consistency, Descriptor, Starter, built_in, handler_launcher, reject_args,
+    starters,
 };
 
 use squall_replica::groups::Level;
 
 use self::client::WITHOUT_DELETES;
-use self::multi_leader::{MultiLeader, Reads};
+use self::multi_leader::{MultiLeader, ReadSource};
 use crate::lin_kv::paxos::MultiPaxos;
-use crate::lin_kv::{RAFT_PROMISES, request};
+use crate::lin_kv::{RAFT_PROMISES, build_request};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(
+    manual: ManualFunctions::new(
         &[("read", &["key"]), ("write", &["key", "value"]), ("delete", &["key"])],
-        request,
+        build_request,
     ),
     starter: Some(Starter {
         does: "Stores a value for each key until the key is deleted.",
@@ -34,7 +35,7 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     }),
     checker: Some("store"),
     former_promises: &["every key is as consistent as promised"],
-    wording,
+    wording: describe_operation,
     deduplicating: &["leader", "stale", "async"],
     consistency: Consistency::Keys,
     levels: client::LEVELS,
@@ -44,8 +45,8 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
-const NODES: &[Embedded] = &[
-    Embedded {
+const NODES: &[BuiltInNode] = &[
+    BuiltInNode {
         promises: RAFT_PROMISES,
         rules: rules::OF_LEADER,
         ..built_in!(
@@ -55,7 +56,7 @@ const NODES: &[Embedded] = &[
             |args| node::launch(args, Level::Leader)
         )
     },
-    Embedded {
+    BuiltInNode {
         promises: RAFT_PROMISES,
         model: Some("durable"),
         ..built_in!(
@@ -65,7 +66,7 @@ const NODES: &[Embedded] = &[
             |args| node::launch(args, Level::Stale)
         )
     },
-    Embedded {
+    BuiltInNode {
         promises: RAFT_PROMISES,
         model: Some("eventual"),
         ..built_in!(
@@ -75,7 +76,7 @@ const NODES: &[Embedded] = &[
             |args| node::launch(args, Level::Async)
         )
     },
-    Embedded {
+    BuiltInNode {
         promises: RAFT_PROMISES,
         rules: rules::OF_R2W2,
         ..built_in!(
@@ -85,7 +86,7 @@ const NODES: &[Embedded] = &[
             |args| node::launch(args, node::R2W2)
         )
     },
-    Embedded {
+    BuiltInNode {
         promises: RAFT_PROMISES,
         model: Some("durable"),
         rules: rules::OF_R1W1,
@@ -96,16 +97,16 @@ const NODES: &[Embedded] = &[
             |args| node::launch(args, node::R1W1)
         )
     },
-    Embedded {
+    BuiltInNode {
         rules: single::RULES,
         ..built_in!(
             "store",
             "single",
             "the first node stores all keys, with a write-ahead log",
-            |args| single::Single::new(args).map(plain)
+            |args| single::SingleNodeStore::new(args).map(handler_launcher)
         )
     },
-    Embedded {
+    BuiltInNode {
         functions: WITHOUT_DELETES,
         model: Some("siblings"),
         rules: multi_leader::OF_MULTI_LEADER,
@@ -113,10 +114,11 @@ const NODES: &[Embedded] = &[
             "store",
             "multi-leader",
             "every node accepts writes, and version vectors keep concurrent ones as siblings",
-            |args| MultiLeader::new(args, multi_leader::OF_MULTI_LEADER, Reads::Local).map(plain)
+            |args| MultiLeader::new(args, multi_leader::OF_MULTI_LEADER, ReadSource::Local)
+                .map(handler_launcher)
         )
     },
-    Embedded {
+    BuiltInNode {
         functions: WITHOUT_DELETES,
         model: Some("sequential"),
         promises: &["promise", "accepted"],
@@ -124,10 +126,10 @@ const NODES: &[Embedded] = &[
             "store",
             "sequential",
             "Multi-Paxos orders the writes, and each node serves reads from its own replica",
-            |args| no_args(args).map(|()| plain(MultiPaxos::with_local_reads()))
+            |args| reject_args(args).map(|()| handler_launcher(MultiPaxos::with_local_reads()))
         )
     },
-    Embedded {
+    BuiltInNode {
         functions: WITHOUT_DELETES,
         model: Some("causal"),
         rules: multi_leader::OF_CAUSAL,
@@ -135,10 +137,11 @@ const NODES: &[Embedded] = &[
             "store",
             "causal",
             "every node accepts writes, and applies each one after its causes",
-            |args| MultiLeader::new(args, multi_leader::OF_CAUSAL, Reads::Local).map(plain)
+            |args| MultiLeader::new(args, multi_leader::OF_CAUSAL, ReadSource::Local)
+                .map(handler_launcher)
         )
     },
-    Embedded {
+    BuiltInNode {
         functions: WITHOUT_DELETES,
         model: Some("read-your-writes"),
         rules: multi_leader::OF_READ_YOUR_WRITES,
@@ -146,11 +149,15 @@ const NODES: &[Embedded] = &[
             "store",
             "read-your-writes",
             "reads from a random replica, but never misses the client's own writes",
-            |args| MultiLeader::new(args, multi_leader::OF_READ_YOUR_WRITES, Reads::YourWrites)
-                .map(plain)
+            |args| MultiLeader::new(
+                args,
+                multi_leader::OF_READ_YOUR_WRITES,
+                ReadSource::YourWrites
+            )
+            .map(handler_launcher)
         )
     },
-    Embedded {
+    BuiltInNode {
         functions: WITHOUT_DELETES,
         model: Some("monotonic-reads"),
         rules: multi_leader::OF_MONOTONIC_READS,
@@ -158,13 +165,13 @@ const NODES: &[Embedded] = &[
             "store",
             "monotonic-reads",
             "reads from a random replica, but never returns an older value than before",
-            |args| MultiLeader::new(args, multi_leader::OF_MONOTONIC_READS, Reads::Monotonic)
-                .map(plain)
+            |args| MultiLeader::new(args, multi_leader::OF_MONOTONIC_READS, ReadSource::Monotonic)
+                .map(handler_launcher)
         )
     },
 ];
 
-fn wording(f: &str, value: &squall_history::Value) -> Option<String> {
+fn describe_operation(f: &str, value: &squall_history::Value) -> Option<String> {
     let (key, _) = value.as_pair().filter(|_| f == "delete")?;
     Some(format!("deleted {}", key_name(key)))
 }

@@ -3,11 +3,11 @@
 
 use squall_node::Launcher;
 use squall_replica::groups::{Layout, Level, Levels};
-use squall_workload::replicated::options;
-use squall_workload::rules::without;
+use squall_workload::replicated::parse_options;
+use squall_workload::rules::parse_disabled_rule;
 use squall_workload::{Rule, gateway};
 
-use super::dialect::Json;
+use super::dialect::JsonDialect;
 use super::rules::{self, OF_LEADER, OF_R1W1, OF_R2W2, UNORDERED};
 
 /// Uses few enough groups that a run's keys cover all of them.
@@ -27,22 +27,24 @@ pub(crate) fn launch(args: &[String], level: Level) -> Result<Launcher, String> 
         _ => &[],
     };
     let (first, rest) = args.split_at(args.len().min(2));
-    let rule = without(first, rules)?;
-    let options = options(if rule.is_some() { rest } else { args })?;
-    let (level, mistake) = rule.map_or((level, None), |rule| rules::changed(rule, level));
+    let rule = parse_disabled_rule(first, rules)?;
+    let options = parse_options(if rule.is_some() { rest } else { args })?;
+    let (level, mistake) =
+        rule.map_or((level, None), |rule| rules::level_without_rule(rule, level));
     let levels = match level {
         Level::Leader => Levels::new(),
         level => Levels::new().with(b"", level),
     };
     let node = squall_store::launcher(Box::new(move || {
         let node = squall_store::Node::new(options.clone(), LAYOUT, String::new());
-        let node = node.with_levels(levels.clone()).making(mistake);
+        let node = node.with_levels(levels.clone()).with_injected_bug(mistake);
         if rule == Some(UNORDERED) { node.without_lanes() } else { node }
     }));
-    Ok(gateway::<Json>(node))
+    Ok(gateway::<JsonDialect>(node))
 }
 
 /// Launches the production node of `raft-kv`, which keeps all keys in one group.
 pub(crate) fn launch_raft_kv(args: &[String]) -> Result<Launcher, String> {
-    options(args).map(|options| gateway::<Json>(squall_raft_kv::node::launcher(options)))
+    parse_options(args)
+        .map(|options| gateway::<JsonDialect>(squall_raft_kv::node::launcher(options)))
 }

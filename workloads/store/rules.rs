@@ -1,6 +1,6 @@
 //! The store's rules that can be disabled, by consistency level.
 
-use squall_replica::groups::{Level, Mistake};
+use squall_replica::groups::{InjectedBug, Level};
 
 use squall_workload::Rule;
 
@@ -19,7 +19,7 @@ macro_rules! rules {
      $($name:literal $mistake:ident $anomaly:literal $flags:expr, without $without:literal;)*) => {
         pub(super) const $rules: &[Rule] =
             &[$(Rule { name: $name, without: $without, anomaly: $anomaly, flags: $flags },)*];
-        const $mistakes: &[(&str, Mistake)] = &[$(($name, Mistake::$mistake),)*];
+        const $mistakes: &[(&str, InjectedBug)] = &[$(($name, InjectedBug::$mistake),)*];
     };
 }
 
@@ -79,7 +79,7 @@ rules! {
 }
 
 /// Returns the level to serve and the mistake to introduce when `rule` is disabled at `level`.
-pub(super) fn changed(rule: &str, level: Level) -> (Level, Option<Mistake>) {
+pub(super) fn level_without_rule(rule: &str, level: Level) -> (Level, Option<InjectedBug>) {
     let mut mistakes = MISTAKES_OF_R2W2.iter().chain(MISTAKES_OF_R1W1);
     match rule {
         "wait-for-copies" => (Level::Async, None),

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_check::{Anomaly, Class, OpRef, Outcome};
 use squall_history::{History, Kind, Operation, Value};
 use squall_node::{Duration, Random};
-use squall_workload::{Body, Machine, Request, Turn, field, shown};
+use squall_workload::{Body, Machine, Request, Turn, field, truncate_for_display};
 
 /// Wraps the usual clients of `store`, whose choice of keys and final reads it keeps.
 pub(super) struct Siblings {
@@ -22,7 +22,7 @@ pub(super) struct Siblings {
     last_read: BTreeMap<(i64, String), (String, String)>,
 }
 
-fn key_of(request: &Request) -> &str {
+fn request_key(request: &Request) -> &str {
     request.value.split([',', '[']).nth(1).unwrap_or("null")
 }
 
@@ -33,7 +33,7 @@ impl Siblings {
 
     /// Turns a write into a read if its client has not read the key since it last wrote it.
     fn adapt(&mut self, at: Turn, request: &Request) -> Request {
-        let key = key_of(request);
+        let key = request_key(request);
         let read = self.last_read.remove(&(at.process, key.to_owned()));
         let Some((values, context)) = read.filter(|_| request.f == "write") else {
             let fields = format!("\"key\":{key},\"siblings\":true");
@@ -52,7 +52,7 @@ impl Machine for Siblings {
     fn next(&mut self, at: Turn, random: &mut Random) -> Option<Request> {
         // Keys stay in use four times as long, since every write needs a read before it.
         let mut request = self.inner.next(Turn { slot: at.slot / 4, ..at }, random)?;
-        let key = key_of(&request).to_owned();
+        let key = request_key(&request).to_owned();
         request.f = if random.below(4) == 0 { "read" } else { "write" };
         request.fields = format!("\"key\":{key},\"value\":{}", at.slot + 1);
         Some(self.adapt(at, &request))
@@ -72,17 +72,17 @@ impl Machine for Siblings {
             _ => return self.inner.reply(request, reply),
         };
         field(reply, "context")?;
-        reply.only(&["values", "context"])?;
+        reply.deny_unknown_keys(&["values", "context"])?;
         if !values.starts_with('[') {
-            return Err(format!("\"values\" must be a list, got {}", shown(values)));
+            return Err(format!("\"values\" must be a list, got {}", truncate_for_display(values)));
         }
-        Ok(format!("[{},{values}]", key_of(request)))
+        Ok(format!("[{},{values}]", request_key(request)))
     }
 
     fn more(&mut self, process: i64, request: &Request, reply: &Body<'_>) -> Option<Request> {
         let text = |name| reply.field(name).map(|raw| raw.get().to_owned());
         let read = text("values").zip(text("context"))?;
-        self.last_read.insert((process, key_of(request).to_owned()), read);
+        self.last_read.insert((process, request_key(request).to_owned()), read);
         None
     }
 
@@ -128,7 +128,7 @@ static UNWRITTEN_SIBLING: Class = Class::new(
 type Op<'h> = &'h Operation<'h>;
 
 #[derive(Default)]
-struct Key<'h> {
+struct KeyHistory<'h> {
     /// The writes that may have taken effect, by value.
     writes: BTreeMap<&'h Value, Op<'h>>,
     /// For each replaced value, a write that replaces it: an acknowledged one if there is any.
@@ -140,7 +140,7 @@ struct Key<'h> {
 /// an unknown outcome may or may not have taken effect.
 pub(super) fn check(history: &History) -> Outcome {
     let operations = history.operations();
-    let mut keys: BTreeMap<&Value, Key<'_>> = BTreeMap::new();
+    let mut keys: BTreeMap<&Value, KeyHistory<'_>> = BTreeMap::new();
     for op in operations.list.iter().filter(|op| op.outcome() != Kind::Fail) {
         let Some((key, value)) = op.value().as_pair() else { continue };
         let (key, is_ok) = (keys.entry(key).or_default(), op.outcome() == Kind::Ok);
@@ -157,22 +157,22 @@ pub(super) fn check(history: &History) -> Outcome {
         }
     }
     let anomaly = keys.iter().find_map(|(name, key)| {
-        key.reads.iter().find_map(|&(read, values)| key.judge(name, read, values))
+        key.reads.iter().find_map(|&(read, values)| key.check_read(name, read, values))
     });
     let finals = keys.values().flat_map(|key| &key.reads).filter(|(read, _)| read.is_final());
     let conflicts = finals.clone().filter(|(_, values)| values.len() > 1).count();
     let is_written =
         keys.values().any(|key| key.writes.values().any(|it| it.outcome() == Kind::Ok));
-    Outcome::of(anomaly, if is_written { finals.count() } else { 0 })
+    Outcome::from_anomaly(anomaly, if is_written { finals.count() } else { 0 })
         .with_metric("conflict-count", conflicts as u64)
 }
 
-impl Key<'_> {
-    fn judge(&self, name: &Value, read: Op<'_>, values: &[Value]) -> Option<Anomaly> {
+impl KeyHistory<'_> {
+    fn check_read(&self, name: &Value, read: Op<'_>, values: &[Value]) -> Option<Anomaly> {
         let found = |class, what: String, ops: &[Op<'_>]| {
             let node = read.invocation.node.as_deref().unwrap_or("a node");
             let title = format!("key {} on {node} {what}", name.to_edn());
-            let ops = ops.iter().copied().chain([read]).map(OpRef::of).collect();
+            let ops = ops.iter().copied().chain([read]).map(OpRef::from_operation).collect();
             Some(Anomaly::new(class, title, ops))
         };
         let mut has = BTreeSet::new();

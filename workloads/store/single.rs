@@ -40,7 +40,7 @@ pub(crate) const RULES: &[Rule] = &[DISK, LOG_FIRST, LOG_DELETES];
 
 /// The single-node store.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Single {
+pub(crate) struct SingleNodeStore {
     rules: Rules,
     /// The values, indexed by the JSON text of their keys.
     values: BTreeMap<String, Value>,
@@ -50,11 +50,11 @@ pub(crate) struct Single {
 
 /// The timer for writing delayed records to the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Flush;
+pub(crate) struct FlushTimer;
 
-impl Single {
+impl SingleNodeStore {
     pub(crate) fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
     fn apply(&mut self, key: String, value: Value) {
@@ -76,11 +76,11 @@ impl Single {
             _ => return ctx.refuse(from, code::NOT_SUPPORTED, "unknown type"),
         };
         let record = json!([key, value]).to_string();
-        let is_logged =
-            self.rules.keep(&DISK) && (kind == "write" || self.rules.keep(&LOG_DELETES));
-        if !self.rules.keep(&LOG_FIRST) {
+        let is_logged = self.rules.is_enabled(&DISK)
+            && (kind == "write" || self.rules.is_enabled(&LOG_DELETES));
+        if !self.rules.is_enabled(&LOG_FIRST) {
             if self.unwritten.is_empty() {
-                ctx.arm(LATER, Flush);
+                ctx.arm(LATER, FlushTimer);
             }
             self.unwritten.push(record);
         } else if is_logged && ctx.disk().append(LOG, 0, 0, record.as_bytes()).is_err() {
@@ -91,9 +91,9 @@ impl Single {
     }
 }
 
-impl Node for Single {
+impl Node for SingleNodeStore {
     type Message = Json;
-    type Timer = Flush;
+    type Timer = FlushTimer;
     type Pending = Sender;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
@@ -121,7 +121,7 @@ impl Node for Single {
             Input::Reply { pending, .. } => {
                 ctx.refuse(pending, code::TIMEOUT, "the first node has not answered");
             }
-            Input::Timer(Flush) => {
+            Input::Timer(FlushTimer) => {
                 for record in std::mem::take(&mut self.unwritten) {
                     ctx.disk().append(LOG, 0, 0, record.as_bytes()).ok();
                 }

@@ -13,10 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use squall_check::{Anomaly, Class, OpRef, Outcome, in_force};
 use squall_history::{Kind, Operation};
-use squall_workload::{Evidence, typed};
+use squall_workload::{CheckerInput, from_history_value};
 
 use super::client::AMOUNT_MAX;
-use super::{WINDOW_MS, closable};
+use super::{WINDOW_MS, closable_windows};
 
 /// The time in which a window must close, in addition to this many mean latencies.
 const GRACE_NS: u64 = 5_000_000_000;
@@ -88,40 +88,40 @@ struct Checker<'h> {
     /// The events that may have been counted, by window.
     windows: BTreeMap<u64, Vec<(Op<'h>, Event)>>,
     /// The number of windows that the events sent so far allow to close.
-    sent: Progress,
+    sent: RunningMax,
     /// The number of windows that the events accepted so far require to close.
-    accepted: Progress,
+    accepted: RunningMax,
     /// The first total that was read for each window.
     totals: BTreeMap<u64, (Op<'h>, u64)>,
 }
 
 /// A running maximum over time.
-struct Progress(Vec<(u64, u64)>);
+struct RunningMax(Vec<(u64, u64)>);
 
-impl Progress {
+impl RunningMax {
     fn new(mut points: Vec<(u64, u64)>) -> Self {
         points.sort_unstable();
         (1..points.len()).for_each(|at| points[at].1 = points[at].1.max(points[at - 1].1));
         Self(points)
     }
 
-    fn at(&self, time_ns: u64) -> u64 {
+    fn value_at(&self, time_ns: u64) -> u64 {
         self.0[..self.0.partition_point(|(time, _)| *time <= time_ns)].last().map_or(0, |it| it.1)
     }
 }
 
-pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
+pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
     let operations = seen.history.operations();
     let value = |op: Op<'_>| {
-        typed(if op.outcome() == Kind::Ok { op.value() } else { &op.invocation.value })
+        from_history_value(if op.outcome() == Kind::Ok { op.value() } else { &op.invocation.value })
     };
     let (mut windows, mut late) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
     let (mut sent, mut accepted) = (Vec::new(), Vec::new());
     for op in operations.list.iter().filter(|op| op.outcome() != Kind::Fail) {
         let Some::<Event>(event) = value(op) else { continue };
-        sent.push((op.invocation.time, closable(event.time)));
+        sent.push((op.invocation.time, closable_windows(event.time)));
         if event.status == Some(Status::Accepted) {
-            accepted.push((op.last_event().time, closable(event.time)));
+            accepted.push((op.last_event().time, closable_windows(event.time)));
         }
         let list = if event.is_late() {
             &mut late
@@ -130,26 +130,28 @@ pub(super) fn check(seen: &Evidence<'_>) -> Outcome {
         };
         list.push((op, event));
     }
-    let (sent, accepted) = (Progress::new(sent), Progress::new(accepted));
+    let (sent, accepted) = (RunningMax::new(sent), RunningMax::new(accepted));
     let mut checker = Checker { windows, sent, accepted, totals: BTreeMap::new() };
     let succeeded = || operations.list.iter().filter(|op| op.outcome() == Kind::Ok);
     let reads: Vec<(Op<'_>, Reading)> =
-        succeeded().filter_map(|op| Some((op, typed(op.value())?))).collect();
-    let anomaly = (reads.iter().find_map(|(op, reading)| checker.wrong_total(op, reading)))
-        .or_else(|| late.iter().find_map(|(op, event)| checker.wrongly_late(op, event)))
-        .or_else(|| reads.iter().find_map(|(op, reading)| checker.open_window(seen, op, reading)));
-    Outcome::of(anomaly, reads.len()).with_metric("late-events", late.len() as u64)
+        succeeded().filter_map(|op| Some((op, from_history_value(op.value())?))).collect();
+    let anomaly = (reads.iter().find_map(|(op, reading)| checker.check_totals(op, reading)))
+        .or_else(|| late.iter().find_map(|(op, event)| checker.check_late_event(op, event)))
+        .or_else(|| {
+            reads.iter().find_map(|(op, reading)| checker.check_windows_closed(seen, op, reading))
+        });
+    Outcome::from_anomaly(anomaly, reads.len()).with_metric("late-events", late.len() as u64)
 }
 
 fn anomaly(class: &'static Class, title: String, ops: &[Op<'_>]) -> Option<Anomaly> {
-    Some(Anomaly::new(class, title, ops.iter().map(|op| OpRef::of(op)).collect()))
+    Some(Anomaly::new(class, title, ops.iter().map(|op| OpRef::from_operation(op)).collect()))
 }
 
 impl<'h> Checker<'h> {
-    fn wrong_total(&mut self, op: Op<'h>, reading: &Reading) -> Option<Anomaly> {
+    fn check_totals(&mut self, op: Op<'h>, reading: &Reading) -> Option<Anomaly> {
         (reading.from..=u64::MAX).zip(&reading.totals).find_map(|(window, &total)| {
             let earlier = self.totals.get(&window).copied();
-            if window >= self.sent.at(op.last_event().time) {
+            if window >= self.sent.value_at(op.last_event().time) {
                 let title =
                     format!("window {window} was closed before the watermark had passed it");
                 return anomaly(&EARLY_CLOSE, title, &[op]);
@@ -157,7 +159,7 @@ impl<'h> Checker<'h> {
                 return None;
             }
             self.totals.entry(window).or_insert((op, total));
-            self.miscount(op, window, total).or_else(|| {
+            self.check_window_total(op, window, total).or_else(|| {
                 let (other, earlier) = earlier?;
                 let title = format!("window {window} had the total {earlier}, and then {total}");
                 anomaly(&CHANGED_TOTAL, title, &[other, op])
@@ -165,7 +167,7 @@ impl<'h> Checker<'h> {
         })
     }
 
-    fn miscount(&self, op: Op<'h>, window: u64, total: u64) -> Option<Anomaly> {
+    fn check_window_total(&self, op: Op<'h>, window: u64, total: u64) -> Option<Anomaly> {
         let events = || self.windows.get(&window).into_iter().flatten();
         let certain = || events().filter(|(_, event)| event.status.is_some());
         let sum = certain().fold(0, |sum, (_, event)| event.amount.saturating_add(sum));
@@ -188,19 +190,26 @@ impl<'h> Checker<'h> {
         anomaly(if total < sum { &UNDERCOUNT } else { &OVERCOUNT }, title, &ops)
     }
 
-    fn wrongly_late(&self, op: Op<'h>, event: &Event) -> Option<Anomaly> {
+    fn check_late_event(&self, op: Op<'h>, event: &Event) -> Option<Anomaly> {
         let window = event.time / WINDOW_MS;
         let title =
             format!("an event for time {} was late, although window {window} was open", event.time);
-        anomaly(&EARLY_CLOSE, title, &[op]).filter(|_| window >= self.sent.at(op.last_event().time))
+        anomaly(&EARLY_CLOSE, title, &[op])
+            .filter(|_| window >= self.sent.value_at(op.last_event().time))
     }
 
-    fn open_window(&self, seen: &Evidence<'_>, op: Op<'h>, reading: &Reading) -> Option<Anomaly> {
+    fn check_windows_closed(
+        &self,
+        seen: &CheckerInput<'_>,
+        op: Op<'h>,
+        reading: &Reading,
+    ) -> Option<Anomaly> {
         let grace_ns =
             GRACE_NS + seen.plan.network.latency_us.saturating_mul(GRACE_LATENCIES * 1_000);
         let due_ns = op.invocation.time.checked_sub(grace_ns)?;
         let window = reading.from.saturating_add(reading.totals.len() as u64);
-        if window >= self.accepted.at(due_ns) || in_force(seen.faults, due_ns, op.last_event().time)
+        if window >= self.accepted.value_at(due_ns)
+            || in_force(seen.faults, due_ns, op.last_event().time)
         {
             return None;
         }

@@ -40,8 +40,8 @@ const LOOKBACK: u64 = 10;
 #[derive(Clone)]
 struct Producers;
 
-pub(super) fn windows(from: u64) -> Request {
-    Request::of_map("windows", &json!({ "from": from }))
+pub(super) fn windows_request(from: u64) -> Request {
+    Request::from_map("windows", &json!({ "from": from }))
 }
 
 impl Machine for Producers {
@@ -50,7 +50,9 @@ impl Machine for Producers {
         let delay_max_ms = match random.below(20) {
             _ if at.is_down => return None,
             0..4 => {
-                return Some(windows((now_ms / WINDOW_MS).saturating_sub(random.below(LOOKBACK))));
+                return Some(windows_request(
+                    (now_ms / WINDOW_MS).saturating_sub(random.below(LOOKBACK)),
+                ));
             }
             4 | 5 => 4 * LATENESS_MS,
             6..10 => LATENESS_MS,
@@ -58,11 +60,11 @@ impl Machine for Producers {
         };
         let time = now_ms.saturating_sub(random.below(delay_max_ms));
         let amount = 1 + random.below(AMOUNT_MAX);
-        Some(Request::of_map("event", &json!({ "time": time, "amount": amount })))
+        Some(Request::from_map("event", &json!({ "time": time, "amount": amount })))
     }
 
     fn last(&mut self, _at: Turn) -> Option<Request> {
-        Some(windows(0))
+        Some(windows_request(0))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
@@ -73,7 +75,7 @@ impl Machine for Producers {
             let totals: Option<Vec<u64>> = typed_field(reply, "totals", "a list of sums")?;
             ("totals", json!(totals.unwrap_or_default()))
         };
-        reply.only(&[key])?;
+        reply.deny_unknown_keys(&[key])?;
         Ok(request.value_with(key, value))
     }
 

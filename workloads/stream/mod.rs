@@ -8,8 +8,10 @@ mod rules;
 
 use serde_json::json;
 use squall_history::Value;
-use squall_workload::manual::Manual;
-use squall_workload::{Descriptor, Embedded, Request, built_in, plain, typed};
+use squall_workload::manual::ManualFunctions;
+use squall_workload::{
+    BuiltInNode, Descriptor, Request, built_in, from_history_value, handler_launcher,
+};
 
 use self::check::{Event, Reading};
 
@@ -20,39 +22,39 @@ const LATENESS_MS: u64 = 1_000;
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(
+    manual: ManualFunctions::new(
         &[("event", &["number", "number"]), ("windows", &[])],
         |f, args| match args {
-            [time, amount] => Request::of_map(f, &json!({ "time": time, "amount": amount })),
-            _ => client::windows(0),
+            [time, amount] => Request::from_map(f, &json!({ "time": time, "amount": amount })),
+            _ => client::windows_request(0),
         },
     ),
-    wording,
+    wording: describe_operation,
     ..Descriptor::new(&client::STREAM, NODES)
 };
 
-const NODES: &[Embedded] = &[Embedded {
+const NODES: &[BuiltInNode] = &[BuiltInNode {
     rules: rules::ALL,
     ..built_in!(
         "stream",
         "stream",
         "logs its clients' events, and sums all logs with watermarks and checkpoints",
-        |args| node::Stream::new(args).map(plain)
+        |args| node::Stream::new(args).map(handler_launcher)
     )
 }];
 
 /// Returns the number of windows that may be closed once an event with this time has been seen.
-const fn closable(time_ms: u64) -> u64 {
+const fn closable_windows(time_ms: u64) -> u64 {
     time_ms.saturating_sub(LATENESS_MS) / WINDOW_MS
 }
 
-fn wording(f: &str, value: &Value) -> Option<String> {
+fn describe_operation(f: &str, value: &Value) -> Option<String> {
     match f {
-        "event" => typed(value).map(|event: Event| {
+        "event" => from_history_value(value).map(|event: Event| {
             let late = if event.is_late() { ", which was late" } else { "" };
             format!("sent {} for time {}{late}", event.amount, event.time)
         }),
-        "windows" => typed(value)
+        "windows" => from_history_value(value)
             .map(|Reading { from, totals }| format!("read {totals:?} from window {from} on")),
         _ => None,
     }

@@ -18,7 +18,7 @@ use super::operator::{Operator, Record};
 use super::rules::{
     self, ATOMIC_CHECKPOINT, IDLE_SOURCES, REJECT_LATE, SAVE_OFFSETS, WAIT_FOR_SOURCES,
 };
-use super::{WINDOW_MS, closable};
+use super::{WINDOW_MS, closable_windows};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(150);
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
@@ -59,12 +59,12 @@ pub(super) struct Stream {
     /// The state in the latest checkpoint.
     saved: Operator,
     /// When each source last sent records.
-    heard: BTreeMap<usize, Instant>,
+    last_received: BTreeMap<usize, Instant>,
 }
 
 impl Stream {
     pub(super) fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, rules::ALL)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, rules::ALL)?, ..Self::default() })
     }
 
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
@@ -78,12 +78,12 @@ impl Stream {
         let bytes = ctx.disk().get(CHECKPOINT).ok().flatten().unwrap_or_default();
         self.operator = serde_json::from_slice(&bytes).unwrap_or_default();
         ctx.sometimes(!self.operator.sources.is_empty(), "an operator resumed from a checkpoint");
-        if !self.rules.keep(&SAVE_OFFSETS) {
+        if !self.rules.is_enabled(&SAVE_OFFSETS) {
             self.operator.sources.clear();
         }
         self.operator.sources.resize_with(ctx.members().len(), Default::default);
         self.saved = self.operator.clone();
-        self.heard = (0..ctx.members().len()).map(|source| (source, ctx.now())).collect();
+        self.last_received = (0..ctx.members().len()).map(|source| (source, ctx.now())).collect();
         ctx.arm(POLL_INTERVAL, Timer::Poll);
         ctx.arm(CHECKPOINT_INTERVAL, Timer::Checkpoint);
     }
@@ -101,18 +101,18 @@ impl Stream {
     }
 
     fn ingest(&mut self, ctx: &mut Ctx<'_, Self>, client: Sender, time_ms: u64, amount: u64) {
-        if closable(time_ms) > self.watermark + WINDOWS_AHEAD_MAX {
+        if closable_windows(time_ms) > self.watermark + WINDOWS_AHEAD_MAX {
             return ctx.refuse(
                 client,
                 code::MALFORMED_REQUEST,
                 "the time is too far in the future",
             );
         }
-        let is_late = time_ms / WINDOW_MS < self.watermark && self.rules.keep(&REJECT_LATE);
+        let is_late = time_ms / WINDOW_MS < self.watermark && self.rules.is_enabled(&REJECT_LATE);
         ctx.sometimes(is_late, "an event was late");
         if !is_late {
             self.append(ctx, Record::Event(time_ms, amount));
-            self.advance_watermark(ctx, closable(time_ms));
+            self.advance_watermark(ctx, closable_windows(time_ms));
         }
         let status = if is_late { "late" } else { "accepted" }.to_owned();
         ctx.reply(client, &Message::EventOk { status });
@@ -136,33 +136,34 @@ impl Stream {
     ) {
         let Some(source) = ctx.members().iter().position(|member| *member == from) else { return };
         let now = ctx.now();
-        self.heard.insert(source, now);
+        self.last_received.insert(source, now);
         self.operator.apply(self.rules, source, offset, records);
         let is_awaited = |source: &usize| {
-            self.rules.keep(&WAIT_FOR_SOURCES) || now.since(self.heard[source]) < IDLE_TIMEOUT
+            self.rules.is_enabled(&WAIT_FOR_SOURCES)
+                || now.since(self.last_received[source]) < IDLE_TIMEOUT
         };
         let awaited = (0..self.operator.sources.len()).filter(is_awaited);
         let watermark = awaited.map(|source| self.operator.sources[source].watermark).min();
-        self.operator.close(watermark.unwrap_or(0));
+        self.operator.close_windows(watermark.unwrap_or(0));
         // A source without events would hold every window open. It can safely adopt another's
         // watermark, because it then rejects the events behind it.
-        if self.rules.keep(&IDLE_SOURCES) {
+        if self.rules.is_enabled(&IDLE_SOURCES) {
             self.advance_watermark(ctx, self.operator.sources[source].watermark);
         }
-        if !self.rules.keep(&ATOMIC_CHECKPOINT) {
+        if !self.rules.is_enabled(&ATOMIC_CHECKPOINT) {
             self.saved.sources.clone_from(&self.operator.sources);
-            self.save(ctx);
+            self.save_checkpoint(ctx);
         }
     }
 
     fn checkpoint(&mut self, ctx: &mut Ctx<'_, Self>) {
         self.saved.clone_from(&self.operator);
-        self.save(ctx);
+        self.save_checkpoint(ctx);
         ctx.arm(CHECKPOINT_INTERVAL, Timer::Checkpoint);
     }
 
     /// Replaces the checkpoint atomically. If the disk is full, the previous one remains valid.
-    fn save(&self, ctx: &mut Ctx<'_, Self>) {
+    fn save_checkpoint(&self, ctx: &mut Ctx<'_, Self>) {
         let bytes = serde_json::to_vec(&self.saved).expect("a checkpoint is plain data");
         ctx.disk().put(CHECKPOINT, &bytes).ok();
     }

@@ -43,11 +43,13 @@ impl Operator {
         // After a restart, a response to an earlier request may start beyond the checkpoint.
         let Some(applied) = position.offset.checked_sub(offset) else { return };
         position.offset = position.offset.max(offset + records.len());
-        for record in records.iter().skip(if rules.keep(&DEDUPLICATE) { applied } else { 0 }) {
+        for record in records.iter().skip(if rules.is_enabled(&DEDUPLICATE) { applied } else { 0 })
+        {
             match *record {
                 Record::Watermark(window) => position.watermark = position.watermark.max(window),
                 Record::Event(time_ms, amount) => {
-                    let newest = self.open.keys().next_back().filter(|_| !rules.keep(&EVENT_TIME));
+                    let newest =
+                        self.open.keys().next_back().filter(|_| !rules.is_enabled(&EVENT_TIME));
                     let window = (time_ms / WINDOW_MS).max(newest.copied().unwrap_or(0));
                     let total = self.open.entry(window).or_default();
                     *total = total.saturating_add(amount);
@@ -57,7 +59,7 @@ impl Operator {
     }
 
     /// Closes every window below the watermark.
-    pub(super) fn close(&mut self, watermark: u64) {
+    pub(super) fn close_windows(&mut self, watermark: u64) {
         for window in self.closed.len() as u64..watermark {
             self.closed.push(self.open.remove(&window).unwrap_or(0));
         }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use squall_check::Outcome;
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_check::consistency::Model;
 use squall_history::Event;
 use squall_node::{Duration, Random};
@@ -17,7 +17,8 @@ use squall_world::Plan;
 use squall_workload::Body;
 use squall_workload::slot_random;
 use squall_workload::{
-    Evidence, Function, Machine, Probes, Request, Turn, Workload, add_note, field, shown,
+    CheckerInput, Function, Machine, Probes, Request, Turn, Workload, add_note, field,
+    truncate_for_display,
 };
 
 /// Transactions that append to lists.
@@ -41,10 +42,11 @@ pub(crate) const APPENDS: Workload = Workload {
            [[\"r\",K,[V]],[\"append\",K,V]]}",
 };
 
-pub(crate) fn check(seen: &Evidence<'_>, checker: &str) -> Outcome {
+pub(crate) fn check(seen: &CheckerInput<'_>, checker: &str) -> Outcome {
     let names = seen.plan.text_knob("consistency_models").unwrap_or_default();
-    let models = names.split(',').filter_map(|name| Model::named(name.trim())).collect();
-    let mut outcome = seen.judged_as(checker, &Reading { models, ..Reading::usual() });
+    let models = names.split(',').filter_map(|name| Model::from_name(name.trim())).collect();
+    let mut outcome =
+        seen.run_checker(checker, &CheckSettings { models, ..CheckSettings::standard() });
     if seen.plan.has_servers() {
         super::durability::check(seen.history, &mut outcome);
     }
@@ -91,28 +93,28 @@ impl Transactions {
     }
 
     /// Returns a worker's next final transaction. Every key is read through every node.
-    fn read_back(&mut self, worker: usize) -> Option<Request> {
+    fn next_final_read(&mut self, worker: usize) -> Option<Request> {
         let from = self.read_back.as_mut()?.entry(worker).or_default();
         let keys = self.keys.keys.iter().map(|(key, _)| key + 1).max();
         let keys = keys.filter(|_| worker < self.nodes).unwrap_or(1);
         let range = *from..keys.min(*from + KEYS_PER_READ_BACK);
         *from = range.end;
-        (!range.is_empty()).then(|| reads(range))
+        (!range.is_empty()).then(|| read_request(range))
     }
 
     /// Returns the indices of the reads that returned 0. No client writes 0, but integer maps in Go
     /// and C++ return it for a missing key.
-    fn zeros(&self, steps: &[[Value; 3]]) -> Vec<usize> {
+    fn zero_read_indices(&self, steps: &[[Value; 3]]) -> Vec<usize> {
         let is_zero = |step: &[Value; 3]| self.write == "w" && step[0] == "r" && step[2] == 0;
         (0..steps.len()).filter(|&at| is_zero(&steps[at])).collect()
     }
 
-    fn transaction(&mut self, random: &mut Random) -> Value {
+    fn random_transaction(&mut self, random: &mut Random) -> Value {
         let length = 1 + random.below(self.length_max);
         let steps = (0..length).map(|_| match random.below(2) {
-            0 => json!(["r", self.keys.draw(random), null]),
+            0 => json!(["r", self.keys.draw_read_key(random), null]),
             _ => {
-                let (key, value) = self.keys.write(random);
+                let (key, value) = self.keys.draw_write(random);
                 json!([self.write, key, value])
             }
         });
@@ -135,18 +137,18 @@ impl Keys {
     }
 
     /// Draws a key to read.
-    pub(crate) fn draw(&self, random: &mut Random) -> u64 {
-        self.keys[self.place(random)].0
+    pub(crate) fn draw_read_key(&self, random: &mut Random) -> u64 {
+        self.keys[self.draw_index(random)].0
     }
 
     /// Draws a key to write, and returns it with its next value. A key that has reached its write
     /// limit is replaced, and the draw is repeated.
-    pub(crate) fn write(&mut self, random: &mut Random) -> (u64, u64) {
-        let mut place = self.place(random);
+    pub(crate) fn draw_write(&mut self, random: &mut Random) -> (u64, u64) {
+        let mut place = self.draw_index(random);
         while self.keys[place].1 >= self.writes_max {
             let newest = self.keys.iter().map(|(key, _)| *key).max().unwrap_or(0);
             self.keys[place] = (newest + 1, 0);
-            place = self.place(random);
+            place = self.draw_index(random);
         }
         let (key, count) = &mut self.keys[place];
         *count += 1;
@@ -154,7 +156,7 @@ impl Keys {
     }
 
     /// Draws a key index. Each index is twice as likely as the one before it.
-    fn place(&self, random: &mut Random) -> usize {
+    fn draw_index(&self, random: &mut Random) -> usize {
         let mut place = self.keys.len() - 1;
         while place > 0 && random.below(2) == 0 {
             place -= 1;
@@ -168,19 +170,20 @@ impl Machine for Transactions {
         let mut steps = Value::Null;
         while self.next_slot <= at.slot {
             let mut random = slot_random(self.seed, self.next_slot);
-            steps = self.transaction(&mut random);
+            steps = self.random_transaction(&mut random);
             self.next_slot += 1;
         }
-        Some(request(&steps))
+        Some(txn_request(&steps))
     }
 
     /// Reads all active keys one last time.
     fn last(&mut self, at: Turn) -> Option<Request> {
-        self.read_back(at.worker).or_else(|| Some(reads(self.keys.keys.iter().map(|it| it.0))))
+        self.next_final_read(at.worker)
+            .or_else(|| Some(read_request(self.keys.keys.iter().map(|it| it.0))))
     }
 
     fn further(&mut self, at: Turn) -> Option<(Duration, Request)> {
-        self.read_back(at.worker).map(|request| (Duration::ZERO, request))
+        self.next_final_read(at.worker).map(|request| (Duration::ZERO, request))
     }
 
     fn has_progressed(&self, _at: Turn) -> bool {
@@ -197,17 +200,18 @@ impl Machine for Transactions {
             let mut steps = reply["txn"].as_array().into_iter().flatten();
             steps.any(|step| step[2].as_u64() > Some(0) || !step[2][0].is_null())
         };
-        let write = |key| request(&json!([[self.write, key, 1]]));
-        Some(Probes::new([reads(0..KEYS_PER_READ_BACK)], has_data, write))
+        let write = |key| txn_request(&json!([[self.write, key, 1]]));
+        Some(Probes::new([read_request(0..KEYS_PER_READ_BACK)], has_data, write))
     }
 
     fn reply(&self, request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let done = field(reply, "txn")?.get();
-        reply.only(&["txn"])?;
+        reply.deny_unknown_keys(&["txn"])?;
         let asked: Vec<[Value; 3]> =
             serde_json::from_str(&request.value).map_err(|error| error.to_string())?;
-        let steps: Option<Vec<[Value; 3]>> = serde_json::from_str(done)
-            .map_err(|_| format!("\"txn\" must be a list of steps, got {}", shown(done)))?;
+        let steps: Option<Vec<[Value; 3]>> = serde_json::from_str(done).map_err(|_| {
+            format!("\"txn\" must be a list of steps, got {}", truncate_for_display(done))
+        })?;
         let mut steps = steps.unwrap_or_default();
         if steps.len() != asked.len() {
             let (got, wanted) = (steps.len(), asked.len());
@@ -220,11 +224,11 @@ impl Machine for Transactions {
                 return Err(format!("step {number} was {asked}, and its answer is {done}"));
             }
             if is_read && self.write == "append" && !done[2].is_array() && !done[2].is_null() {
-                let read = shown(&done[2].to_string());
+                let read = truncate_for_display(&done[2].to_string());
                 return Err(format!("step {number} must read a list or null, got {read}"));
             }
         }
-        let zeros = self.zeros(&steps);
+        let zeros = self.zero_read_indices(&steps);
         if zeros.is_empty() {
             return Ok(done.to_owned());
         }
@@ -236,7 +240,7 @@ impl Machine for Transactions {
 
     fn more(&mut self, process: i64, _: &Request, reply: &Body<'_>) -> Option<Request> {
         let steps: Vec<[Value; 3]> = serde_json::from_str(reply.field("txn")?.get()).ok()?;
-        let count = self.zeros(&steps).len();
+        let count = self.zero_read_indices(&steps).len();
         if count > 0 {
             self.zero_reads.insert(process, count);
         }
@@ -261,11 +265,11 @@ impl Machine for Transactions {
     }
 }
 
-fn reads(keys: impl Iterator<Item = u64>) -> Request {
-    request(&keys.map(|key| json!(["r", key, null])).collect())
+fn read_request(keys: impl Iterator<Item = u64>) -> Request {
+    txn_request(&keys.map(|key| json!(["r", key, null])).collect())
 }
 
-fn request(steps: &Value) -> Request {
+fn txn_request(steps: &Value) -> Request {
     let value = steps.to_string();
     Request { f: "txn", fields: format!("\"txn\":{value}"), value }
 }

@@ -22,7 +22,7 @@ pub(crate) static LOST_COMMIT: Class = Class::new(
 struct Write<'h> {
     value: &'h Value,
     is_append: bool,
-    by: &'h Operation<'h>,
+    transaction: &'h Operation<'h>,
 }
 
 /// Returns the steps of a transaction, each as its function, key and value.
@@ -37,28 +37,32 @@ fn steps<'h>(op: &Operation<'h>) -> impl Iterator<Item = (&'h str, &'h Value, &'
 pub(super) fn check(history: &History, outcome: &mut Outcome) {
     let operations = history.operations();
     let mut writes: BTreeMap<&Value, Vec<Write<'_>>> = BTreeMap::new();
-    for by in &operations.list {
-        for (f, key, value) in steps(by).filter(|(f, ..)| *f != "r") {
-            writes.entry(key).or_default().push(Write { value, is_append: f == "append", by });
+    for transaction in &operations.list {
+        for (f, key, value) in steps(transaction).filter(|(f, ..)| *f != "r") {
+            writes.entry(key).or_default().push(Write {
+                value,
+                is_append: f == "append",
+                transaction,
+            });
         }
     }
     let (mut first, mut lost) = (None, BTreeSet::new());
     for read in operations.list.iter().filter(|op| op.is_final() && op.outcome() == Kind::Ok) {
         for (_, key, found) in steps(read) {
-            for write in missing(writes.get(key).map_or(&[], Vec::as_slice), found) {
+            for write in lost_writes(writes.get(key).map_or(&[], Vec::as_slice), found) {
                 lost.insert((key, write.value));
-                first.get_or_insert_with(|| anomaly(write, key, read, found));
+                first.get_or_insert_with(|| lost_write_anomaly(write, key, read, found));
             }
         }
     }
     if let Some(mut anomaly) = first {
         anomaly.count = lost.len() as u64;
-        report(anomaly, outcome);
+        report_anomaly(anomaly, outcome);
     }
 }
 
 /// Makes an anomaly the first of a broken outcome.
-pub(crate) fn report(anomaly: Anomaly, outcome: &mut Outcome) {
+pub(crate) fn report_anomaly(anomaly: Anomaly, outcome: &mut Outcome) {
     let entries = outcome.result.as_pairs().unwrap_or_default().into_iter();
     let entries = entries.map(|(key, value)| match key.as_text() {
         Some("valid?") => (key.clone(), Verdict::Broken.valid()),
@@ -70,9 +74,9 @@ pub(crate) fn report(anomaly: Anomaly, outcome: &mut Outcome) {
 }
 
 /// Returns the committed writes that a final read of their key proves to be lost.
-fn missing<'w, 'h>(writes: &'w [Write<'h>], found: &Value) -> Vec<&'w Write<'h>> {
+fn lost_writes<'w, 'h>(writes: &'w [Write<'h>], found: &Value) -> Vec<&'w Write<'h>> {
     let elements: BTreeSet<_> = found.as_list().unwrap_or_default().iter().collect();
-    let source = writes.iter().find(|write| write.value == found).map(|write| write.by);
+    let source = writes.iter().find(|write| write.value == found).map(|write| write.transaction);
     let precedes = |earlier: &Operation<'_>, later: &Operation<'_>| {
         earlier.outcome() == Kind::Ok
             && earlier.last_event().index < later.invocation.index
@@ -80,12 +84,21 @@ fn missing<'w, 'h>(writes: &'w [Write<'h>], found: &Value) -> Vec<&'w Write<'h>>
     };
     let is_missing = |write: &&Write<'_>| match write.is_append {
         true => !elements.contains(write.value),
-        false => found.is_nil() || source.is_some_and(|source| precedes(source, write.by)),
+        false => found.is_nil() || source.is_some_and(|source| precedes(source, write.transaction)),
     };
-    writes.iter().filter(|write| write.by.outcome() == Kind::Ok).filter(is_missing).collect()
+    writes
+        .iter()
+        .filter(|write| write.transaction.outcome() == Kind::Ok)
+        .filter(is_missing)
+        .collect()
 }
 
-fn anomaly(write: &Write<'_>, key: &Value, read: &Operation<'_>, found: &Value) -> Anomaly {
+fn lost_write_anomaly(
+    write: &Write<'_>,
+    key: &Value,
+    read: &Operation<'_>,
+    found: &Value,
+) -> Anomaly {
     let (value, key) = (write.value.to_json(), key.to_json());
     let verb = if write.is_append { "appended" } else { "wrote" };
     let found = if found.is_nil() { "nothing".to_owned() } else { found.to_json() };
@@ -93,7 +106,11 @@ fn anomaly(write: &Write<'_>, key: &Value, read: &Operation<'_>, found: &Value) 
         "a committed transaction {verb} {value} to key {key}, but after recovery the key held \
          {found}"
     );
-    Anomaly::new(&LOST_COMMIT, title, vec![OpRef::of(write.by), OpRef::of(read)])
+    Anomaly::new(
+        &LOST_COMMIT,
+        title,
+        vec![OpRef::from_operation(write.transaction), OpRef::from_operation(read)],
+    )
 }
 
 #[cfg(test)]
@@ -114,7 +131,7 @@ mod tests {
                 history.push(event);
             }
         }
-        let mut outcome = Outcome::of(None, 1);
+        let mut outcome = Outcome::from_anomaly(None, 1);
         check(&history, &mut outcome);
         outcome.verdict == Verdict::Broken
     }

@@ -6,14 +6,19 @@ pub mod node;
 pub mod raft;
 
 use serde_json::{Value, json};
-use squall_workload::manual::{self, Manual};
-use squall_workload::{Descriptor, Embedded, Request, Starter, built_in, plain, starters, tasks};
+use squall_workload::manual::{self, ManualFunctions};
+use squall_workload::{
+    BuiltInNode, Descriptor, Request, Starter, async_launcher, built_in, handler_launcher, starters,
+};
 
 use crate::lin_kv::RAFT_PROMISES;
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("read", &["key"]), ("append", &["key", "value"])], request),
+    manual: ManualFunctions::new(
+        &[("read", &["key"]), ("append", &["key", "value"])],
+        build_request,
+    ),
     starter: Some(Starter {
         does: "Runs transactions that read lists and append to them.",
         to_do: Some("store all lists in the lin-kv service, and update them with cas."),
@@ -26,36 +31,36 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
 
 pub(crate) const STARTERS: &[(&str, &str)] = starters!("py", "js", "go", "rs");
 
-const NODES: &[Embedded] = &[
-    Embedded {
+const NODES: &[BuiltInNode] = &[
+    BuiltInNode {
         rules: node::RULES,
         ..built_in!(
             "txn-list-append",
             "txn-list-append",
             "a log of transactions in the lin-kv service",
-            |args| node::Txn::new(args).map(tasks)
+            |args| node::Txn::new(args).map(async_launcher)
         )
     },
     RAFT,
 ];
 
-pub(crate) const RAFT: Embedded = Embedded {
+pub(crate) const RAFT: BuiltInNode = BuiltInNode {
     promises: RAFT_PROMISES,
     ..built_in!(
         "txn-list-append",
         "raft-txn",
         "transactions as commands in a replicated log (Raft); no service",
-        |args| raft::new(args).map(plain)
+        |args| raft::new(args).map(handler_launcher)
     )
 };
 
 /// Builds a transaction of one step.
-pub(crate) fn request(f: &'static str, args: &[Value]) -> Request {
+pub(crate) fn build_request(f: &'static str, args: &[Value]) -> Request {
     let step = match f {
         "read" => "r",
         "write" => "w",
         other => other,
     };
     let steps = json!([[step, args[0], args.get(1)]]);
-    manual::request("txn", &steps, &[("txn", &steps)])
+    manual::build_request("txn", &steps, &[("txn", &steps)])
 }

@@ -70,7 +70,7 @@ const ENTRIES_MAX: u64 = 256;
 pub struct Txn {
     rules: Rules,
     /// Number of log entries applied, and the resulting state.
-    known: u64,
+    applied_count: u64,
     keys: Keys,
 }
 
@@ -96,17 +96,17 @@ impl Txn {
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
     /// Evaluates a transaction on a copy of the keys that it touches, and returns the completed
     /// steps.
-    fn tried(&self, asked: &[Step]) -> Result<Vec<Step>, String> {
+    fn evaluate(&self, asked: &[Step]) -> Result<Vec<Step>, String> {
         let touched = asked.iter().map(|[_, key, _]| key.to_string());
         let touched = touched.filter_map(|key| Some((key.clone(), self.keys.get(&key)?.clone())));
         let mut keys: Keys = touched.collect();
         let before = keys.clone();
-        let step = |step: &Step| match step[0] == "r" && !self.rules.keep(&OWN_WRITES) {
+        let step = |step: &Step| match step[0] == "r" && !self.rules.is_enabled(&OWN_WRITES) {
             true => apply(&mut before.clone(), step),
             false => apply(&mut keys, step),
         };
@@ -114,9 +114,9 @@ impl Txn {
     }
 
     /// Applies a log entry if it is the next one.
-    fn learn(&mut self, place: u64, entry: &[Step]) {
-        if place == self.known + 1 {
-            self.known = place;
+    fn apply_entry(&mut self, place: u64, entry: &[Step]) {
+        if place == self.applied_count + 1 {
+            self.applied_count = place;
             for step in entry {
                 // The node that appended the entry has already validated it.
                 apply(&mut self.keys, step).ok();
@@ -130,12 +130,12 @@ fn refusal(code: u64, text: impl Into<String>) -> Refusal {
 }
 
 /// Sends a request to the service and waits for the response.
-async fn ask(cx: &Cx<Txn>, question: kv::Message) -> Result<kv::Message, Refusal> {
-    ask_all(cx, [question])?.remove(0).await
+async fn call_service(cx: &Cx<Txn>, question: kv::Message) -> Result<kv::Message, Refusal> {
+    call_service_batch(cx, [question])?.remove(0).await
 }
 
 /// Sends all requests at once. The responses may arrive in any order.
-fn ask_all(
+fn call_service_batch(
     cx: &Cx<Txn>,
     questions: impl IntoIterator<Item = kv::Message>,
 ) -> Result<Vec<impl Future<Output = Result<kv::Message, Refusal>>>, Refusal> {
@@ -156,16 +156,16 @@ fn ask_all(
 }
 
 /// Fetches and applies up to `count` log entries, starting at `first`. Returns how many existed.
-async fn learn_from(cx: &Cx<Txn>, first: u64, count: u64) -> Result<u64, Refusal> {
+async fn fetch_entries(cx: &Cx<Txn>, first: u64, count: u64) -> Result<u64, Refusal> {
     let read = |place: u64| kv::Message::Read { key: place.to_string() };
-    let answers = ask_all(cx, (first..first + count).map(read))?;
+    let answers = call_service_batch(cx, (first..first + count).map(read))?;
     for (place, answer) in (first..).zip(answers) {
         match answer.await {
             Ok(kv::Message::ReadOk { value }) => {
                 let entry: Vec<Step> = serde_json::from_str(&value).map_err(|error| {
                     refusal(code::CRASH, format!("an entry of the log: {error}"))
                 })?;
-                cx.with(|node| node.learn(place, &entry));
+                cx.with(|node| node.apply_entry(place, &entry));
             }
             Err(Refusal { code: code::KEY_DOES_NOT_EXIST, .. }) => return Ok(place - first),
             // Nothing was written, so this is a definite failure.
@@ -185,22 +185,22 @@ async fn run(cx: &Cx<Txn>, asked: &[Step]) -> Result<Vec<Step>, Refusal> {
     let mut was_overtaken = false;
     let mut entries_count = 1;
     loop {
-        let (place, done) = cx.with(|node| (node.known + 1, node.tried(asked)));
+        let (place, done) = cx.with(|node| (node.applied_count + 1, node.evaluate(asked)));
         let done = done.map_err(|text| refusal(code::MALFORMED_REQUEST, text))?;
-        if only_reads && !rules.keep(&FRESH) {
+        if only_reads && !rules.is_enabled(&FRESH) {
             return Ok(done);
         }
         if !only_reads {
             let (key, to) = (place.to_string(), json!(asked).to_string());
-            let put = if rules.keep(&COMPARE) {
+            let put = if rules.is_enabled(&COMPARE) {
                 kv::Message::Cas { key, from: "null".to_owned(), to, create: true }
             } else {
                 kv::Message::Write { key, value: to }
             };
-            match ask(cx, put).await {
+            match call_service(cx, put).await {
                 Ok(_) => {
-                    cx.with(|node| node.learn(place, asked));
-                    if was_overtaken && !rules.keep(&HONEST) {
+                    cx.with(|node| node.apply_entry(place, asked));
+                    if was_overtaken && !rules.is_enabled(&HONEST) {
                         return Err(refusal(code::TXN_CONFLICT, "another one was faster"));
                     }
                     return Ok(done);
@@ -210,7 +210,7 @@ async fn run(cx: &Cx<Txn>, asked: &[Step]) -> Result<Vec<Step>, Refusal> {
                 Err(refusal) => return Err(refusal),
             }
         }
-        let learned = learn_from(cx, place, entries_count).await?;
+        let learned = fetch_entries(cx, place, entries_count).await?;
         if learned == 0 {
             return Ok(done);
         }
@@ -256,7 +256,7 @@ impl AsyncNode for Txn {
 
     async fn handle(cx: Cx<Self>, client: Sender, body: Message) {
         let Message::Txn(asked) = body else { return };
-        let done = if cx.with(|node| node.rules.keep(&AT_ONCE)) {
+        let done = if cx.with(|node| node.rules.is_enabled(&AT_ONCE)) {
             run(&cx, &asked).await
         } else {
             run_in_steps(&cx, &asked).await
@@ -270,7 +270,7 @@ impl AsyncNode for Txn {
 
 /// The body of a `txn` message.
 #[derive(Deserialize)]
-pub(crate) struct Asked {
+pub(crate) struct TxnBody {
     pub(crate) txn: Vec<Step>,
 }
 
@@ -295,8 +295,8 @@ impl Wire for Message {
 
     fn decode(name: &str, form: Form, body: &[u8]) -> Result<Self, WireError> {
         match name {
-            "txn" => Ok(Self::Txn(decode::<Asked>(body)?.txn)),
-            "txn_ok" => Ok(Self::TxnOk(decode::<Asked>(body)?.txn)),
+            "txn" => Ok(Self::Txn(decode::<TxnBody>(body)?.txn)),
+            "txn_ok" => Ok(Self::TxnOk(decode::<TxnBody>(body)?.txn)),
             _ => kv::Message::decode(name, form, body).map(Self::Service),
         }
     }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use squall_node::{Refusal, WireError, code};
-use squall_replica::{Applied, Ask, Replicated, Service, Source, State};
+use squall_replica::{ApplyContext, Replicated, Service, SnapshotSource, State, StateOperation};
 
 use squall_workload::replicated;
 
@@ -22,7 +22,7 @@ pub type Node = Replicated<Store>;
 /// # Errors
 /// If an argument is unknown or has an invalid value.
 pub fn new(args: &[String]) -> Result<Node, String> {
-    replicated::options(args).map(Replicated::new)
+    replicated::parse_options(args).map(Replicated::new)
 }
 
 /// The values of all keys.
@@ -32,7 +32,7 @@ pub struct Store(Arc<Keys>);
 impl Store {
     /// Evaluates the steps, and returns their results and the new values of the keys that they
     /// touch.
-    fn run(&self, steps: &[Step]) -> Result<(Vec<Step>, Keys), Refusal> {
+    fn evaluate(&self, steps: &[Step]) -> Result<(Vec<Step>, Keys), Refusal> {
         let touched = steps.iter().map(|[_, key, _]| key.to_string());
         let touched = touched.filter_map(|key| Some((key.clone(), self.0.get(&key)?.clone())));
         let mut keys: Keys = touched.collect();
@@ -51,12 +51,12 @@ impl Service for Store {
         Self::default()
     }
 
-    fn ask(request: &Message) -> Result<Ask<Self>, Refusal> {
+    fn ask(request: &Message) -> Result<StateOperation<Self>, Refusal> {
         match request {
             Message::Txn(steps) if steps.iter().all(|step| step[0] == "r") => {
-                Ok(Ask::Read(steps.clone()))
+                Ok(StateOperation::Read(steps.clone()))
             }
-            Message::Txn(_) => Ok(Ask::Change(request.clone())),
+            Message::Txn(_) => Ok(StateOperation::Change(request.clone())),
             Message::TxnOk(_) | Message::Service(_) => {
                 let text = "only txn is served here".to_owned();
                 Err(Refusal { code: code::NOT_SUPPORTED, text })
@@ -75,11 +75,11 @@ impl State for Store {
     type Query = Vec<Step>;
     type View = Self;
 
-    fn apply(&mut self, _at: Applied, command: &Message) -> Result<Message, Refusal> {
+    fn apply(&mut self, _at: ApplyContext, command: &Message) -> Result<Message, Refusal> {
         let Message::Txn(steps) = command else {
             return Err(Refusal { code: code::NOT_SUPPORTED, text: "no command".to_owned() });
         };
-        let (done, keys) = self.run(steps)?;
+        let (done, keys) = self.evaluate(steps)?;
         Arc::make_mut(&mut self.0).extend(keys);
         Ok(Message::TxnOk(done))
     }
@@ -89,28 +89,28 @@ impl State for Store {
     }
 
     fn query(view: &Self, steps: &Vec<Step>) -> Result<Message, Refusal> {
-        view.run(steps).map(|(done, _)| Message::TxnOk(done))
+        view.evaluate(steps).map(|(done, _)| Message::TxnOk(done))
     }
 
     fn snapshot(view: &Self, sink: &mut dyn FnMut(&[u8])) {
-        raft::write_texts(texts(&view.0), sink);
+        raft::write_string_map(json_entries(&view.0), sink);
     }
 
-    fn restore(from: &mut Source<'_>) -> Result<Self, WireError> {
+    fn restore(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
         let value = |(key, text): (String, String)| {
             let value = serde_json::from_str(&text);
             Ok((key, value.map_err(|error| WireError::Malformed(error.to_string()))?))
         };
-        let keys = raft::read_texts(from)?.into_iter().map(value);
+        let keys = raft::read_string_map(from)?.into_iter().map(value);
         Ok(Self(Arc::new(keys.collect::<Result<_, _>>()?)))
     }
 
     fn digest(&self) -> u64 {
-        raft::digest_of(texts(&self.0))
+        raft::string_map_digest(json_entries(&self.0))
     }
 }
 
 /// Returns the keys and values as JSON text.
-fn texts(keys: &Keys) -> impl ExactSizeIterator<Item = (&String, String)> {
+fn json_entries(keys: &Keys) -> impl ExactSizeIterator<Item = (&String, String)> {
     keys.iter().map(|(key, value)| (key, value.to_string()))
 }

@@ -3,14 +3,19 @@
 pub(crate) mod client;
 pub mod node;
 
-use squall_workload::manual::Manual;
-use squall_workload::{Descriptor, Embedded, Starter, built_in, plain, tasks};
+use squall_workload::manual::ManualFunctions;
+use squall_workload::{
+    BuiltInNode, Descriptor, Starter, async_launcher, built_in, handler_launcher,
+};
 
-use crate::txn_list_append::{RAFT, STARTERS, node as log, request};
+use crate::txn_list_append::{RAFT, STARTERS, build_request, node as log};
 
 /// The workload's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
-    manual: Manual::new(&[("read", &["key"]), ("write", &["key", "value"])], request),
+    manual: ManualFunctions::new(
+        &[("read", &["key"]), ("write", &["key", "value"])],
+        build_request,
+    ),
     starter: Some(Starter {
         does: "Runs transactions that read and write registers.",
         to_do: Some("store all values in the lin-kv service, and update them with cas."),
@@ -21,25 +26,25 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     ..Descriptor::new(&client::RW_REGISTER, NODES)
 };
 
-const NODES: &[Embedded] = &[
-    Embedded {
+const NODES: &[BuiltInNode] = &[
+    BuiltInNode {
         rules: log::RULES,
         ..built_in!(
             "txn-rw-register",
             "txn-rw-register",
             "a log of transactions in the lin-kv service",
-            |args| log::Txn::new(args).map(tasks)
+            |args| log::Txn::new(args).map(async_launcher)
         )
     },
-    Embedded { workload: "txn-rw-register", ..RAFT },
-    Embedded {
+    BuiltInNode { workload: "txn-rw-register", ..RAFT },
+    BuiltInNode {
         model: Some("read-committed"),
         rules: node::RULES,
         ..built_in!(
             "txn-rw-register",
             "local-txn",
             "every node has all registers and never waits: always available, read committed",
-            |args| node::LocalTxn::new(args).map(plain)
+            |args| node::LocalTxn::new(args).map(handler_launcher)
         )
     },
 ];

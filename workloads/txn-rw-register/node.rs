@@ -21,7 +21,7 @@ use squall_node::{
     code, mix,
 };
 
-use crate::txn_list_append::node::{Asked, Step, apply};
+use crate::txn_list_append::node::{Step, TxnBody, apply};
 use squall_workload::decode;
 use squall_workload::rules::{Rule, Rules};
 
@@ -45,14 +45,14 @@ const FINAL: Rule = Rule {
 pub(crate) const RULES: &[Rule] = &[FINAL];
 
 /// The timestamp of a write: a Lamport clock and the id of the writing node.
-type Stamp = (u64, u32);
+type Timestamp = (u64, u32);
 
 /// A register, as stored and replicated.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Written {
+pub struct VersionedRegister {
     key: Value,
     value: Value,
-    stamp: Stamp,
+    stamp: Timestamp,
 }
 
 /// The node for coordination-free transactions.
@@ -61,20 +61,20 @@ pub struct LocalTxn {
     rules: Rules,
     clock: u64,
     /// The registers, indexed by the JSON text of their keys.
-    registers: BTreeMap<String, Written>,
+    registers: BTreeMap<String, VersionedRegister>,
     /// The keys written by this node's clients, indexed by sequence number.
     outbox: BTreeMap<u64, String>,
     writes: u64,
     peers: BTreeMap<ActorId, Peer>,
-    is_gathering: bool,
+    is_batching: bool,
 }
 
 /// A peer's progress through the outbox.
 #[derive(Clone, Debug)]
 struct Peer {
-    knows: u64,
-    is_asked: bool,
-    patience: Duration,
+    acked: u64,
+    is_push_in_flight: bool,
+    timeout: Duration,
 }
 
 /// Messages exchanged with clients and other nodes.
@@ -85,21 +85,21 @@ pub enum Message {
     /// The completed steps of a committed transaction.
     TxnOk(Vec<Step>),
     /// Registers replicated from another node.
-    Tell(Vec<Written>),
+    Tell(Vec<VersionedRegister>),
     /// Acknowledges that the registers are durable on this node.
     TellOk,
 }
 
 /// A part of the outbox that is in flight to a peer.
 #[derive(Clone, Copy, Debug)]
-pub struct Told {
+pub struct Push {
     to: ActorId,
     upto: u64,
 }
 
 /// The timer that ends a batching interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Gathered;
+pub struct BatchTimer;
 
 impl LocalTxn {
     /// Creates the node from its arguments.
@@ -107,13 +107,13 @@ impl LocalTxn {
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         let mut kept = Vec::new();
         let read = ctx.disk().read_all(LOG, |record| {
-            kept.push(serde_json::from_slice::<Vec<Written>>(record.payload));
+            kept.push(serde_json::from_slice::<Vec<VersionedRegister>>(record.payload));
         });
         // A node must not start without the data that it has acknowledged.
         if let Err(error) = read {
@@ -125,17 +125,17 @@ impl LocalTxn {
                 Err(error) => return ctx.halt(format!("a record of the log of writes: {error}")),
             }
         }
-        let peer = Peer { knows: 0, is_asked: false, patience: ACK_TIMEOUT_MIN };
+        let peer = Peer { acked: 0, is_push_in_flight: false, timeout: ACK_TIMEOUT_MIN };
         self.peers = ctx.peers().into_iter().map(|id| (id, peer.clone())).collect();
         // The previous incarnation may not have replicated everything.
         for key in self.registers.keys().cloned().collect::<Vec<_>>() {
             self.add_to_outbox(key);
         }
-        self.tell(ctx);
+        self.push_writes(ctx);
     }
 
     /// Sets a register, unless it already holds a later write.
-    fn set(&mut self, written: Written) {
+    fn set(&mut self, written: VersionedRegister) {
         self.clock = self.clock.max(written.stamp.0);
         let place = written.key.to_string();
         let is_later = self.registers.get(&place).is_none_or(|it| it.stamp < written.stamp);
@@ -158,16 +158,16 @@ impl LocalTxn {
         let done = asked.iter().map(|step| apply(&mut keys, step)).collect::<Result<Vec<_>, _>>();
         let done = done.map_err(|text| (code::MALFORMED_REQUEST, text))?;
         let stamp = (self.clock + 1, ctx.me().0);
-        let mut writes: Vec<Written> = Vec::new();
+        let mut writes: Vec<VersionedRegister> = Vec::new();
         for [function, key, first] in asked {
             if function != "r" && writes.iter().all(|write| write.key != *key) {
                 let last = keys.get(&key.to_string()).unwrap_or(first);
-                let value = if self.rules.keep(&FINAL) { last } else { first }.clone();
-                writes.push(Written { key: key.clone(), value, stamp });
+                let value = if self.rules.is_enabled(&FINAL) { last } else { first }.clone();
+                writes.push(VersionedRegister { key: key.clone(), value, stamp });
             }
         }
         if !writes.is_empty() {
-            if !keep(ctx, &writes) {
+            if !persist_writes(ctx, &writes) {
                 return Err((code::TEMPORARILY_UNAVAILABLE, "the disk is full".to_owned()));
             }
             for write in writes {
@@ -180,51 +180,56 @@ impl LocalTxn {
     }
 
     /// Sends every peer the writes that it has not acknowledged.
-    fn tell(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn push_writes(&mut self, ctx: &mut Ctx<'_, Self>) {
         for (&to, peer) in &mut self.peers {
-            let news = self.outbox.range(peer.knows + 1..).take(BATCH_MAX);
+            let news = self.outbox.range(peer.acked + 1..).take(BATCH_MAX);
             let Some(upto) = news.clone().last().map(|(at, _)| *at) else { continue };
-            if !peer.is_asked {
-                peer.is_asked = true;
+            if !peer.is_push_in_flight {
+                peer.is_push_in_flight = true;
                 let registers = news.filter_map(|(_, key)| self.registers.get(key).cloned());
                 let message = Message::Tell(registers.collect());
-                ctx.call(to, &message, Policy::once(peer.patience), Told { to, upto });
+                ctx.call(to, &message, Policy::once(peer.timeout), Push { to, upto });
             }
         }
     }
 
     fn schedule_replication(&mut self, ctx: &mut Ctx<'_, Self>) {
-        if !self.is_gathering {
-            self.is_gathering = true;
-            ctx.arm(GATHER, Gathered);
+        if !self.is_batching {
+            self.is_batching = true;
+            ctx.arm(GATHER, BatchTimer);
         }
     }
 
     /// Handles the acknowledgment or timeout of a part of the outbox.
-    fn told(&mut self, ctx: &mut Ctx<'_, Self>, told: Told, outcome: &Outcome<Message>) {
+    fn handle_push_outcome(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        told: Push,
+        outcome: &Outcome<Message>,
+    ) {
         let Some(peer) = self.peers.get_mut(&told.to) else { return };
-        peer.is_asked = false;
+        peer.is_push_in_flight = false;
         if outcome.is_ok() {
-            (peer.knows, peer.patience) = (told.upto, ACK_TIMEOUT_MIN);
+            (peer.acked, peer.timeout) = (told.upto, ACK_TIMEOUT_MIN);
         } else {
-            peer.patience = peer.patience.times(2).min(ACK_TIMEOUT_MAX);
+            peer.timeout = peer.timeout.saturating_mul(2).min(ACK_TIMEOUT_MAX);
         }
         // Drop the entries that every peer has acknowledged.
-        let known = self.peers.values().map(|peer| peer.knows).min().unwrap_or(0);
+        let known = self.peers.values().map(|peer| peer.acked).min().unwrap_or(0);
         self.outbox = self.outbox.split_off(&(known + 1));
         if !self.outbox.is_empty() {
             self.schedule_replication(ctx);
         }
     }
 
-    fn message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
+    fn handle_message(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: Message) {
         match body {
             Message::Txn(asked) => match self.run(ctx, &asked) {
                 Ok(done) => ctx.reply(from, &Message::TxnOk(done)),
                 Err((code, text)) => ctx.refuse(from, code, &text),
             },
             Message::Tell(writes) => {
-                if keep(ctx, &writes) {
+                if persist_writes(ctx, &writes) {
                     writes.into_iter().for_each(|write| self.set(write));
                     ctx.reply(from, &Message::TellOk);
                 } else {
@@ -237,24 +242,24 @@ impl LocalTxn {
 }
 
 /// Appends writes to the log. Returns `false` if the disk is full.
-fn keep(ctx: &mut Ctx<'_, LocalTxn>, writes: &[Written]) -> bool {
+fn persist_writes(ctx: &mut Ctx<'_, LocalTxn>, writes: &[VersionedRegister]) -> bool {
     ctx.disk().append(LOG, 0, 0, json!(writes).to_string().as_bytes()).is_ok()
 }
 
 impl Node for LocalTxn {
     type Message = Message;
-    type Timer = Gathered;
-    type Pending = Told;
+    type Timer = BatchTimer;
+    type Pending = Push;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => self.start(ctx),
-            Input::Message { from, body } => self.message(ctx, from, body),
-            Input::Timer(Gathered) => {
-                self.is_gathering = false;
-                self.tell(ctx);
+            Input::Message { from, body } => self.handle_message(ctx, from, body),
+            Input::Timer(BatchTimer) => {
+                self.is_batching = false;
+                self.push_writes(ctx);
             }
-            Input::Reply { pending, outcome } => self.told(ctx, pending, &outcome),
+            Input::Reply { pending, outcome } => self.handle_push_outcome(ctx, pending, &outcome),
             Input::Synced(_)
             | Input::Quorum { .. }
             | Input::Disk(_)
@@ -266,17 +271,20 @@ impl Node for LocalTxn {
     fn view(&self, out: &mut View) {
         out.set("registers", self.registers.len());
         // A key and a timestamp identify a write, so the digest need not include values.
-        let digest = |(key, it): (&String, &Written)| {
+        let digest = |(key, it): (&String, &VersionedRegister)| {
             let key = key.bytes().fold(0, |sum, byte| mix(sum ^ u64::from(byte)));
             mix(key ^ mix(it.stamp.0) ^ u64::from(it.stamp.1))
         };
-        out.replicated("registers", self.registers.iter().map(digest).fold(0, u64::wrapping_add));
+        out.set_replica_digest(
+            "registers",
+            self.registers.iter().map(digest).fold(0, u64::wrapping_add),
+        );
     }
 }
 
 #[derive(Deserialize)]
 struct Registers {
-    registers: Vec<Written>,
+    registers: Vec<VersionedRegister>,
 }
 
 impl Wire for Message {
@@ -301,10 +309,15 @@ impl Wire for Message {
 
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
         Ok(match name {
-            "txn" => Self::Txn(decode::<Asked>(body)?.txn),
+            "txn" => Self::Txn(decode::<TxnBody>(body)?.txn),
             "tell" => Self::Tell(decode::<Registers>(body)?.registers),
             "tell_ok" => Self::TellOk,
             _ => return Err(WireError::UnknownName),
         })
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{BatchTimer as Gathered, Push as Told, VersionedRegister as Written};

@@ -1,6 +1,6 @@
 //! `unique-ids`: no id is generated twice.
 
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_node::Random;
 
 use squall_workload::Body;
@@ -17,7 +17,7 @@ pub(crate) static UNIQUE_IDS: Workload = Workload {
     concurrency_per_node: 1,
     timeout_ms: None,
     machine: |_| Box::new(UniqueIds),
-    check: |seen| seen.judged_as("unique-ids", &Reading::usual()),
+    check: |seen| seen.run_checker("unique-ids", &CheckSettings::standard()),
     figures: &[],
     options: &["byzantine"],
     promise: "all ids are unique",
@@ -29,12 +29,12 @@ struct UniqueIds;
 
 impl Machine for UniqueIds {
     fn next(&mut self, _at: Turn, _random: &mut Random) -> Option<Request> {
-        Some(Request::bare("generate"))
+        Some(Request::without_fields("generate"))
     }
 
     fn reply(&self, _request: &Request, reply: &Body<'_>) -> Result<String, String> {
         let id = field(reply, "id")?.get();
-        reply.only(&["id"])?;
+        reply.deny_unknown_keys(&["id"])?;
         Ok(id.to_owned())
     }
 

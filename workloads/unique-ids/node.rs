@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use squall_node::{Ctx, Form, Input, Never, Node, View, Wire, WireError, quoted};
+use squall_node::{Ctx, Form, Input, Never, Node, View, Wire, WireError, to_json_string};
 
 use squall_workload::rules::{Rule, Rules};
 
@@ -35,7 +35,7 @@ pub(crate) const RULES: &[Rule] = &[NODE, LIFE, COUNT];
 #[derive(Clone, Debug)]
 pub struct UniqueIds {
     rules: Rules,
-    given: u64,
+    issued_count: u64,
 }
 
 impl UniqueIds {
@@ -44,7 +44,7 @@ impl UniqueIds {
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, given: 0 })
+        Ok(Self { rules: Rules::parse(args, RULES)?, issued_count: 0 })
     }
 }
 
@@ -69,7 +69,7 @@ impl Wire for Message {
         match self {
             Self::Generate => out.extend_from_slice(b"{\"type\":\"generate\"}"),
             Self::GenerateOk(id) => {
-                let text = format!("{{\"type\":\"generate_ok\",\"id\":{}}}", quoted(id));
+                let text = format!("{{\"type\":\"generate_ok\",\"id\":{}}}", to_json_string(id));
                 out.extend_from_slice(text.as_bytes());
             }
         }
@@ -90,17 +90,17 @@ impl Node for UniqueIds {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         if let Input::Message { from, body: Message::Generate } = input {
-            self.given += 1;
-            let me = ctx.name(ctx.me()).filter(|_| self.rules.keep(&NODE)).unwrap_or("?");
-            let life = if self.rules.keep(&LIFE) { ctx.incarnation() } else { 0 };
+            self.issued_count += 1;
+            let me = ctx.name(ctx.me()).filter(|_| self.rules.is_enabled(&NODE)).unwrap_or("?");
+            let incarnation = if self.rules.is_enabled(&LIFE) { ctx.incarnation() } else { 0 };
             let seconds = ctx.wall() / 1_000_000_000;
-            let count = if self.rules.keep(&COUNT) { self.given } else { seconds };
-            let id = format!("{me}-{life}-{count}");
+            let count = if self.rules.is_enabled(&COUNT) { self.issued_count } else { seconds };
+            let id = format!("{me}-{incarnation}-{count}");
             ctx.reply(from, &Message::GenerateOk(id));
         }
     }
 
     fn view(&self, out: &mut View) {
-        out.set("given", self.given);
+        out.set("given", self.issued_count);
     }
 }

@@ -11,7 +11,7 @@ use squall_node::{
 };
 
 use squall_workload::decode;
-use squall_workload::no_args;
+use squall_workload::reject_args;
 
 /// Timeout for service calls. It is long because a late response is better than none; see
 /// [`crate::lin_kv::proxy`].
@@ -42,7 +42,7 @@ impl Tso {
     /// # Errors
     /// If any arguments are given.
     pub fn new(args: &[String]) -> Result<Self, String> {
-        no_args(args).map(|()| Self::default())
+        reject_args(args).map(|()| Self::default())
     }
 }
 
@@ -78,7 +78,7 @@ impl Node for Tso {
 }
 
 #[derive(Deserialize)]
-struct Given {
+struct TimestampBody {
     ts: u64,
 }
 
@@ -105,7 +105,7 @@ impl Wire for Message {
         match name {
             "generate" => Ok(Self::Generate),
             "ts" => Ok(Self::Ts),
-            "ts_ok" => Ok(Self::TsOk(decode::<Given>(body)?.ts)),
+            "ts_ok" => Ok(Self::TsOk(decode::<TimestampBody>(body)?.ts)),
             _ => Err(WireError::UnknownName),
         }
     }

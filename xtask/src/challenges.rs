@@ -6,8 +6,8 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::measure::{Finished, Program, Scratch, number_at, squall};
-use crate::{Error, root, tell};
+use crate::measure::{Program, ProgramOutput, ScratchDir, build_release_binary, number_at};
+use crate::{Error, print_progress, root};
 
 /// A challenge's published command, without `--bin`, and its target.
 struct Challenge {
@@ -76,15 +76,15 @@ const BEGIN: &str = "<!-- cargo xtask challenges writes from here -->\n";
 const END: &str = "<!-- to here -->\n";
 
 impl Challenge {
-    fn line(&self) -> String {
+    fn command_line(&self) -> String {
         let is_short = !self.flags.starts_with("-w");
         if is_short { format!("{REGISTERS} {}", self.flags) } else { self.flags.to_owned() }
     }
 
     /// Runs the challenge once. In real time, this takes the time limit plus ten seconds of
     /// recovery.
-    fn run(&self, squall: &Path, is_real: bool) -> Result<(Finished, Value), Error> {
-        let (line, scratch) = (self.line(), Scratch::new("challenge")?);
+    fn run(&self, squall: &Path, is_real: bool) -> Result<(ProgramOutput, Value), Error> {
+        let (line, scratch) = (self.command_line(), ScratchDir::new("challenge")?);
         // Total availability requires a node that responds without contacting any other.
         let node = match line.split_whitespace().nth(1).unwrap_or_default() {
             "txn-rw-register" => "local-txn",
@@ -110,7 +110,7 @@ impl Challenge {
 }
 
 /// Formats a result as a table cell.
-fn cell((ran, verdict): &(Finished, Value)) -> String {
+fn format_cell((ran, verdict): &(ProgramOutput, Value)) -> String {
     let word = verdict["verdict"].as_str().unwrap_or("no verdict");
     let figure = |pointer: &str| number_at(verdict, &format!("/results{pointer}")).ok();
     let mut parts = vec![word.to_owned()];
@@ -131,7 +131,7 @@ fn cell((ran, verdict): &(Finished, Value)) -> String {
 /// # Errors
 /// Fails if squall cannot be built or started, or if the file lacks the markers.
 pub fn run(is_real: bool, out: Option<&Path>) -> Result<bool, Error> {
-    let squall = squall()?;
+    let squall = build_release_binary()?;
     let columns = if is_real { " as processes, real time |" } else { "" };
     let rule = if is_real { "---|" } else { "" };
     let mut table = format!(
@@ -139,14 +139,14 @@ pub fn run(is_real: bool, out: Option<&Path>) -> Result<bool, Error> {
     );
     let mut all_held = true;
     for challenge in CHALLENGES {
-        let (number, line, target) = (challenge.number, challenge.line(), challenge.target);
+        let (number, line, target) = (challenge.number, challenge.command_line(), challenge.target);
         let mut row = format!("| {number} | `{line}` | {target} |");
         for is_real in [false, true].into_iter().take(1 + usize::from(is_real)) {
             let ended = challenge.run(&squall, is_real)?;
             all_held &= ended.0.code == Some(0);
-            row.push_str(&format!(" {} |", cell(&ended)));
+            row.push_str(&format!(" {} |", format_cell(&ended)));
         }
-        tell(&row);
+        print_progress(&row);
         table.push_str(&format!("{row}\n"));
     }
     if let Some(out) = out {

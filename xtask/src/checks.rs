@@ -1,9 +1,9 @@
-//! The `verify`, `fix` and `oracles` commands.
+//! The `verify`, `fix` and `run_oracles` commands.
 
 use std::time::Instant;
 
 use crate::measure::command;
-use crate::{Error, tell};
+use crate::{Error, print_progress};
 
 /// One `cargo` invocation.
 #[derive(Debug)]
@@ -103,7 +103,7 @@ const ORACLES: &[Step] = &[
 ///
 /// # Errors
 /// Fails if `cargo` cannot be started.
-pub fn oracles() -> Result<bool, Error> {
+pub fn run_oracles() -> Result<bool, Error> {
     run(ORACLES)
 }
 
@@ -126,16 +126,21 @@ pub fn fix() -> Result<bool, Error> {
 fn run(steps: &[Step]) -> Result<bool, Error> {
     for Step { name, arguments, environment } in steps {
         let started = Instant::now();
-        tell(&format!("{name}: cargo {}", arguments.join(" ")));
+        print_progress(&format!("{name}: cargo {}", arguments.join(" ")));
         let mut cargo = command("cargo");
         cargo.args(*arguments).envs(environment.iter().copied());
         let status = cargo.status().map_err(|error| Error::Io("cargo".into(), error))?;
         let seconds = started.elapsed().as_secs_f64();
         if !status.success() {
-            tell(&format!("{name}: failed after {seconds:.1} s"));
+            print_progress(&format!("{name}: failed after {seconds:.1} s"));
             return Ok(false);
         }
-        tell(&format!("{name}: passed in {seconds:.1} s"));
+        print_progress(&format!("{name}: passed in {seconds:.1} s"));
     }
     Ok(true)
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::run_oracles as oracles;

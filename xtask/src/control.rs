@@ -5,8 +5,8 @@ use std::fs;
 use std::path::PathBuf;
 use std::thread;
 
-use crate::measure::{Program, Scratch, squall};
-use crate::{Error, root, tell};
+use crate::measure::{Program, ScratchDir, build_release_binary};
+use crate::{Error, print_progress, root};
 
 /// The runs for the two planted bugs: one stale read in 10,000, and one lost broadcast value.
 const RUNS: [&str; 2] = [
@@ -24,7 +24,7 @@ const AT_ONCE: usize = 5;
 /// # Errors
 /// Fails if the control program or squall cannot be built or started.
 pub fn run() -> Result<bool, Error> {
-    let (squall, scratch) = (squall()?, Scratch::new("control")?);
+    let (squall, scratch) = (build_release_binary()?, ScratchDir::new("control")?);
     let program = build(&scratch)?;
     let mut is_good = true;
     for flags in RUNS {
@@ -43,7 +43,7 @@ pub fn run() -> Result<bool, Error> {
             });
             found += ended?.iter().filter(|ran| ran.code == Some(1)).count();
         }
-        tell(&format!("{found} of {SEEDS} seeds found the bug: {flags}"));
+        print_progress(&format!("{found} of {SEEDS} seeds found the bug: {flags}"));
         is_good &= found >= FOUND_MIN;
     }
     Ok(is_good)
@@ -51,7 +51,7 @@ pub fn run() -> Result<bool, Error> {
 
 /// Builds the control program outside this workspace, so that the workspace's settings do not apply
 /// to it.
-fn build(scratch: &Scratch) -> Result<PathBuf, Error> {
+fn build(scratch: &ScratchDir) -> Result<PathBuf, Error> {
     let (from, to) = (root().join("tests/control"), scratch.path().join("program"));
     let failed = |error| Error::Io(to.display().to_string(), error);
     fs::create_dir_all(to.join("src")).map_err(failed)?;
@@ -59,7 +59,7 @@ fn build(scratch: &Scratch) -> Result<PathBuf, Error> {
         fs::copy(from.join(file), to.join(file)).map_err(failed)?;
     }
     let target = to.join("target");
-    let cargo = Program::new("cargo").args(["build", "--quiet", "--release"]).in_folder(&to);
+    let cargo = Program::new("cargo").args(["build", "--quiet", "--release"]).current_dir(&to);
     cargo.env("CARGO_TARGET_DIR", &target).run_checked()?;
     Ok(target.join("release/control"))
 }

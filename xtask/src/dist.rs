@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use crate::measure::{Program, Scratch};
-use crate::{Error, root, say};
+use crate::measure::{Program, ScratchDir};
+use crate::{Error, print_line, root};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The files that accompany the binary.
@@ -35,21 +35,22 @@ pub fn run(target: Option<&str>, out: &Path) -> Result<bool, Error> {
     let found = TARGETS.iter().find(|(known, ..)| *known == triple);
     let (_, os, cpu) =
         found.ok_or_else(|| Error::Usage(format!("there are no packages for {triple}")))?;
-    let (scratch, out) = (Scratch::new("dist")?, std::path::absolute(out).map_err(io_error(out))?);
+    let (scratch, out) =
+        (ScratchDir::new("dist")?, std::path::absolute(out).map_err(io_error(out))?);
     fs::create_dir_all(&out).map_err(io_error(&out))?;
-    let wheel = wheel(target, scratch.path())?;
+    let wheel = build_wheel(target, scratch.path())?;
     let name = format!("squall-{VERSION}-{os}-{cpu}");
     let contents = scratch.path().join(&name);
-    unpack(&wheel, &contents)?;
+    unpack_wheel(&wheel, &contents)?;
 
     let archive = out.join(format!("{name}.tar.gz"));
     Program::new("tar")
         .args(["-czf"])
         .args([&archive])
         .args([&name])
-        .in_folder(scratch.path())
+        .current_dir(scratch.path())
         .run_checked()?;
-    say(&archive.display().to_string())?;
+    print_line(&archive.display().to_string())?;
 
     // Each platform's package is self-contained, so installing it needs no registry or script.
     let manifest = json!({
@@ -60,20 +61,20 @@ pub fn run(target: Option<&str>, out: &Path) -> Result<bool, Error> {
     let path = contents.join("package.json");
     fs::write(&path, format!("{manifest:#}\n")).map_err(io_error(&path))?;
     let packed =
-        Program::new("npm").args(["pack", "--silent"]).in_folder(&contents).run_checked()?;
+        Program::new("npm").args(["pack", "--silent"]).current_dir(&contents).run_checked()?;
     let packages = [
         (contents.join(packed.stdout.trim()), out.join(format!("{name}-npm.tgz"))),
         (wheel.clone(), out.join(wheel.file_name().unwrap_or_default())),
     ];
     for (from, to) in packages {
         fs::copy(from, &to).map_err(io_error(&to))?;
-        say(&to.display().to_string())?;
+        print_line(&to.display().to_string())?;
     }
     Ok(true)
 }
 
 /// Builds the wheel in a new subdirectory of `scratch`, and returns its path.
-fn wheel(target: Option<&str>, scratch: &Path) -> Result<PathBuf, Error> {
+fn build_wheel(target: Option<&str>, scratch: &Path) -> Result<PathBuf, Error> {
     Program::new("maturin").args(["--version"]).run().map_err(|_| {
         Error::Program("maturin is missing; install it with: pip install maturin ziglang".into())
     })?;
@@ -94,7 +95,7 @@ fn wheel(target: Option<&str>, scratch: &Path) -> Result<PathBuf, Error> {
 
 /// Fills a new directory with the wheel's binary and the documents, so that all packages hold the
 /// same bytes.
-fn unpack(wheel: &Path, contents: &Path) -> Result<(), Error> {
+fn unpack_wheel(wheel: &Path, contents: &Path) -> Result<(), Error> {
     let unpacked = wheel.with_extension("unpacked");
     Program::new("python3")
         .args(["-m", "zipfile", "--extract"])

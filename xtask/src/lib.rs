@@ -7,7 +7,7 @@
 //! - [`dist`]: packages for people who have no Rust.
 //! - [`fuzz`]: short fuzzing runs.
 //! - [`lessons`]: tests of the course.
-//! - [`long`]: long-running tests under faults.
+//! - [`soak`]: long-running tests under faults.
 //! - [`scorecard`]: benchmarks for every performance claim.
 //! - [`servers`]: the examples of `squall new cluster`.
 //! - [`measure`]: helpers shared by the benchmarks, such as running a program.
@@ -16,13 +16,14 @@ pub mod cases;
 pub mod challenges;
 pub mod checks;
 pub mod control;
+mod deprecated;
 pub mod dist;
 pub mod fuzz;
 pub mod lessons;
-pub mod long;
 pub mod measure;
 pub mod scorecard;
 pub mod servers;
+pub mod soak;
 
 use std::fmt;
 use std::io::{self, Write};
@@ -65,12 +66,17 @@ pub fn root() -> PathBuf {
 ///
 /// # Errors
 /// Fails if standard output is closed.
-pub fn say(line: &str) -> Result<(), Error> {
+pub fn print_line(line: &str) -> Result<(), Error> {
     writeln!(io::stdout().lock(), "{line}")
         .map_err(|error| Error::Io("standard output".into(), error))
 }
 
 /// Writes a progress message to standard error, ignoring write errors.
-pub fn tell(line: &str) {
+pub fn print_progress(line: &str) {
     drop(writeln!(io::stderr().lock(), "{line}"));
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{print_line as say, print_progress as tell, soak as long};

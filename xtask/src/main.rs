@@ -7,18 +7,18 @@ use clap::{Parser, Subcommand};
 use xtask::fuzz::Budget;
 use xtask::lessons::{self, Part};
 use xtask::scorecard::{self, Effort, Options};
-use xtask::{Error, cases, challenges, checks, control, dist, fuzz, long, servers, tell};
+use xtask::{Error, cases, challenges, checks, control, dist, fuzz, print_progress, servers, soak};
 
 /// Development tasks for the squall workspace.
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask")]
 struct Cli {
     #[command(subcommand)]
-    verb: Verb,
+    verb: Task,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Task {
     /// Test the ten sessions: their texts, starters, solutions and typical mistakes.
     Sessions(lessons::sessions::Options),
     /// Checks formatting, lints, documentation and tests without modifying any files.
@@ -193,36 +193,36 @@ fn main() -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(SHORT),
         Err(error) => {
-            tell(&format!("xtask: {error}"));
+            print_progress(&format!("xtask: {error}"));
             ExitCode::from(if matches!(error, Error::Usage(_)) { USAGE } else { INTERNAL })
         }
     }
 }
 
 /// Runs a subcommand and returns whether it succeeded.
-fn run(verb: Verb) -> Result<bool, Error> {
+fn run(verb: Task) -> Result<bool, Error> {
     match verb {
-        Verb::Verify => checks::verify(),
-        Verb::Fix => checks::fix(),
-        Verb::Dist { target, out } => dist::run(target.as_deref(), &out),
-        Verb::Oracles => checks::oracles(),
-        Verb::Mutants { args } => long::mutants(&args),
-        Verb::Soak { seeds, .. } => long::soak(seeds),
-        Verb::Matrix { seeds, mixed } => long::matrix(seeds, mixed),
-        Verb::Bugs { seconds } => long::bugs(seconds),
-        Verb::Rounds { count } => long::rounds(count),
-        Verb::Pipelines { kills } => long::members(kills, 1, "pipelines::"),
-        Verb::Servers { runs, bin, third_party } => {
+        Task::Verify => checks::verify(),
+        Task::Fix => checks::fix(),
+        Task::Dist { target, out } => dist::run(target.as_deref(), &out),
+        Task::Oracles => checks::run_oracles(),
+        Task::Mutants { args } => soak::run_mutants(&args),
+        Task::Soak { seeds, .. } => soak::run_soak(seeds),
+        Task::Matrix { seeds, mixed } => soak::run_fault_matrix(seeds, mixed),
+        Task::Bugs { seconds } => soak::hunt_planted_bugs(seconds),
+        Task::Rounds { count } => soak::run_crash_rounds(count),
+        Task::Pipelines { kills } => soak::run_member_tests(kills, 1, "pipelines::"),
+        Task::Servers { runs, bin, third_party } => {
             servers::run(runs, bin.and_then(|bin| std::path::absolute(bin).ok()), third_party)
         }
-        Verb::Extremes { times, seed } => long::members(times, seed, "extremes::"),
-        Verb::Faults { count, seed } => long::faults(count, seed),
-        Verb::Fuzz { seconds, runs } => {
+        Task::Extremes { times, seed } => soak::run_member_tests(times, seed, "extremes::"),
+        Task::Faults { count, seed } => soak::run_fault_injection(count, seed),
+        Task::Fuzz { seconds, runs } => {
             fuzz::run(runs.map_or(Budget::Seconds(seconds), Budget::Runs))
         }
-        Verb::Control => control::run(),
-        Verb::Cases { topic, quick } => cases::run(topic.as_deref(), quick),
-        Verb::Lessons { lesson, part, quick, bin, piece } => {
+        Task::Control => control::run(),
+        Task::Cases { topic, quick } => cases::run(topic.as_deref(), quick),
+        Task::Lessons { lesson, part, quick, bin, piece } => {
             let part = part.map(|part| match part.as_str() {
                 "text" => Part::Text,
                 "programs" => Part::Programs,
@@ -232,9 +232,9 @@ fn run(verb: Verb) -> Result<bool, Error> {
             let order = lessons::Options { lesson, part, is_quick: quick, squall, is_piece: piece };
             lessons::run(&order)
         }
-        Verb::Sessions(options) => lessons::sessions::run(&options),
-        Verb::Challenges { real, out } => challenges::run(real, out.as_deref()),
-        Verb::Scorecard { topic, quick, out } => {
+        Task::Sessions(options) => lessons::sessions::run(&options),
+        Task::Challenges { real, out } => challenges::run(real, out.as_deref()),
+        Task::Scorecard { topic, quick, out } => {
             let effort = if quick { Effort::Quick } else { Effort::Full };
             scorecard::run(&scorecard::ROWS, &Options { topic, effort, out })
         }

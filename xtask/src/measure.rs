@@ -25,7 +25,7 @@ pub struct Program {
 
 /// The output and resource usage of a finished program.
 #[derive(Clone, Debug)]
-pub struct Finished {
+pub struct ProgramOutput {
     /// The wall-clock time from start to exit.
     pub wall: Duration,
     /// The peak resident memory, excluding child processes. `None` if `/proc` is unavailable or the
@@ -73,8 +73,8 @@ impl Program {
 
     /// Sets the working directory.
     #[must_use]
-    pub fn in_folder(mut self, folder: &Path) -> Self {
-        self.command.current_dir(folder);
+    pub fn current_dir(mut self, dir: &Path) -> Self {
+        self.command.current_dir(dir);
         self
     }
 
@@ -89,14 +89,14 @@ impl Program {
     ///
     /// # Errors
     /// Fails if the program cannot be started.
-    pub fn run(mut self) -> Result<Finished, Error> {
+    pub fn run(mut self) -> Result<ProgramOutput, Error> {
         self.command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let failed = |error| Error::Io(self.name.clone(), error);
         let started = Instant::now();
         let child = self.command.spawn().map_err(failed)?;
         let (id, ended) = (child.id(), AtomicBool::new(false));
         let (output, wall, [resident_bytes_max, threads_max]) = thread::scope(|scope| {
-            let looking = scope.spawn(|| sample_until(id, &ended));
+            let looking = scope.spawn(|| sample_until_exit(id, &ended));
             let output = child.wait_with_output();
             let wall = started.elapsed();
             ended.store(true, Ordering::Relaxed);
@@ -106,14 +106,14 @@ impl Program {
         let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
         let (stdout, stderr) = (text(stdout), text(stderr));
         let code = status.code();
-        Ok(Finished { wall, resident_bytes_max, threads_max, code, stdout, stderr })
+        Ok(ProgramOutput { wall, resident_bytes_max, threads_max, code, stdout, stderr })
     }
 
     /// Runs the program to completion and requires it to succeed.
     ///
     /// # Errors
     /// Fails if the program cannot be started or does not exit with 0.
-    pub fn run_checked(self) -> Result<Finished, Error> {
+    pub fn run_checked(self) -> Result<ProgramOutput, Error> {
         let name = self.name.clone();
         let ran = self.run()?;
         if ran.code == Some(0) {
@@ -126,7 +126,7 @@ impl Program {
     }
 }
 
-impl Finished {
+impl ProgramOutput {
     /// Parses standard output as JSON lines, the format of `squall --json`.
     ///
     /// # Errors
@@ -155,8 +155,8 @@ pub fn number_at(value: &Value, pointer: &str) -> Result<f64, Error> {
 ///
 /// # Errors
 /// Fails if there is no saved run or its results cannot be read.
-pub fn latest_results(folder: &Path) -> Result<Value, Error> {
-    let path = folder.join("store/latest/results.json");
+pub fn latest_results(dir: &Path) -> Result<Value, Error> {
+    let path = dir.join("store/latest/results.json");
     let text = fs::read(&path).map_err(|error| Error::Io(path.display().to_string(), error))?;
     serde_json::from_slice(&text)
         .map_err(|error| Error::Answer(format!("{}: {error}", path.display())))
@@ -176,7 +176,7 @@ impl Median {
     ///
     /// # Errors
     /// Fails if `all` is empty.
-    pub fn of(mut all: Vec<f64>) -> Result<Self, Error> {
+    pub fn from_samples(mut all: Vec<f64>) -> Result<Self, Error> {
         all.sort_by(f64::total_cmp);
         match all.get(all.len().saturating_sub(1) / 2) {
             Some(&value) => Ok(Self { value, all }),
@@ -189,14 +189,14 @@ impl Median {
 ///
 /// # Errors
 /// Fails if any run fails.
-pub fn median_wall(times: usize, program: impl Fn() -> Program) -> Result<Median, Error> {
+pub fn median_wall_time(times: usize, program: impl Fn() -> Program) -> Result<Median, Error> {
     let walls = (0..times).map(|_| Ok(program().run_checked()?.wall.as_secs_f64()));
-    Median::of(walls.collect::<Result<_, Error>>()?)
+    Median::from_samples(walls.collect::<Result<_, Error>>()?)
 }
 
 /// Describes the one-minute load average, as context for wall-clock measurements.
 #[must_use]
-pub fn load() -> String {
+pub fn describe_load_average() -> String {
     let averages = fs::read_to_string("/proc/loadavg").unwrap_or_default();
     let last_minute = averages.split(' ').next().unwrap_or_default();
     let cores = thread::available_parallelism().map_or(1, usize::from);
@@ -208,7 +208,7 @@ pub fn load() -> String {
 ///
 /// # Errors
 /// Fails if the build fails.
-pub fn squall() -> Result<PathBuf, Error> {
+pub fn build_release_binary() -> Result<PathBuf, Error> {
     build(&["--release", "--package", "squall"])
 }
 
@@ -216,7 +216,7 @@ pub fn squall() -> Result<PathBuf, Error> {
 ///
 /// # Errors
 /// Fails if the build fails.
-pub fn squall_for_debugging() -> Result<PathBuf, Error> {
+pub fn build_debug_binary() -> Result<PathBuf, Error> {
     build(&["--package", "squall"])
 }
 
@@ -224,7 +224,7 @@ pub fn squall_for_debugging() -> Result<PathBuf, Error> {
 ///
 /// # Errors
 /// Fails if the build fails.
-pub fn benchmark(name: &str) -> Result<PathBuf, Error> {
+pub fn build_benchmark(name: &str) -> Result<PathBuf, Error> {
     build(&["--release", "--package", "squall-benchmarks", "--bin", name])
 }
 
@@ -243,22 +243,22 @@ fn build(what: &[&str]) -> Result<PathBuf, Error> {
 ///
 /// # Errors
 /// Fails if the program fails under valgrind.
-pub fn instructions(program: &Path, arguments: &[&str]) -> Result<Option<u64>, Error> {
+pub fn count_instructions(program: &Path, arguments: &[&str]) -> Result<Option<u64>, Error> {
     if Program::new("valgrind").args(["--version"]).run().is_err() {
         return Ok(None);
     }
-    let scratch = Scratch::new("callgrind")?;
+    let scratch = ScratchDir::new("callgrind")?;
     let options = ["--tool=callgrind", "--callgrind-out-file=/dev/null"];
     let counted = Program::new("valgrind").args(options).args([program]).args(arguments);
-    let counted = counted.in_folder(scratch.path()).run_checked()?;
-    match collected(&counted.stderr) {
+    let counted = counted.current_dir(scratch.path()).run_checked()?;
+    match parse_instruction_count(&counted.stderr) {
         Some(count) => Ok(Some(count)),
         None => Err(Error::Answer("callgrind did not print an instruction count".into())),
     }
 }
 
 /// Extracts the count from a callgrind line such as `==1== Collected : 123`.
-fn collected(report: &str) -> Option<u64> {
+fn parse_instruction_count(report: &str) -> Option<u64> {
     let line = report.lines().rev().find(|line| line.contains("Collected"))?;
     line.rsplit(':').next()?.trim().parse().ok()
 }
@@ -267,7 +267,7 @@ fn collected(report: &str) -> Option<u64> {
 ///
 /// # Errors
 /// Fails if the variable is not set.
-pub fn histories() -> Result<PathBuf, Error> {
+pub fn histories_dir() -> Result<PathBuf, Error> {
     external_directory("HISTORIES_DIR", "third-party histories")
 }
 
@@ -280,11 +280,11 @@ pub(crate) fn external_directory(variable: &str, contents: &str) -> Result<PathB
 
 /// A temporary directory that is removed on drop.
 #[derive(Debug)]
-pub struct Scratch {
+pub struct ScratchDir {
     path: PathBuf,
 }
 
-impl Scratch {
+impl ScratchDir {
     /// Creates an empty directory whose name includes `purpose`.
     ///
     /// # Errors
@@ -302,7 +302,7 @@ impl Scratch {
     }
 }
 
-impl Drop for Scratch {
+impl Drop for ScratchDir {
     fn drop(&mut self) {
         drop(fs::remove_dir_all(&self.path));
     }
@@ -310,23 +310,34 @@ impl Drop for Scratch {
 
 /// Samples a process until it exits, and returns its peak memory in bytes and its peak thread
 /// count.
-fn sample_until(process: u32, ended: &AtomicBool) -> [Option<u64>; 2] {
+fn sample_until_exit(process: u32, ended: &AtomicBool) -> [Option<u64>; 2] {
     let path = format!("/proc/{process}/status");
     let (mut memory, mut threads) = (None, None);
     while !ended.load(Ordering::Relaxed) {
         if let Ok(status) = fs::read_to_string(&path) {
-            memory = memory.max(number_of(&status, "VmHWM:").map(|kilobytes| kilobytes * 1024));
-            threads = threads.max(number_of(&status, "Threads:"));
+            memory =
+                memory.max(parse_status_field(&status, "VmHWM:").map(|kilobytes| kilobytes * 1024));
+            threads = threads.max(parse_status_field(&status, "Threads:"));
         }
         thread::sleep(SAMPLE_INTERVAL);
     }
     [memory, threads]
 }
 
-fn number_of(status: &str, name: &str) -> Option<u64> {
+fn parse_status_field(status: &str, name: &str) -> Option<u64> {
     let line = status.lines().find_map(|line| line.strip_prefix(name))?;
     line.split_whitespace().next()?.parse().ok()
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    ProgramOutput as Finished, ScratchDir as Scratch, build_benchmark as benchmark,
+    build_debug_binary as squall_for_debugging, build_release_binary as squall,
+    count_instructions as instructions, describe_load_average as load, histories_dir as histories,
+    median_wall_time as median_wall,
+};
 
 #[cfg(test)]
 mod tests {
@@ -334,25 +345,28 @@ mod tests {
 
     #[test]
     fn the_median_is_the_middle_one() {
-        let median = Median::of(vec![3.0, 1.0, 2.0]).expect("the list is not empty");
+        let median = Median::from_samples(vec![3.0, 1.0, 2.0]).expect("the list is not empty");
         assert_eq!(median, Median { value: 2.0, all: vec![1.0, 2.0, 3.0] });
-        let median = Median::of(vec![4.0, 1.0, 3.0, 2.0]).expect("the list is not empty");
+        let median = Median::from_samples(vec![4.0, 1.0, 3.0, 2.0]).expect("the list is not empty");
         assert!((median.value - 2.0).abs() < 1e-9);
-        assert!(Median::of(Vec::new()).is_err());
+        assert!(Median::from_samples(Vec::new()).is_err());
     }
 
     #[test]
     fn counts_of_callgrind_are_found() {
         let report =
             "==7== Events    : Ir\n==7== Collected : 221340\n==7== \n==7== I refs: 221,340";
-        assert_eq!(collected(report), Some(221_340));
-        assert_eq!(collected("==7== Terminated"), None);
+        assert_eq!(parse_instruction_count(report), Some(221_340));
+        assert_eq!(parse_instruction_count("==7== Terminated"), None);
     }
 
     #[test]
     fn numbers_of_a_process_are_found_by_name() {
-        assert_eq!(number_of("Name:\tx\nVmHWM:\t     120 kB\nVmRSS: 8 kB", "VmHWM:"), Some(120));
-        assert_eq!(number_of("Name:\tx\n", "Threads:"), None);
+        assert_eq!(
+            parse_status_field("Name:\tx\nVmHWM:\t     120 kB\nVmRSS: 8 kB", "VmHWM:"),
+            Some(120)
+        );
+        assert_eq!(parse_status_field("Name:\tx\n", "Threads:"), None);
     }
 
     #[test]

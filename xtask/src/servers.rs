@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use crate::measure::{Program, Scratch, squall};
-use crate::{Error, say};
+use crate::measure::{Program, ScratchDir, build_release_binary};
+use crate::{Error, print_line};
 
 /// Each example with a weak and a strong configuration, the end of their file names, and the
 /// anomaly that the weak one shows.
@@ -33,7 +33,7 @@ type Case = (&'static str, String, Option<&'static str>);
 /// # Errors
 /// Fails if squall cannot be built or started.
 pub fn run(runs: u64, binary: Option<PathBuf>, is_third_party: bool) -> Result<bool, Error> {
-    let squall = binary.map_or_else(squall, Ok)?;
+    let squall = binary.map_or_else(build_release_binary, Ok)?;
     let pair = |&(name, end, anomaly)| {
         [(name, format!("weak.{end}"), Some(anomaly)), (name, format!("strong.{end}"), None)]
     };
@@ -55,8 +55,8 @@ pub fn run(runs: u64, binary: Option<PathBuf>, is_third_party: bool) -> Result<b
 }
 
 fn check(squall: &Path, &(name, ref file, anomaly): &Case, runs: u64) -> Result<bool, Error> {
-    let scratch = Scratch::new(&format!("{name}-{file}"))?;
-    let command = || Program::new(squall).in_folder(scratch.path());
+    let scratch = ScratchDir::new(&format!("{name}-{file}"))?;
+    let command = || Program::new(squall).current_dir(scratch.path());
     command().args(["new", "cluster", name, "--dir", "."]).run_checked()?;
     let (mut right, mut longest) = (0, 0.0_f64);
     for seed in 1..=runs {
@@ -67,12 +67,12 @@ fn check(squall: &Path, &(name, ref file, anomaly): &Case, runs: u64) -> Result<
         if anomaly.map_or(ran.code == Some(0), is_shown) {
             right += 1;
         } else {
-            say(&format!("{}{}", ran.stdout, ran.stderr))?;
+            print_line(&format!("{}{}", ran.stdout, ran.stderr))?;
         }
     }
     let verdict =
         anomaly.map_or_else(|| "held".to_owned(), |anomaly| format!("broken ({anomaly})"));
-    say(&format!(
+    print_line(&format!(
         "{name:<15} {file:<18} {verdict} in {right} of {runs} runs, each within {longest:.0} s"
     ))?;
     Ok(right == runs)

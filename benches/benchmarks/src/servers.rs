@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use squall_raft_kv::client::{Answer, Client};
+use squall_raft_kv::client::{Client, RedisReply};
 
 const CLIENTS: usize = 50;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
@@ -38,18 +38,18 @@ impl Drop for Server {
 }
 
 /// Returns `count` unused local addresses.
-pub(crate) fn addresses(count: usize) -> Vec<SocketAddr> {
+pub(crate) fn free_addresses(count: usize) -> Vec<SocketAddr> {
     let open = || TcpListener::bind("127.0.0.1:0").expect("a free port");
     let held: Vec<_> = (0..count).map(|_| open()).collect();
     held.iter().map(|it| it.local_addr().expect("the listener is bound")).collect()
 }
 
 /// Sends one command on a new connection and returns the response, if any.
-pub(crate) fn ask(address: SocketAddr, parts: &[&[u8]]) -> Option<Answer> {
-    Client::connect(address, TIMEOUT).ok()?.ask(parts).ok()
+pub(crate) fn send_command(address: SocketAddr, parts: &[&[u8]]) -> Option<RedisReply> {
+    Client::connect(address, TIMEOUT).ok()?.call(parts).ok()
 }
 
-pub(crate) fn until(mut is_so: impl FnMut() -> bool) {
+pub(crate) fn wait_until(mut is_so: impl FnMut() -> bool) {
     let begin = Instant::now();
     while !is_so() {
         assert!(begin.elapsed() < TIMEOUT, "timed out waiting for a server");
@@ -59,17 +59,17 @@ pub(crate) fn until(mut is_so: impl FnMut() -> bool) {
 
 /// Returns a command that starts Redis with its append-only file synced on every write.
 pub(crate) fn redis_command(data: &Path, address: SocketAddr) -> Command {
-    let folder = data.join(address.port().to_string());
-    fs::create_dir_all(&folder).expect("the directory can be created");
+    let dir = data.join(address.port().to_string());
+    fs::create_dir_all(&dir).expect("the directory can be created");
     let mut command = Command::new("redis-server");
     command.args(["--bind", "127.0.0.1", "--port", &address.port().to_string(), "--dir"]);
-    command.arg(folder).args(["--appendonly", "yes", "--appendfsync", "always", "--save", ""]);
+    command.arg(dir).args(["--appendonly", "yes", "--appendfsync", "always", "--save", ""]);
     command
 }
 
 /// Starts `count` Redis servers: one primary followed by its replicas.
-pub(crate) fn redis(data: &Path, count: usize) -> Vec<Server> {
-    let addresses = addresses(count);
+pub(crate) fn start_redis(data: &Path, count: usize) -> Vec<Server> {
+    let addresses = free_addresses(count);
     let mut servers = Vec::new();
     for address in &addresses {
         let mut command = redis_command(data, *address);
@@ -80,12 +80,15 @@ pub(crate) fn redis(data: &Path, count: usize) -> Vec<Server> {
     }
     let all = |it: &[u8]| String::from_utf8_lossy(it).matches("state=online").count() + 1 == count;
     let info: [&[u8]; 2] = [b"INFO", b"replication"];
-    until(|| matches!(ask(addresses[0], &info), Some(Answer::Value(Some(text))) if all(&text)));
+    wait_until(|| {
+        let reply = send_command(addresses[0], &info);
+        matches!(reply, Some(RedisReply::Value(Some(text))) if all(&text))
+    });
     servers
 }
 
 /// Returns an error if a required Redis program is missing.
-pub(crate) fn need_redis() -> Result<(), String> {
+pub(crate) fn require_redis() -> Result<(), String> {
     for program in ["redis-server", "redis-benchmark"] {
         let found = Command::new(program).arg("--version").stdout(Stdio::null()).status();
         found.map_err(|why| format!("{program}: {why}; try: apt install redis"))?;
@@ -94,17 +97,17 @@ pub(crate) fn need_redis() -> Result<(), String> {
 }
 
 /// Sends writes back to back until stopped, and returns their count.
-fn write(address: SocketAddr, tag: &str, waits: bool, stop: &AtomicBool) -> u32 {
+fn write_until_stopped(address: SocketAddr, tag: &str, waits: bool, stop: &AtomicBool) -> u32 {
     let mut client = Client::connect(address, TIMEOUT).expect("the server is running");
     let mut count = 0;
     while !stop.load(Ordering::Relaxed) {
         let key = format!("{tag}:{}", count % 1_000);
         let answer =
-            client.ask(&[b"SET", key.as_bytes(), &[b'x'; 100]]).expect("the server responds");
-        assert_eq!(answer, Answer::Text("OK".to_owned()));
+            client.call(&[b"SET", key.as_bytes(), &[b'x'; 100]]).expect("the server responds");
+        assert_eq!(answer, RedisReply::Text("OK".to_owned()));
         if waits {
-            let answer = client.ask(&[b"WAIT", b"1", b"0"]).expect("the server responds");
-            assert!(matches!(answer, Answer::Number(1..)), "{answer:?}");
+            let answer = client.call(&[b"WAIT", b"1", b"0"]).expect("the server responds");
+            assert!(matches!(answer, RedisReply::Number(1..)), "{answer:?}");
         }
         count += 1;
     }
@@ -112,13 +115,19 @@ fn write(address: SocketAddr, tag: &str, waits: bool, stop: &AtomicBool) -> u32 
 }
 
 /// Returns the writes per second. `server` maps a hash tag to the server that owns its keys.
-pub(crate) fn load(server: impl Fn(&str) -> SocketAddr, waits: bool, length: Duration) -> f64 {
+pub(crate) fn measure_write_rate(
+    server: impl Fn(&str) -> SocketAddr,
+    waits: bool,
+    length: Duration,
+) -> f64 {
     let stop = AtomicBool::new(false);
     let tags = (0..CLIENTS).map(|number| format!("{{key:{number}}}"));
     let clients: Vec<_> = tags.map(|tag| (server(&tag), tag)).collect();
     let count: u32 = thread::scope(|scope| {
         let stop = &stop;
-        let client = |(at, tag): (_, String)| scope.spawn(move || write(at, &tag, waits, stop));
+        let client = |(at, tag): (_, String)| {
+            scope.spawn(move || write_until_stopped(at, &tag, waits, stop))
+        };
         let all: Vec<_> = clients.into_iter().map(client).collect();
         thread::sleep(length);
         stop.store(true, Ordering::Relaxed);

@@ -69,13 +69,14 @@
 //! - Each transaction family (list-append, rw-register) provides the order of operations, with its
 //!   proof, as `Evidence`. The dependency graph, cycle detection, explanations and verdict are
 //!   shared.
-//! - History minimization treats checkers as black boxes. `engines/ties.rs` and, for logs,
-//!   `models/kafka/ties.rs` define the dependencies between operations. A test removes random
-//!   groups of dependent operations, and asserts that valid histories stay valid.
+//! - History minimization treats checkers as black boxes. `engines/dependencies.rs` and, for logs,
+//!   `models/kafka/dependencies.rs` define the dependencies between operations. A test removes
+//!   random groups of dependent operations, and asserts that valid histories stay valid.
 //! - `models/serving.rs` checks liveness in the same way for all workloads. A workload only
 //!   declares which errors are normal results.
 
 mod base;
+mod deprecated;
 mod engines;
 mod explain;
 mod foreign;
@@ -84,7 +85,7 @@ mod models;
 pub mod checkers;
 
 pub use base::anomaly::{ANOMALIES, Anomaly, Class, Core, Edge, EdgeKind, OpRef};
-pub use base::faults::{FaultSpan, cut_off, in_force};
+pub use base::faults::{FaultSpan, in_force, truncation_span};
 pub use base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 pub use engines::{consistency, isolation, linear};
 pub use explain::text;
@@ -94,3 +95,8 @@ pub use models::{
 };
 #[doc(no_inline)]
 pub use squall_history::History;
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::truncation_span as cut_off;

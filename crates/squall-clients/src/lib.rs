@@ -143,7 +143,7 @@ pub struct Target {
 
 impl Target {
     /// Returns the index and client port of the session's node.
-    fn own(&self) -> (usize, u16) {
+    fn node_address(&self) -> (usize, u16) {
         (self.node, self.machines.nodes()[self.node].machine.port.unwrap_or(0))
     }
 
@@ -152,14 +152,15 @@ impl Target {
         let name = &self.machines.nodes()[node].machine.name;
         let whom = if node == self.node { String::new() } else { format!(" to {name}") };
         let stream = self.machines.connect(node, port).await;
-        stream.map_err(|error| unavailable(format!("cannot connect{whom}: {error}")))
+        stream.map_err(|error| unavailable_error(format!("cannot connect{whom}: {error}")))
     }
 
     /// Resolves an address that a server has advertised. Anything but a node is refused, so that no
     /// request leaves the machine.
-    fn locate(&self, host: &str, port: &str) -> Result<(usize, u16), Refusal> {
-        let found = port.parse().ok().and_then(|port| self.machines.locate(host, port));
-        found.ok_or_else(|| unavailable(format!("{host}:{port} is not a node of the cluster")))
+    fn resolve_address(&self, host: &str, port: &str) -> Result<(usize, u16), Refusal> {
+        let found = port.parse().ok().and_then(|port| self.machines.resolve_address(host, port));
+        found
+            .ok_or_else(|| unavailable_error(format!("{host}:{port} is not a node of the cluster")))
     }
 
     fn next_token(&self) -> u64 {
@@ -179,20 +180,20 @@ pub fn refusal(code: u64, text: impl Display) -> Refusal {
 }
 
 /// Returns the error for a request that certainly had no effect.
-fn unavailable(text: impl Display) -> Refusal {
+fn unavailable_error(text: impl Display) -> Refusal {
     refusal(code::TEMPORARILY_UNAVAILABLE, text)
 }
 
 /// Returns the error for a request that may have taken effect.
-fn unknown(text: impl Display) -> Refusal {
+fn indeterminate_error(text: impl Display) -> Refusal {
     refusal(UNKNOWN, text)
 }
 
-fn unsupported(request: &Value) -> Refusal {
-    refusal(code::NOT_SUPPORTED, format!("the client does not support {}", kind(request)))
+fn unsupported_error(request: &Value) -> Refusal {
+    refusal(code::NOT_SUPPORTED, format!("the client does not support {}", request_type(request)))
 }
 
-fn mismatch() -> Refusal {
+fn cas_mismatch_error() -> Refusal {
     refusal(code::PRECONDITION_FAILED, "the key does not have the expected value")
 }
 
@@ -202,20 +203,20 @@ fn run_prefix() -> String {
 }
 
 /// Returns the type of a request.
-fn kind(request: &Value) -> &str {
+fn request_type(request: &Value) -> &str {
     request["type"].as_str().unwrap_or_default()
 }
 
 /// Formats a value as text: a string without quotes, and anything else as JSON.
-fn plain(value: &Value) -> String {
+fn to_plain_text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// Parses a stored value as JSON, or else as a string.
-fn parsed(bytes: &[u8]) -> Value {
+fn parse_stored_value(bytes: &[u8]) -> Value {
     serde_json::from_slice(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into())
 }
 
-fn names(names: &[&str]) -> Option<Vec<String>> {
+fn to_owned_names(names: &[&str]) -> Option<Vec<String>> {
     Some(names.iter().map(|name| (*name).to_owned()).collect())
 }

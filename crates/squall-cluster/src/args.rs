@@ -72,7 +72,7 @@ pub struct RunArgs {
     /// Reject writes once a member's data uses this much memory, such as 512MiB; deletes still
     /// work. 0 disables the limit [default: a third of the memory allowed by the machine, cgroup or
     /// ulimit].
-    #[arg(long, value_name = "SIZE", value_parser = size)]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size_arg)]
     pub(crate) max_memory: Option<u64>,
     /// Write a trace for each member to this directory, and a merged trace after all members exit.
     #[arg(long, value_name = "DIR")]
@@ -82,7 +82,7 @@ pub struct RunArgs {
     pub(crate) no_workers: bool,
     /// Accept requests from web pages at this origin, such as `https://app.example.com`. May be
     /// repeated.
-    #[arg(long, value_name = "ORIGIN", value_delimiter = ',', value_parser = origin)]
+    #[arg(long, value_name = "ORIGIN", value_delimiter = ',', value_parser = parse_origin)]
     #[arg(conflicts_with = "print_compose")]
     pub(crate) allow_origin: Vec<String>,
     /// Print a Compose file that starts the same members as containers.
@@ -205,12 +205,12 @@ pub struct RunArgs {
     pub(crate) fail_sync: Option<u64>,
 }
 
-fn size(text: &str) -> Result<u64, String> {
+fn parse_size_arg(text: &str) -> Result<u64, String> {
     parse_size::parse_size(text).map_err(|_| "expected a size such as 512MiB or 2GB".to_owned())
 }
 
 /// Normalizes an origin to the form in which browsers send it.
-fn origin(text: &str) -> Result<String, String> {
+fn parse_origin(text: &str) -> Result<String, String> {
     let text = text.trim().trim_end_matches('/').to_ascii_lowercase();
     let is_fit = |b: u8| b.is_ascii_alphanumeric() || b"-_.:[]".contains(&b);
     let (scheme, host) = text.split_once("://").unwrap_or_default();

@@ -2,7 +2,7 @@
 //!
 //! | member's standard input | effect |
 //! |---|---|
-//! | `status` | the member writes a [`Told`] as one line to its standard output |
+//! | `status` | the member writes a [`StatusReport`] as one line to its standard output |
 //! | `deafen n1 n3` | the member drops messages from exactly these members from now on |
 //! | end of file | the member exits |
 //!
@@ -17,16 +17,16 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use squall_tcp::{Handle, Status};
 
-use squall_terminal::out::say;
+use squall_terminal::out::print_stdout;
 use squall_terminal::stop;
 
-/// The command that requests a [`Told`].
+/// The command that requests a [`StatusReport`].
 pub(crate) const STATUS: &str = "status";
 const DROP_FROM: &str = "deafen";
 
 /// A member's status report: `{"node":{"role":"leader",…},"sent":{"n2":12,…}}`.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Told {
+pub(crate) struct StatusReport {
     /// The view of the member's node.
     pub(crate) node: Map<String, Value>,
     /// The number of messages sent to each other member in this incarnation.
@@ -34,7 +34,7 @@ pub(crate) struct Told {
 }
 
 /// Returns the command that makes a member drop messages from the given peers.
-pub(crate) fn deafen(to: &[String]) -> String {
+pub(crate) fn block_peers_command(to: &[String]) -> String {
     format!("{DROP_FROM} {}", to.join(" "))
 }
 
@@ -53,11 +53,11 @@ pub(crate) struct Replica(pub(crate) Handle, pub(crate) Vec<String>);
 
 impl Supervised for Replica {
     fn status(&self) -> Option<String> {
-        Some(told(&self.0.status()?, &self.1))
+        Some(format_status(&self.0.status()?, &self.1))
     }
 
     fn deafen(&self, names: Vec<String>) {
-        self.0.deafen(names);
+        self.0.drop_messages_from(names);
     }
 }
 
@@ -71,17 +71,17 @@ pub(crate) fn serve_parent(member: Box<dyn Supervised>) {
                 Some(STATUS) => {
                     let Some(status) = member.status() else { break };
                     // Ignore write errors: if the parent has exited, standard input will close too.
-                    say(&status).ok();
+                    print_stdout(&status).ok();
                 }
                 Some(DROP_FROM) => member.deafen(words.map(str::to_owned).collect()),
                 _ => {}
             }
         }
-        stop::ask();
+        stop::request();
     });
 }
 
-fn told(status: &Status, names: &[String]) -> String {
+fn format_status(status: &Status, names: &[String]) -> String {
     let mut node = String::new();
     status.node.write_json(&mut node);
     let sent = names.iter().zip(&status.sent).filter(|(_, count)| **count > 0);

@@ -20,6 +20,7 @@
 
 mod args;
 mod channel;
+mod deprecated;
 mod members;
 pub mod operations;
 mod run;
@@ -27,19 +28,27 @@ mod system;
 
 pub use args::{EXAMPLES, RunArgs};
 pub use channel::Supervised;
-pub use members::ask::{Invocation, Request, RequestOutcome, WebRequest};
 pub use members::cluster::Cluster;
+pub use members::request::{Invocation, Request, RequestOutcome, WebRequest};
 pub use members::{Launch, load, lock};
-pub use run::addresses::{address, listen};
-pub use run::entry::{RequiredClaims, passwords};
+pub use run::access::{RequiredClaims, read_passwords};
+pub use run::addresses::{listen, resolve_address};
 pub use run::member::serve_failure;
 pub use run::monitoring::health_routes;
 pub use run::run;
-pub use run::stateless::{ChildArgs, PageArgs, Profile, Reserved, supervise};
+pub use run::stateless::{ChildArgs, PageArgs, Profile, ReservedPort, supervise};
 pub use squall_terminal::exit::Failure;
 pub use squall_terminal::{out, stop};
 pub use squall_web::client::Client;
 pub use system::{
-    ClientProfile, Contents, Descriptor, Door, Gauge, Panel, RescueContents, RestoreContents,
-    Serve, Start, Survivors,
+    ClientProfile, Contents, Descriptor, Endpoint, Gauge, Panel, RescueContents, RestoreContents,
+    Serve, StartConfig, Survivors,
+};
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    Endpoint as Door, ReservedPort as Reserved, StartConfig as Start, read_passwords as passwords,
+    resolve_address as address,
 };

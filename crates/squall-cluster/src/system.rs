@@ -8,16 +8,16 @@ use std::sync::{Arc, OnceLock};
 
 use serde_json::Value;
 use squall_node::Disk;
-use squall_page::words::Function;
+use squall_page::commands::OperationSignature;
 use squall_replica::groups::Layout;
 use squall_tcp::{Handle, Options};
 use squall_terminal::exit::Failure;
 use squall_view::Wording;
-use squall_web::Entry;
+use squall_web::AccessControl;
 use squall_web::client::Client;
 
-use crate::members::ask::Request;
-use crate::members::load::Begin;
+use crate::members::load::StartClients;
+use crate::members::request::Request;
 
 /// The one description of a system, from which `squall run`, its help, its Compose file and its
 /// page are derived. Start from [`Descriptor::new`], and set the fields that differ.
@@ -28,7 +28,7 @@ pub struct Descriptor {
     /// A noun phrase for `squall run --help`.
     pub help: &'static str,
     /// The client listeners. The page uses the first one.
-    pub doors: &'static [Door],
+    pub doors: &'static [Endpoint],
     /// Runs one member.
     pub serve: Serve,
     /// The requests that users and the demo load can make.
@@ -61,7 +61,7 @@ impl Descriptor {
     pub const fn new(
         name: &'static str,
         help: &'static str,
-        doors: &'static [Door],
+        doors: &'static [Endpoint],
         serve: Serve,
     ) -> Self {
         let (clients, panel, worker, check_levels) = (ClientProfile::EXTERNAL, None, None, None);
@@ -181,7 +181,7 @@ pub struct Panel {
 
 /// A member's listener for one client protocol.
 #[derive(Clone, Copy, Debug)]
-pub struct Door {
+pub struct Endpoint {
     /// The protocol's name.
     pub protocol: &'static str,
     /// The default port of the first member. The others use the following ports.
@@ -195,7 +195,7 @@ pub struct Door {
     pub is_extra: bool,
 }
 
-impl Door {
+impl Endpoint {
     /// Returns an HTTP listener.
     pub const fn http(port: u16) -> Self {
         let client = "http://127.0.0.1:";
@@ -208,17 +208,17 @@ impl Door {
     }
 
     /// Makes the listener optional.
-    pub const fn extra(self) -> Self {
+    pub const fn optional(self) -> Self {
         Self { is_extra: true, ..self }
     }
 }
 
 /// Runs a member. The callback receives the member's handle before it starts serving.
-pub type Serve = fn(Start, &mut dyn FnMut(Handle)) -> Result<(), Failure>;
+pub type Serve = fn(StartConfig, &mut dyn FnMut(Handle)) -> Result<(), Failure>;
 
 /// The configuration for starting a member.
 #[derive(Debug)]
-pub struct Start {
+pub struct StartConfig {
     /// The members, and this member's files.
     pub options: Options,
     /// The addresses of the listeners to open. The first is also in `options`.
@@ -226,7 +226,7 @@ pub struct Start {
     /// The address to advertise to clients, if it differs from the first listener's.
     pub announced: Option<String>,
     /// The passwords and the certificate for clients.
-    pub entry: Entry,
+    pub entry: AccessControl,
     /// The lines of `--passwords`, for protocols in which clients sign with them.
     pub passwords: Vec<String>,
     /// The number of founding members.
@@ -243,11 +243,11 @@ pub struct Start {
 #[derive(Clone, Copy, Debug)]
 pub struct ClientProfile {
     /// The operations that users can request.
-    pub functions: &'static [Function],
+    pub functions: &'static [OperationSignature],
     /// Parses a request from an operation name and its arguments.
-    pub parse: Parse,
+    pub parse: RequestParser,
     /// Starts the load generator, or is `None` if the system has none.
-    pub load: Option<Begin>,
+    pub load: Option<StartClients>,
     /// Default requests per second while a page is open, or 0 for no load.
     pub page_rate: u64,
     /// The plural noun for the acknowledged operations, such as "writes".
@@ -263,7 +263,7 @@ pub struct ClientProfile {
 }
 
 /// Parses a request, or returns a usage hint.
-type Parse = fn(&str, &[String]) -> Result<Box<dyn Request>, String>;
+type RequestParser = fn(&str, &[String]) -> Result<Box<dyn Request>, String>;
 
 impl ClientProfile {
     /// Clients of any system with HTTP routes. Requests are sent with `curl`, not from the page.

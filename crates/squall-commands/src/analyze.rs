@@ -3,52 +3,55 @@
 use std::fs;
 use std::path::Path;
 
-use squall_workbench::{Judged, judge_kept, write_results};
+use squall_workbench::{CheckedRun, check_saved_run, write_results};
 use squall_world::Plan;
 
 use crate::cli::AnalyzeArgs;
 use crate::runs;
-use crate::test::{Shown, now, report};
+use crate::test::{ReportData, now, report};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{Paint, say};
+use squall_terminal::out::{Painter, print_stdout};
 
 /// Rechecks a saved run and reports whether its verdict has changed.
 pub fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
     let run = args.named.as_ref().unwrap_or(&args.run);
-    let folder = runs::find(Path::new(&args.store), run)?;
-    let plan = read_plan(&folder, run)?;
-    let before = verdict_before(&folder);
+    let dir = runs::find(Path::new(&args.store), run)?;
+    let plan = read_plan(&dir, run)?;
+    let before = saved_verdict(&dir);
     let begun = now();
-    let judged = judge_kept(&plan, &folder)?;
-    let wall = now().saturating_sub(begun);
+    let judged = check_saved_run(&plan, &dir)?;
+    let wall_time = now().saturating_sub(begun);
     if args.write {
-        write_results(&folder, &judged)?;
+        write_results(&dir, &judged)?;
     }
-    let folder = Some(folder.as_path());
-    let shown = Shown {
+    let dir = Some(dir.as_path());
+    let shown = ReportData {
         plan: &plan,
-        judged: &judged,
-        wall,
-        folder,
-        verb: "analyze",
-        asked: &[],
-        needed: None,
-        next: None,
-        why_real: None,
+        checked: &judged,
+        wall_time,
+        dir,
+        subcommand: "analyze",
+        requested_faults: &[],
+        minimal_plan: None,
+        suggestion: None,
+        real_time_reason: None,
     };
     if args.json {
         let (mut lines, mut verdict) = report::json_parts(&shown);
         verdict["before"] = before.as_deref().into();
         lines.push_str(&verdict.to_string());
-        say(&lines)?;
+        print_stdout(&lines)?;
     } else {
-        say(&report::text_with(&shown, &compared(&judged, before.as_deref())))?;
+        print_stdout(&report::format_report(
+            &shown,
+            &format_comparison(&judged, before.as_deref()),
+        ))?;
     }
-    Ok(judged.word.exit())
+    Ok(judged.word.exit_code())
 }
 
-fn read_plan(folder: &Path, run: &str) -> Result<Plan, Failure> {
-    let path = folder.join("plan.json");
+fn read_plan(dir: &Path, run: &str) -> Result<Plan, Failure> {
+    let path = dir.join("plan.json");
     let text = fs::read_to_string(&path).map_err(|error| {
         let what = format!("run {run} not found: expected the directory of a run, latest, or -1");
         Failure::no_input(format!("{what}; {}: {error}", path.display()))
@@ -60,21 +63,21 @@ fn read_plan(folder: &Path, run: &str) -> Result<Plan, Failure> {
 }
 
 /// Returns the verdict recorded in the run's saved results.
-fn verdict_before(folder: &Path) -> Option<String> {
-    let text = fs::read_to_string(folder.join("results.json")).ok()?;
+fn saved_verdict(dir: &Path) -> Option<String> {
+    let text = fs::read_to_string(dir.join("results.json")).ok()?;
     let results: serde_json::Value = serde_json::from_str(&text).ok()?;
     results["verdict"].as_str().map(str::to_owned)
 }
 
-fn compared(judged: &Judged, before: Option<&str>) -> String {
-    let (paint, word) = (Paint::stdout(), judged.word.as_str());
+fn format_comparison(judged: &CheckedRun, before: Option<&str>) -> String {
+    let (paint, word) = (Painter::stdout(), judged.word.as_str());
     match before {
         Some(before) if before == word => {
-            format!("  {} the same verdict as before\n", paint.good("✓"))
+            format!("  {} the same verdict as before\n", paint.success("✓"))
         }
         Some(before) => {
-            format!("  {} the verdict has changed from {before} to {word}\n", paint.doubtful("≠"))
+            format!("  {} the verdict has changed from {before} to {word}\n", paint.warning("≠"))
         }
-        None => format!("  {} this run had no verdict before\n", paint.doubtful("?")),
+        None => format!("  {} this run had no verdict before\n", paint.warning("?")),
     }
 }

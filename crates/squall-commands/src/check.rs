@@ -3,7 +3,7 @@
 mod convert;
 mod counterexample;
 mod flags;
-mod ignored;
+mod ignored_fields;
 mod input;
 mod notes;
 mod report;
@@ -16,29 +16,37 @@ use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::Duration;
 
 use serde_json::json;
-use squall_check::checkers::{self, CHECKERS, Checker, Guessed, Reading, Sight};
+use squall_check::checkers::{
+    self, CHECKERS, CheckSettings, Checker, HistorySummary, InferredSettings,
+};
 use squall_check::consistency::Model;
 use squall_check::isolation::{Registers, ThinAir};
 use squall_check::linear::{self, FailedCas, NilRead};
 use squall_check::sessions::Guarantee;
 use squall_check::{Outcome, ReasonCode, Verdict};
-use squall_history::formats::{self, FORMATS, Facts, Format};
-use squall_history::{History, Kind, Value, by_other_field, by_usual_field, decoded, jsonl};
+use squall_history::formats::{self, FORMATS, Format, FormatConventions};
+use squall_history::{
+    History, Kind, Value, decoding_reader, jsonl, keyed_by_any_field, keyed_by_common_field,
+};
 
 use crate::cli::CheckArgs;
 use squall_terminal::exit::{DATA, Failure};
-use squall_terminal::out::{Paint, Status, grouped, plain, remark, say, shell_word};
+use squall_terminal::out::{
+    Painter, StatusLine, escape_for_display, format_thousands, print_stderr, print_stdout,
+    shell_quote,
+};
 
-use counterexample::{told, write_core};
-pub(crate) use flags::models;
+use counterexample::{header_settings, write_core};
+pub(crate) use flags::parse_models;
 use flags::{
-    FAILED_CASES, NIL_READS, ORDERS, Order, THIN_AIRS, number, registers, rule, rule_named,
-    version_orders,
+    EventOrder, FAILED_CASES, NIL_READS, ORDERS, THIN_AIRS, find_flag_value, parse_flag_value,
+    parse_number, parse_register_options, parse_version_orders,
 };
 use notes::{
-    answers_note, if_broken, key_question, notes, objects_note, of_workload, order_note,
-    other_verdicts, question, status_question, success_with_error, unknown_functions,
-    unread_transaction,
+    alternative_verdict_notes, ambiguity_question, contradictory_responses_note,
+    find_success_with_error, key_question, objects_note, order_note, status_question,
+    unknown_functions_advice, unparsed_transaction_error, verdict_notes, violation_ambiguity,
+    workload_checker,
 };
 
 /// The file name that denotes standard input.
@@ -50,9 +58,9 @@ const PROGRESS_EVERY: Duration = Duration::from_millis(250);
 
 /// Checks all files in parallel, and reports the results in command-line order.
 pub fn run(args: &CheckArgs) -> Result<u8, Failure> {
-    let request = Request::of(args)?;
-    let done = request.all();
-    let paint = Paint::stdout();
+    let request = CheckRequest::from_args(args)?;
+    let done = request.check_all();
+    let paint = Painter::stdout();
     let mut text = String::new();
     let mut worst = None;
     let mut exit = 0;
@@ -61,16 +69,16 @@ pub fn run(args: &CheckArgs) -> Result<u8, Failure> {
             Ok(checked) => {
                 worst = worst.max(Some(checked.outcome.verdict));
                 if args.json {
-                    text.push_str(&checked.json(file));
+                    text.push_str(&checked.to_json_line(file));
                     text.push('\n');
                 } else {
-                    checked.show(file, paint, &mut text);
+                    checked.write_text(file, paint, &mut text);
                 }
             }
             // An error in one file does not prevent the others from being reported.
             Err(failure) if args.files.len() == 1 && !args.json => return Err(failure),
             Err(failure) => {
-                remark(&format!("squall: {}", plain(failure.text())));
+                print_stderr(&format!("squall: {}", escape_for_display(failure.text())));
                 exit = exit.max(failure.code());
                 if args.json {
                     let line = json!({ "v": 1, "type": "check", "file": file, "verdict": "unknown",
@@ -82,7 +90,7 @@ pub fn run(args: &CheckArgs) -> Result<u8, Failure> {
     }
     // A violation in one file takes precedence over a read error in another.
     if exit == 0 || worst == Some(Verdict::Broken) {
-        exit = worst.map_or(DATA, exit_of);
+        exit = worst.map_or(DATA, exit_code);
     }
     if args.json {
         let verdict =
@@ -92,11 +100,11 @@ pub fn run(args: &CheckArgs) -> Result<u8, Failure> {
                            "files": files });
         text.push_str(&line.to_string());
     }
-    say(text.trim_end())?;
+    print_stdout(text.trim_end())?;
     Ok(exit)
 }
 
-fn exit_of(verdict: Verdict) -> u8 {
+fn exit_code(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::Held => 0,
         Verdict::Broken => 1,
@@ -106,7 +114,7 @@ fn exit_of(verdict: Verdict) -> u8 {
 
 /// The parsed and validated arguments.
 #[derive(Clone)]
-struct Request<'a> {
+struct CheckRequest<'a> {
     files: &'a [String],
     /// The flags that affect the verdict, as given, each with a leading space.
     flags: String,
@@ -129,7 +137,7 @@ struct Request<'a> {
     memory_max: u64,
     /// If `None`, events are taken in file order, and a note is added if timestamp order would
     /// change the verdict.
-    order: Option<Order>,
+    order: Option<EventOrder>,
     skips_bad_lines: bool,
     op_names: Vec<String>,
     reuses_processes: bool,
@@ -137,7 +145,7 @@ struct Request<'a> {
 }
 
 /// The result of checking one history.
-struct Checked {
+struct CheckedHistory {
     format: &'static Format,
     checker: &'static Checker,
     /// Whether each key is an independent object.
@@ -161,29 +169,33 @@ struct Checked {
     counts: (usize, [usize; 3]),
     processes_count: usize,
     skipped_count: usize,
-    /// Time spent in the checker. `took` also includes reading and minimization.
-    checking: Duration,
-    took: Duration,
+    /// Time spent in the checker. `total_duration` also includes reading and minimization.
+    check_duration: Duration,
+    total_duration: Duration,
 }
 
-impl<'a> Request<'a> {
-    fn of(args: &'a CheckArgs) -> Result<Self, Failure> {
+impl<'a> CheckRequest<'a> {
+    fn from_args(args: &'a CheckArgs) -> Result<Self, Failure> {
         let names: Vec<_> = CHECKERS.iter().map(|checker| checker.name).collect();
         let checker = args.model.as_deref().map(|name| {
             checkers::find(name).ok_or_else(|| {
-                Failure::usage(squall_terminal::names::unknown("model", name, &names))
+                Failure::usage(squall_terminal::suggestions::unknown_name_message(
+                    "model", name, &names,
+                ))
             })
         });
         let names: Vec<_> = FORMATS.iter().map(|format| format.name).collect();
         let format = args.format.as_deref().map(|name| {
             formats::find(name).ok_or_else(|| {
-                Failure::usage(squall_terminal::names::unknown("format", name, &names))
+                Failure::usage(squall_terminal::suggestions::unknown_name_message(
+                    "format", name, &names,
+                ))
             })
         });
-        let nil_read = rule("--nil-read", args.nil_read.as_deref(), NIL_READS);
-        let failed_cas = rule("--failed-cas", args.failed_cas.as_deref(), FAILED_CASES);
+        let nil_read = parse_flag_value("--nil-read", args.nil_read.as_deref(), NIL_READS);
+        let failed_cas = parse_flag_value("--failed-cas", args.failed_cas.as_deref(), FAILED_CASES);
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let jobs = number("--jobs", args.jobs.as_deref(), cores as u64)?;
+        let jobs = parse_number("--jobs", args.jobs.as_deref(), cores as u64)?;
         if args.files.iter().filter(|file| *file == STDIN).count() > 1 {
             return Err(Failure::usage("- (standard input) can be given only once"));
         }
@@ -195,26 +207,26 @@ impl<'a> Request<'a> {
         {
             return Err(Failure::usage(format!(
                 "--core {} would overwrite the history itself",
-                shell_word(core)
+                shell_quote(core)
             )));
         }
         Ok(Self {
             files: &args.files,
-            flags: args.flags(args.nil_read.as_deref()),
-            flags_if_initial: args.flags(Some("initial")),
+            flags: args.verdict_flags(args.nil_read.as_deref()),
+            flags_if_initial: args.verdict_flags(Some("initial")),
             core: args.core.as_deref(),
             checker: checker.transpose()?,
             format: format.transpose()?,
             nil_read: nil_read?,
             failed_cas: failed_cas?,
             is_keyed: (args.independent || args.no_independent).then_some(args.independent),
-            models: models(args.consistency_models.as_deref())?,
-            guarantee: args.consistency_models.as_deref().and_then(Guarantee::named),
-            registers: registers(args)?,
+            models: parse_models(args.consistency_models.as_deref())?,
+            guarantee: args.consistency_models.as_deref().and_then(Guarantee::from_name),
+            registers: parse_register_options(args)?,
             has_real_time: None,
-            steps_max: number("--steps", args.steps.as_deref(), linear::STEPS_USUAL)?,
-            memory_max: number("--memory", args.memory.as_deref(), DEFAULT_MEMORY_MB)?,
-            order: rule("--order", args.order.as_deref(), ORDERS)?,
+            steps_max: parse_number("--steps", args.steps.as_deref(), linear::STEPS_USUAL)?,
+            memory_max: parse_number("--memory", args.memory.as_deref(), DEFAULT_MEMORY_MB)?,
+            order: parse_flag_value("--order", args.order.as_deref(), ORDERS)?,
             skips_bad_lines: args.skip_bad_lines,
             op_names: args
                 .op_names
@@ -227,7 +239,7 @@ impl<'a> Request<'a> {
         })
     }
 
-    fn all(&self) -> Vec<Result<Checked, Failure>> {
+    fn check_all(&self) -> Vec<Result<CheckedHistory, Failure>> {
         let next = AtomicUsize::new(0);
         let done = Mutex::new(Vec::new());
         let finished = || done.lock().unwrap_or_else(PoisonError::into_inner);
@@ -235,7 +247,7 @@ impl<'a> Request<'a> {
             loop {
                 let at = next.fetch_add(1, Ordering::Relaxed);
                 let Some(file) = self.files.get(at) else { break };
-                let result = self.one(file);
+                let result = self.check_file(file);
                 finished().push((at, result));
             }
         };
@@ -258,12 +270,14 @@ impl<'a> Request<'a> {
     /// Shows a progress line on the terminal after the first second, until `is_over` disconnects.
     fn show_progress(&self, is_over: &mpsc::Receiver<()>, finished_count: impl Fn() -> usize) {
         let begun = crate::test::now();
-        let mut status = Status::new();
+        let mut status = StatusLine::new();
         while is_over.recv_timeout(PROGRESS_EVERY) == Err(mpsc::RecvTimeoutError::Timeout) {
             let seconds = crate::test::now().saturating_sub(begun).as_secs();
             match self.files {
                 _ if seconds == 0 => {}
-                [file] => status.set(&format!("checking {}, {seconds} s", plain(file))),
+                [file] => {
+                    status.set(&format!("checking {}, {seconds} s", escape_for_display(file)));
+                }
                 files => {
                     let (done, all) = (finished_count(), files.len());
                     status.set(&format!("checking: {done} of {all} files done, {seconds} s"));
@@ -274,24 +288,25 @@ impl<'a> Request<'a> {
 
     /// Fills in unspecified options from a history's header, where a minimal counterexample records
     /// how it must be checked.
-    fn with(&self, told: &Value) -> Self {
+    fn with_header_defaults(&self, told: &Value) -> Self {
         let text = |key: &str| told.get(key).and_then(Value::as_text);
         let is = |key: &str| told.get(key).map(|value| *value == Value::Bool(true));
         let models = text("consistency_models").into_iter().flat_map(|list| list.split(','));
         let mut all = self.clone();
         all.checker = self.checker.or_else(|| text("model").and_then(checkers::find));
-        all.nil_read = self.nil_read.or_else(|| rule_named(NIL_READS, text("nil_read")?));
-        all.failed_cas = self.failed_cas.or_else(|| rule_named(FAILED_CASES, text("failed_cas")?));
+        all.nil_read = self.nil_read.or_else(|| find_flag_value(NIL_READS, text("nil_read")?));
+        all.failed_cas =
+            self.failed_cas.or_else(|| find_flag_value(FAILED_CASES, text("failed_cas")?));
         all.is_keyed = self.is_keyed.or_else(|| is("independent"));
         all.has_real_time = is("real_time");
         if self.models.is_empty() {
-            all.models = models.filter_map(Model::named).collect();
+            all.models = models.filter_map(Model::from_name).collect();
         }
         let registers = &mut all.registers;
         registers.linearizable_keys |= is("linearizable_keys") == Some(true);
         registers.sequential_keys |= is("sequential_keys") == Some(true);
         if registers.thin_air == ThinAir::Broken {
-            let thin_air = text("thin_air").and_then(|word| rule_named(THIN_AIRS, word));
+            let thin_air = text("thin_air").and_then(|word| find_flag_value(THIN_AIRS, word));
             registers.thin_air = thin_air.unwrap_or(ThinAir::Broken);
         }
         if registers.initial.is_empty() {
@@ -300,7 +315,7 @@ impl<'a> Request<'a> {
             registers.initial = pairs.map(|(key, value)| (key.clone(), value.clone())).collect();
         }
         if registers.version_order.is_empty() {
-            let known = told.get("version_order").and_then(version_orders);
+            let known = told.get("version_order").and_then(parse_version_orders);
             registers.version_order = known.unwrap_or_default();
         }
         all
@@ -308,9 +323,10 @@ impl<'a> Request<'a> {
 
     /// Selects the checker that `--consistency` names, unless the history has transactions or the
     /// user has chosen a model.
-    fn for_keys(mut self, history: &History, asked: &Self) -> Self {
+    fn with_consistency_checker(mut self, history: &History, asked: &Self) -> Self {
         let checker = self.guarantee.and_then(|guarantee| checkers::find(guarantee.name()));
-        let is_plain = |checker: &&Checker| history.events.iter().any(|it| checker.knows(&it.f));
+        let is_plain =
+            |checker: &&Checker| history.events.iter().any(|it| checker.supports_function(&it.f));
         if let Some(checker) = checker.filter(is_plain).filter(|_| asked.checker.is_none()) {
             self.checker = Some(checker);
         }
@@ -319,10 +335,10 @@ impl<'a> Request<'a> {
 
     /// Returns how to interpret the history, using the format's conventions unless a flag overrides
     /// them.
-    fn reading(&self, facts: Facts) -> Reading {
+    fn interpretation(&self, facts: FormatConventions) -> CheckSettings {
         let is_initial = |is_initial| if is_initial { NilRead::Initial } else { NilRead::Any };
         let is_seen = |is_seen| if is_seen { FailedCas::Observe } else { FailedCas::Drop };
-        Reading {
+        CheckSettings {
             nil_read: self.nil_read.unwrap_or_else(|| is_initial(facts.is_nil_initial)),
             failed_cas: self.failed_cas.unwrap_or_else(|| is_seen(facts.is_failed_cas_observed)),
             is_keyed: self.is_keyed,
@@ -340,15 +356,17 @@ impl<'a> Request<'a> {
         if let Some(asked) = self.checker {
             let mut events = history.events.iter().filter(|event| event.process.is_client());
             // Only transactions can be interpreted without a function name.
-            let has_transactions = asked.has_models || asked.knows("txn") && asked.has_initial();
+            let has_transactions =
+                asked.has_models || asked.supports_function("txn") && asked.has_initial();
             if !has_transactions
                 && !history.events.is_empty()
                 && events.clone().all(|it| it.f.is_empty())
             {
-                return Err(no_functions(shown));
+                return Err(missing_functions_error(shown));
             }
-            if !history.events.is_empty() && !events.any(|event| asked.knows_event(event)) {
-                let functions: Vec<_> = Sight::of(history).functions.into_iter().collect();
+            if !history.events.is_empty() && !events.any(|event| asked.supports_event(event)) {
+                let functions: Vec<_> =
+                    HistorySummary::from_history(history).functions.into_iter().collect();
                 let functions = functions.join(", ");
                 let (name, calls) = (asked.name, asked.calls);
                 return Err(Failure::data(format!(
@@ -357,23 +375,24 @@ impl<'a> Request<'a> {
                 )));
             }
         }
-        let known = || of_workload(history).or_else(|| checkers::guess(history));
+        let known = || workload_checker(history).or_else(|| checkers::guess(history));
         self.checker.or_else(known).ok_or_else(|| {
-            let (sight, details) = Sight::with_details(history);
+            let (sight, details) = HistorySummary::with_details(history);
             let functions: Vec<_> = sight.functions.iter().copied().collect();
             if functions.is_empty() {
                 return Failure::data(format!("{shown} has no client operations"));
             }
             if functions == [""] {
-                return no_functions(shown);
+                return missing_functions_error(shown);
             }
-            if let Some(told) = unread_transaction(history) {
+            if let Some(told) = unparsed_transaction_error(history) {
                 return Failure::data(format!("{shown}: {told}"));
             }
-            let knows_all = |checker: &&Checker| functions.iter().all(|f| checker.knows(f));
+            let knows_all =
+                |checker: &&Checker| functions.iter().all(|f| checker.supports_function(f));
             let able: Vec<_> = CHECKERS.iter().filter(knows_all).map(|one| one.name).collect();
             if able.is_empty()
-                && let Some(told) = unknown_functions(&functions)
+                && let Some(told) = unknown_functions_advice(&functions)
             {
                 return Failure::data(format!("{shown}: {told}"));
             }
@@ -395,7 +414,7 @@ impl<'a> Request<'a> {
         &self,
         checker: &Checker,
         format: &Format,
-        reading: &Reading,
+        reading: &CheckSettings,
         shown: &str,
     ) -> Result<(), Failure> {
         let name = checker.name;
@@ -416,7 +435,7 @@ impl<'a> Request<'a> {
                 "this consistency model applies only to transactions, but {shown} is checked as \
                  {name}; to choose another checker, use --model"
             )
-        } else if name != "rw-register" && of_registers != Registers::usual() {
+        } else if name != "rw-register" && of_registers != Registers::standard() {
             format!(
                 "--thin-air, --version-order and the --assume flags apply only to rw-register, \
                  but {shown} is checked as {name}"
@@ -433,71 +452,76 @@ impl<'a> Request<'a> {
     }
 
     /// Reads a history, normalizes its function names, and sorts it in the requested order.
-    fn events(&self, file: &str) -> Result<(&'static Format, jsonl::Read), Failure> {
-        let (format, mut read) = self.history(file)?;
-        refuse_empty(&read, &shell_word(file))?;
+    fn load_history(&self, file: &str) -> Result<(&'static Format, jsonl::ParsedHistory), Failure> {
+        let (format, mut read) = self.read_history(file)?;
+        refuse_empty(&read, &shell_quote(file))?;
         checkers::rename_functions(&mut read.history);
-        if self.order == Some(Order::Time) {
+        if self.order == Some(EventOrder::Time) {
             read.sort_by_time();
         }
         Ok((format, read))
     }
 
-    fn one(&self, file: &str) -> Result<Checked, Failure> {
-        let begun = crate::test::now();
-        let shown = shell_word(file);
-        let (format, mut read) = self.events(file)?;
-        let request = self.with(&read.history.header.check).for_keys(&read.history, self);
-        if request.failed_cas == Some(FailedCas::Drop) {
-            ignore_refusals(&mut read.history);
+    fn inferred_settings(&self, history: &History) -> InferredSettings {
+        InferredSettings {
+            model: self.checker.is_none() && workload_checker(history).is_none(),
+            keys: self.is_keyed.is_none(),
         }
-        let checker = request.checker_for(&read.history, &shown)?;
-        let with_answers = checkers::with_answers(checker, &read.history);
-        read.problems.extend(read.history.index_by_place());
-        read.problems.extend(success_with_error(&read.history));
-        checker.respell_as(&mut read.history, request.is_keyed);
-        let reading = request.reading(format.facts).of(&read.history);
+    }
+
+    fn check_file(&self, file: &str) -> Result<CheckedHistory, Failure> {
+        let (begun, shown) = (crate::test::now(), shell_quote(file));
+        let (format, mut read) = self.load_history(file)?;
+        let history = &mut read.history;
+        let request = self.with_header_defaults(&history.header.check);
+        let request = request.with_consistency_checker(history, self);
+        if request.failed_cas == Some(FailedCas::Drop) {
+            ignore_refusals(history);
+        }
+        let checker = request.checker_for(history, &shown)?;
+        let complete = checkers::with_checkable_results(checker, history);
+        read.problems.extend(history.reindex_by_position());
+        read.problems.extend(find_success_with_error(history));
+        checker.normalize_with_keys(history, request.is_keyed);
+        let reading = request.interpretation(format.facts).infer_from(history);
         self.reject_inapplicable_flags(checker, format, &reading, &shown)?;
         if self.reuses_processes {
-            read.history.renumber_reused();
+            history.rename_reused_processes();
         }
-        let asked = crate::test::now();
-        let outcome = judge(checker, &mut read.history, &reading);
-        let checking = crate::test::now().saturating_sub(asked);
-        let mut outcome = outcome.capped_by(read.problems);
-        let guessed = Guessed {
-            model: request.checker.is_none() && of_workload(&read.history).is_none(),
-            keys: request.is_keyed.is_none(),
-        };
-        let keys = ask(checker, &read.history, &reading, (outcome.verdict, guessed), &shown)?;
-        let marker = ignored::explain(checker, &read.history, &reading, (&outcome, &shown))?;
-        point_to_edn(&mut outcome, checker, format);
-        let initial = checker.initial_value(&read.history, &reading, &outcome);
-        let mut notes = notes(&read.history, &outcome, initial.as_ref());
+        let check_start = crate::test::now();
+        let outcome = run_checker(checker, history, &reading);
+        let check_duration = crate::test::now().saturating_sub(check_start);
+        let mut outcome = outcome.with_problems(read.problems);
+        let (verdict, guessed) = (outcome.verdict, request.inferred_settings(history));
+        let keys = check_ambiguity(checker, history, &reading, (verdict, guessed), &shown)?;
+        let marker =
+            ignored_fields::ignored_field_note(checker, history, &reading, (&outcome, &shown))?;
+        suggest_edn(&mut outcome, checker, format);
+        let initial = checker.infer_initial_value(history, &reading, &outcome);
+        let mut notes = verdict_notes(history, &outcome, initial.as_ref());
         notes.extend(keys.into_iter().chain(marker));
-        notes.extend(notes::set_or_counter(checker, &read.history, guessed));
-        notes.extend(other_verdicts(checker, &read.history, &reading, &outcome, guessed));
+        notes.extend(notes::set_or_counter_note(checker, history, guessed));
+        notes.extend(alternative_verdict_notes(checker, history, &reading, &outcome, guessed));
         if self.order.is_none() {
-            notes.extend(order_note(checker, &read.history, &reading, outcome.verdict));
+            notes.extend(order_note(checker, history, &reading, outcome.verdict));
         }
-        notes.extend(with_answers.and_then(|it| answers_note(it, &reading, outcome.verdict)));
-        checker.find_cores(&read.history, &reading, &mut outcome);
-        let is_keyed = checker.has_keys(&read.history, &reading);
-        read.lines.locate(&read.history, &mut outcome.problems);
+        notes.extend(complete.and_then(|it| contradictory_responses_note(it, &reading, verdict)));
+        checker.find_cores(history, &reading, &mut outcome);
+        let is_keyed = checker.has_keys(history, &reading);
+        read.lines.locate(history, &mut outcome.problems);
         if let Some(to) = self.core {
-            let told = told(checker, &reading, is_keyed, &read.history.header.check);
-            write_core(to, &read.history, told, &outcome)?;
+            let settings = header_settings(checker, &reading, is_keyed, &history.header.check);
+            write_core(to, history, settings, &outcome)?;
         }
-        let has_unknown_reads = has_unknown_reads(&read.history, &reading, &outcome);
-        let (counts, processes_count) = count(&read.history);
+        let has_unknown_reads = has_unknown_reads(history, &reading, &outcome);
+        let (counts, processes_count) = count_operations(history);
         let models = if checker.has_models { reading.models() } else { Vec::new() };
-        let nodes = notes::nodes_of_proof(&read.history, &outcome);
+        let nodes = notes::anomaly_nodes(history, &outcome);
         if self.files.len() == 1 {
-            // The process is about to exit, which frees millions of values faster than dropping
-            // them.
+            // The process is about to exit, which is faster than dropping millions of values.
             std::mem::forget(read.history);
         }
-        Ok(Checked {
+        Ok(CheckedHistory {
             format,
             checker,
             is_keyed: is_keyed && outcome.result.get("failures").is_some(),
@@ -513,20 +537,20 @@ impl<'a> Request<'a> {
             counts,
             processes_count,
             skipped_count: read.lines_skipped,
-            checking,
-            took: crate::test::now().saturating_sub(begun),
+            check_duration,
+            total_duration: crate::test::now().saturating_sub(begun),
         })
     }
 }
 
-fn no_functions(shown: &str) -> Failure {
+fn missing_functions_error(shown: &str) -> Failure {
     Failure::data(format!(
         "{shown}: no event names its function; add an \"f\" field to each one, such as \
          \"f\":\"read\""
     ))
 }
 
-fn refuse_empty(read: &jsonl::Read, shown: &str) -> Result<(), Failure> {
+fn refuse_empty(read: &jsonl::ParsedHistory, shown: &str) -> Result<(), Failure> {
     if !read.history.events.is_empty() || read.lines_skipped == 0 {
         return Ok(());
     }
@@ -534,16 +558,16 @@ fn refuse_empty(read: &jsonl::Read, shown: &str) -> Result<(), Failure> {
     Err(Failure::data(format!("{shown} contains no events: {first}")))
 }
 
-fn judge(checker: &Checker, history: &mut History, reading: &Reading) -> Outcome {
-    let outcome = checker.judge(history, reading);
+fn run_checker(checker: &Checker, history: &mut History, reading: &CheckSettings) -> Outcome {
+    let outcome = checker.check_history(history, reading);
     if outcome.verdict == Verdict::Broken && checker.restore_arguments(history) {
-        return checker.judge(history, reading);
+        return checker.check_history(history, reading);
     }
     outcome
 }
 
 /// Returns whether there was nothing to check because nil reads were ignored.
-fn has_unknown_reads(history: &History, reading: &Reading, outcome: &Outcome) -> bool {
+fn has_unknown_reads(history: &History, reading: &CheckSettings, outcome: &Outcome) -> bool {
     let is_empty = outcome.reason.as_ref().is_some_and(|why| why.code == ReasonCode::Empty);
     is_empty && reading.nil_read == NilRead::Any && has_reads(history)
 }
@@ -553,21 +577,21 @@ fn has_unknown_reads(history: &History, reading: &Reading, outcome: &Outcome) ->
 ///
 /// # Errors
 /// Fails if the user must resolve an ambiguity before the verdict can be trusted.
-fn ask(
+fn check_ambiguity(
     checker: &Checker,
     history: &History,
-    reading: &Reading,
-    (verdict, guessed): (Verdict, Guessed),
+    reading: &CheckSettings,
+    (verdict, guessed): (Verdict, InferredSettings),
     shown: &str,
 ) -> Result<Option<String>, Failure> {
-    if let Some(doubt) = checker.doubt(history, reading, verdict, guessed) {
-        return Err(Failure::data(question(checker, doubt, shown)));
+    if let Some(doubt) = checker.find_ambiguity(history, reading, verdict, guessed) {
+        return Err(Failure::data(ambiguity_question(checker, doubt, shown)));
     }
-    if let Some((field, value)) = checker.unclear_status(history, reading, verdict) {
+    if let Some((field, value)) = checker.find_unknown_status(history, reading, verdict) {
         return Err(Failure::data(status_question(field, value, shown)));
     }
     if verdict == Verdict::Broken
-        && let Some(question) = if_broken(checker, history, reading, guessed)
+        && let Some(question) = violation_ambiguity(checker, history, reading, guessed)
     {
         return Err(Failure::data(format!("{shown}: {question}")));
     }
@@ -575,11 +599,12 @@ fn ask(
     if !has_one_object || !matches!(verdict, Verdict::Broken | Verdict::Held) {
         return Ok(None);
     }
-    let by_field = if verdict == Verdict::Broken { by_other_field } else { by_usual_field };
+    let by_field =
+        if verdict == Verdict::Broken { keyed_by_any_field } else { keyed_by_common_field };
     let Some((field, mut history)) = by_field(history) else { return Ok(None) };
-    checker.respell_as(&mut history, Some(true));
-    let reading = Reading { is_keyed: Some(true), ..reading.clone() };
-    let is_broken = checker.judge(&history, &reading).verdict == Verdict::Broken;
+    checker.normalize_with_keys(&mut history, Some(true));
+    let reading = CheckSettings { is_keyed: Some(true), ..reading.clone() };
+    let is_broken = checker.check_history(&history, &reading).verdict == Verdict::Broken;
     if is_broken != (verdict == Verdict::Broken) {
         return Err(Failure::data(key_question(&field, shown)));
     }
@@ -588,7 +613,7 @@ fn ask(
 
 /// Suggests `history.edn` if the checker needs timestamps or final-read markers, which
 /// `history.txt` lacks.
-fn point_to_edn(outcome: &mut Outcome, checker: &Checker, format: &Format) {
+fn suggest_edn(outcome: &mut Outcome, checker: &Checker, format: &Format) {
     let is_timed = checker.needs_times();
     let reason = outcome.reason.as_mut().filter(|_| format.name == "history-txt");
     let reason = reason.filter(|reason| {
@@ -616,24 +641,24 @@ fn is_same_file(one: &str, other: &str) -> bool {
     real(one).is_some_and(|path| Some(path) == real(other))
 }
 
-fn open(file: &str) -> io::Result<Box<dyn BufRead>> {
+fn open_input(file: &str) -> io::Result<Box<dyn BufRead>> {
     const BYTES: usize = 1 << 16;
     match file {
-        STDIN => decoded(io::stdin().lock()),
-        file => decoded(BufReader::with_capacity(BYTES, File::open(file)?)),
+        STDIN => decoding_reader(io::stdin().lock()),
+        file => decoding_reader(BufReader::with_capacity(BYTES, File::open(file)?)),
     }
 }
 
 /// Formats a count with its noun, pluralized as needed.
-fn counted(count: usize, one: &str) -> String {
-    format!("{} {one}{}", grouped(count as u64), if count == 1 { "" } else { "s" })
+fn pluralize(count: usize, one: &str) -> String {
+    format!("{} {one}{}", format_thousands(count as u64), if count == 1 { "" } else { "s" })
 }
 
 fn has_reads(history: &History) -> bool {
     history.events.iter().any(|event| event.f == "read" && event.kind == Kind::Ok)
 }
 
-fn count(history: &History) -> ((usize, [usize; 3]), usize) {
+fn count_operations(history: &History) -> ((usize, [usize; 3]), usize) {
     let operations = history.packed_operations();
     let (mut ok, mut fail, mut processes) = (0, 0, BTreeSet::new());
     for operation in operations.iter() {

@@ -8,13 +8,13 @@ use std::path::Path;
 use clap::Parser;
 
 use crate::cli::{Cli, DemoArgs, Verb};
-use crate::saved::Kept;
+use crate::saved::LoadedRun;
 use crate::{runs, test};
-use squall_page::{Handle, Port, open};
+use squall_page::{Port, SourceHandle, serve};
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
-use squall_terminal::out::{Paint, is_interactive, say};
+use squall_terminal::out::{Painter, is_interactive, print_stdout};
 use squall_terminal::stop;
+use squall_terminal::suggestions::unknown_name_message;
 
 /// A service with a deliberate bug.
 struct Demo {
@@ -65,16 +65,16 @@ static DEMOS: &[Demo] = &[
 pub fn run(args: &DemoArgs) -> Result<u8, Failure> {
     let names: Vec<_> = DEMOS.iter().map(|demo| demo.name).collect();
     if args.list {
-        return say(&names.join("\n")).map(|()| 0);
+        return print_stdout(&names.join("\n")).map(|()| 0);
     }
     let name = args.name.as_deref().unwrap_or(names[0]);
     let Some(demo) = DEMOS.iter().find(|demo| demo.name == name) else {
-        return Err(Failure::usage(unknown("demo", name, &names)));
+        return Err(Failure::usage(unknown_name_message("demo", name, &names)));
     };
     let without = if args.fixed { String::new() } else { format!(" -- --without {}", demo.rule) };
     let line = format!("squall test {}{without}", demo.flags);
-    let paint = Paint::stdout();
-    say(&format!("{}\n{}\n\n$ {line}\n", paint.bold(demo.name), demo.service))?;
+    let paint = Painter::stdout();
+    print_stdout(&format!("{}\n{}\n\n$ {line}\n", paint.bold(demo.name), demo.service))?;
     let words =
         Cli::try_parse_from(line.split_whitespace()).expect("every demo is a valid test command");
     let Some(Verb::Test(test)) = words.verb else {
@@ -89,16 +89,16 @@ pub fn run(args: &DemoArgs) -> Result<u8, Failure> {
     let has_page =
         std::io::stdin().is_terminal() && is_interactive(&std::io::stdout()) && !args.check;
     let watch = if has_page { "" } else { "watch it   squall view latest\n" };
-    say(&if args.fixed {
+    print_stdout(&if args.fixed {
         format!("\n{}\n\n{watch}{next}", demo.fix)
     } else {
         let fixed = format!("with fix   squall demo {} --fixed", demo.name);
         format!("\n{}\n\n{watch}{fixed}\n{next}", demo.bug)
     })?;
     if has_page {
-        let folder = runs::find(Path::new(&test.store), "latest")?;
-        let address = open(Port::Usual, Handle::start(move || Kept::read(&folder))?)?;
-        say(&format!("watch it   {address}  (press Ctrl-C to stop)"))?;
+        let dir = runs::find(Path::new(&test.store), "latest")?;
+        let address = serve(Port::Usual, SourceHandle::start(move || LoadedRun::load(&dir))?)?;
+        print_stdout(&format!("watch it   {address}  (press Ctrl-C to stop)"))?;
         stop::wait();
     }
     // A demo is expected to fail, so exit with 0 unless `--check` was given.

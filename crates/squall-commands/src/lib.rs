@@ -24,9 +24,10 @@ pub mod serve;
 pub mod test;
 pub mod view;
 
-mod about;
-mod needed;
+mod deprecated;
+mod minimal_plan;
+mod run_description;
 mod saved;
 mod servers;
 mod simulation;
-mod story;
+mod violation_report;

@@ -6,16 +6,16 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use squall_workbench::Word;
+use squall_workbench::RunVerdict;
 use squall_world::ClockKind;
 
 use crate::cli::{PlayArgs, TestArgs};
-use crate::simulation::{Live, Play};
-use crate::test::{Request, Timing, random_seed};
-use squall_page::words::is_exit;
-use squall_page::{Handle, Port, open};
+use crate::simulation::{InteractiveRun, LiveRun};
+use crate::test::{ClockChoice, TestRequest, random_seed};
+use squall_page::commands::is_exit;
+use squall_page::{Port, SourceHandle, serve};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{remark, say};
+use squall_terminal::out::{print_stderr, print_stdout};
 use squall_terminal::stop;
 
 /// How often the terminal checks whether the run was ended from the page.
@@ -30,33 +30,33 @@ const STDIN_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Runs until the user ends the session with a command, from the page or with Ctrl-C.
 pub fn run(args: PlayArgs) -> Result<u8, Failure> {
     let port = (!args.no_page).then(|| args.page.map_or(Port::Usual, Port::Exactly));
-    stop::listen();
+    stop::install_handler();
     let is_open = args.test.keep_ports;
     let logs = Path::new(&args.test.store).join("latest/node-logs");
-    let source = source(args)?;
+    let source = start_source(args)?;
     if let Some(port) = port {
-        let address = open(port, source.clone())?;
-        say(&format!("{address} shows the cluster; press Ctrl-C to stop"))?;
+        let address = serve(port, source.clone())?;
+        print_stdout(&format!("{address} shows the cluster; press Ctrl-C to stop"))?;
     }
     if io::stdin().is_terminal() {
         let known = source.with(|source| (source.act(None, "help"), source.about()));
-        let (help, about) = known.ok_or_else(is_gone)?;
-        say(&format!("Enter a command; {}, exit", help.unwrap_or_default()))?;
+        let (help, about) = known.ok_or_else(run_ended_error)?;
+        print_stdout(&format!("Enter a command; {}, exit", help.unwrap_or_default()))?;
         if port.is_none() && about["clock"] == "virtual" {
-            say("Time advances only during a wait command or a request to a node.")?;
+            print_stdout("Time advances only during a wait command or a request to a node.")?;
         }
     }
     command_loop(&source, port.is_some())?;
     if is_open {
         // The run has no verdict, so its final requests are skipped.
-        stop::ask();
+        stop::request();
     }
     source.with(|source| source.end());
-    let exit = source.with(|source| source.exit()).ok_or_else(is_gone)?;
+    let exit = source.with(|source| source.exit()).ok_or_else(run_ended_error)?;
     // A run interrupted by Ctrl-C is not expected to reach a verdict.
-    let is_cut = stop::is_asked() && exit == Word::Unknown.exit();
+    let is_cut = stop::is_requested() && exit == RunVerdict::Unknown.exit_code();
     if is_open && is_cut {
-        say(&format!("The servers have stopped. Their logs are in {}", logs.display()))?;
+        print_stdout(&format!("The servers have stopped. Their logs are in {}", logs.display()))?;
     } else {
         print_report(&source)?;
     }
@@ -64,50 +64,51 @@ pub fn run(args: PlayArgs) -> Result<u8, Failure> {
 }
 
 /// Starts the cluster as a source for the page.
-pub fn source(args: PlayArgs) -> Result<Handle, Failure> {
-    let (test, slow_test) = args.into_tests();
-    let mut request = Request::of(&test)?;
+pub fn start_source(args: PlayArgs) -> Result<SourceHandle, Failure> {
+    let (test, slow_test) = args.into_test_args();
+    let mut request = TestRequest::from_args(&test)?;
     if request.seeds.is_some() {
         return Err(Failure::usage(
             "--seeds applies only to squall test; squall play shows a single run",
         ));
     }
     if request.cluster.is_none() {
-        request.timing = Timing::tried(&test.clock, &request)?;
+        request.timing = ClockChoice::select_with_trial(&test.clock, &request)?;
     }
     if !request.timing.is_virtual() && request.cluster.is_none() {
         let timing = std::mem::take(&mut request.timing);
-        request = Request { timing, ..Request::of(&slow_test)? };
-        if let Some(why) = &request.timing.why {
-            remark(&format!("squall: using real time, so you cannot rewind: {why}"));
+        request = TestRequest { timing, ..TestRequest::from_args(&slow_test)? };
+        if let Some(why) = &request.timing.real_time_reason {
+            print_stderr(&format!("squall: using real time, so you cannot rewind: {why}"));
         }
     }
-    let plan = request.plan(request.seed.unwrap_or_else(random_seed));
-    let (store, shows_stderr) = (request.store.clone(), request.loud.stderr);
+    let plan = request.generate_plan(request.seed.unwrap_or_else(random_seed));
+    let (store, shows_stderr) = (request.store.clone(), request.log_options.stderr);
     match plan.clock {
-        ClockKind::Virtual => Handle::start(move || Play::new(plan, store)),
-        ClockKind::Wall => Handle::start(move || Live::new(plan, store, shows_stderr)),
+        ClockKind::Virtual => SourceHandle::start(move || InteractiveRun::new(plan, store)),
+        ClockKind::Wall => SourceHandle::start(move || LiveRun::new(plan, store, shows_stderr)),
     }
 }
 
 /// Starts the same run of built-in nodes as `squall test` would, as a source for the page.
-pub fn source_of_test(args: &TestArgs) -> Result<Handle, Failure> {
-    let request = Request::of(args)?;
-    let plan = request.plan(request.seed.unwrap_or_else(random_seed));
-    Handle::start(move || Play::new(plan, request.store))
+pub fn start_test_source(args: &TestArgs) -> Result<SourceHandle, Failure> {
+    let request = TestRequest::from_args(args)?;
+    let plan = request.generate_plan(request.seed.unwrap_or_else(random_seed));
+    SourceHandle::start(move || InteractiveRun::new(plan, request.store))
 }
 
 /// Reads and executes commands until the session ends.
-fn command_loop(source: &Handle, has_page: bool) -> Result<(), Failure> {
+fn command_loop(source: &SourceHandle, has_page: bool) -> Result<(), Failure> {
     let (words, typed) = channel();
-    thread::spawn(move || read(&words));
+    thread::spawn(move || forward_stdin(&words));
     let is_script = !io::stdin().is_terminal();
     let mut has_words = true;
-    while !stop::is_asked() {
-        let line = if has_words { typed.recv_timeout(POLL_INTERVAL) } else { idle() };
+    while !stop::is_requested() {
+        let line =
+            if has_words { typed.recv_timeout(POLL_INTERVAL) } else { sleep_poll_interval() };
         match line {
             Ok(line) if is_exit(&line) => break,
-            Ok(line) => answer(source, line, is_script)?,
+            Ok(line) => execute_line(source, line, is_script)?,
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) if has_page => has_words = false,
             Err(RecvTimeoutError::Disconnected) => break,
@@ -117,12 +118,12 @@ fn command_loop(source: &Handle, has_page: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-fn is_gone() -> Failure {
+fn run_ended_error() -> Failure {
     Failure::environment("the run has ended")
 }
 
 /// Forwards each line of standard input until end of file.
-fn read(words: &Sender<String>) {
+fn forward_stdin(words: &Sender<String>) {
     stop::fail_background_reads();
     let mut line = Vec::new();
     loop {
@@ -136,16 +137,16 @@ fn read(words: &Sender<String>) {
     }
 }
 
-fn idle() -> Result<String, RecvTimeoutError> {
+fn sleep_poll_interval() -> Result<String, RecvTimeoutError> {
     thread::sleep(POLL_INTERVAL);
     Err(RecvTimeoutError::Timeout)
 }
 
 /// Executes one line. Lines from a script are echoed before their output.
-fn answer(source: &Handle, line: String, is_script: bool) -> Result<(), Failure> {
+fn execute_line(source: &SourceHandle, line: String, is_script: bool) -> Result<(), Failure> {
     let line = line.trim().to_owned();
     if is_script {
-        say(&if line.starts_with('#') || line.is_empty() {
+        print_stdout(&if line.starts_with('#') || line.is_empty() {
             line.clone()
         } else {
             format!("> {line}")
@@ -155,19 +156,19 @@ fn answer(source: &Handle, line: String, is_script: bool) -> Result<(), Failure>
         return Ok(());
     }
     let done = source.with(move |source| (source.act(None, &line), source.report()));
-    let text = match done.ok_or_else(is_gone)? {
+    let text = match done.ok_or_else(run_ended_error)? {
         // Prefer the report, which is more detailed than the one-line result.
         (Ok(_), Some(report)) => report,
-        (Ok(text), None) if text.is_empty() => outcome(source)?,
+        (Ok(text), None) if text.is_empty() => wait_for_outcome(source)?,
         (Ok(text) | Err(text), _) => text,
     };
-    if text.is_empty() { Ok(()) } else { say(&text) }
+    if text.is_empty() { Ok(()) } else { print_stdout(&text) }
 }
 
 /// Waits for the result of a command. Returns an empty string if the run is interrupted first.
-fn outcome(source: &Handle) -> Result<String, Failure> {
-    while !stop::is_asked() {
-        if let Some(text) = source.with(|source| source.outcome()).ok_or_else(is_gone)? {
+fn wait_for_outcome(source: &SourceHandle) -> Result<String, Failure> {
+    while !stop::is_requested() {
+        if let Some(text) = source.with(|source| source.outcome()).ok_or_else(run_ended_error)? {
             return Ok(text);
         }
         thread::sleep(OUTCOME);
@@ -175,9 +176,14 @@ fn outcome(source: &Handle) -> Result<String, Failure> {
     Ok(String::new())
 }
 
-fn print_report(source: &Handle) -> Result<(), Failure> {
+fn print_report(source: &SourceHandle) -> Result<(), Failure> {
     match source.with(|source| source.report()).flatten() {
-        Some(report) => say(&report),
+        Some(report) => print_stdout(&report),
         None => Ok(()),
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{start_source as source, start_test_source as source_of_test};

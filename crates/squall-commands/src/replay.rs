@@ -12,99 +12,101 @@ use std::time::Duration;
 
 use squall_history::trace::Header;
 use squall_workbench::{
-    Difference, Effort, Judged, Kept, NeededError, Store, Word, has_program, judge, judge_kept,
-    shim, trace_of,
+    CheckedRun, Difference, MinimizeError, MinimizeOptions, RunVerdict, SavedRunDir, Store,
+    check_run, check_saved_run, has_program, run_with_trace, shim,
 };
 use squall_world::{ClockKind, Plan};
 
 use crate::cli::ReplayArgs;
-use crate::needed::MinimalPlan;
+use crate::minimal_plan::MinimalPlan;
 use crate::runs;
 use crate::test::{
-    LogOptions, Shown, Timing, check_memory, find_program, in_virtual_time, now, perform, report,
-    stamp,
+    ClockChoice, LogOptions, ReportData, check_memory, execute_plan, find_program, now, report,
+    run_dir_name, run_in_virtual_time,
 };
 use squall_terminal::exit::{DATA, Failure, INTERRUPTED};
-use squall_terminal::out::{Paint, plain, remark, say};
+use squall_terminal::out::{Painter, escape_for_display, print_stderr, print_stdout};
 use squall_terminal::stop;
 
 /// Replays a run and compares it with the original, by hash in virtual time and by verdict in real
 /// time.
 pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
-    let (plan_file, folder) = find(args)?;
-    let mut plan = Arc::new(prepare(args, &plan_file, folder.is_some())?);
+    let (plan_file, dir) = find_plan_file(args)?;
+    let mut plan = Arc::new(prepare_plan(args, &plan_file, dir.is_some())?);
     if let Some(name) = &args.node {
-        return node::run(&plan, folder.as_deref(), name);
+        return node::run(&plan, dir.as_deref(), name);
     }
-    let before = folder.as_deref().and_then(Before::read);
+    let before = dir.as_deref().and_then(PreviousRun::load);
     if args.shrink && plan.clock == ClockKind::Wall {
-        return Err(Failure::usage(format!("--shrink: {}", NeededError::Program)));
+        return Err(Failure::usage(format!("--shrink: {}", MinimizeError::Program)));
     }
-    stop::listen();
-    let (mut run, mut compared) = repeat(&plan, &args.store, before.as_ref(), folder.as_deref())?;
-    let mut why_real = Timing::why_real(&run.0);
-    if why_real.is_some() && shims::add(Arc::make_mut(&mut plan))? {
-        run.2.iter().for_each(Kept::abandon);
+    stop::install_handler();
+    let (mut run, mut compared) =
+        replay_and_compare(&plan, &args.store, before.as_ref(), dir.as_deref())?;
+    let mut why_real = ClockChoice::real_time_reason(&run.0);
+    if why_real.is_some() && shims::add_shims(Arc::make_mut(&mut plan))? {
+        run.2.iter().for_each(SavedRunDir::abandon);
         run = run_and_save(&plan, &args.store)?;
         let verdict = before.as_ref().map(|it| it.verdict.clone());
-        compared = verdict.map_or(Compared::Alone, |before| Compared::Corrected { before });
-        why_real = Timing::why_real(&run.0);
+        compared = verdict
+            .map_or(ReplayComparison::Alone, |before| ReplayComparison::Corrected { before });
+        why_real = ClockChoice::real_time_reason(&run.0);
     }
     if let Some(why) = &why_real {
-        remark(&format!("squall: this plan now runs in real time: {}", plain(why)));
-        run.2.iter().for_each(Kept::abandon);
+        let why = escape_for_display(why);
+        print_stderr(&format!("squall: this plan now runs in real time: {why}"));
+        run.2.iter().for_each(SavedRunDir::abandon);
         plan = Arc::new(Plan { clock: ClockKind::Wall, ..Plan::clone(&plan) });
         run = run_and_save(&plan, &args.store)?;
-        compared = before.map_or(Compared::Alone, |it| Compared::Schedule { before: it.verdict });
+        compared = before.map_or(ReplayComparison::Alone, |it| ReplayComparison::Schedule {
+            before: it.verdict,
+        });
     }
-    let (judged, wall, kept) = run;
-    let is_other = matches!(compared, Compared::Other { .. });
+    let (judged, wall_time, kept) = run;
+    let is_other = matches!(compared, ReplayComparison::Other { .. });
     let exit = match () {
-        () if stop::is_asked() => INTERRUPTED,
+        () if stop::is_requested() => INTERRUPTED,
         () if is_other => DATA,
-        () => judged.word.exit(),
+        () => judged.word.exit_code(),
     };
-    let folder = kept.as_ref().map(|kept| kept.path.as_path()).or(folder.as_deref());
-    let smallest = match folder.filter(|_| args.shrink) {
-        Some(folder) => Some(MinimalPlan::find(&plan, &judged, folder, Effort::THOROUGH)?),
-        None => None,
-    };
-    let shown = Shown {
+    let dir = kept.as_ref().map(|kept| kept.path.as_path()).or(dir.as_deref());
+    let shrink = |dir| MinimalPlan::find(&plan, &judged, dir, MinimizeOptions::THOROUGH);
+    let smallest = dir.filter(|_| args.shrink).map(shrink).transpose()?;
+    let shown = ReportData {
         plan: &plan,
-        judged: &judged,
-        wall,
-        folder,
-        verb: "replay",
-        asked: &[],
-        needed: smallest.as_ref().and_then(MinimalPlan::needed),
-        next: None,
-        why_real: why_real.as_deref(),
+        checked: &judged,
+        wall_time,
+        dir,
+        subcommand: "replay",
+        requested_faults: &[],
+        minimal_plan: smallest.as_ref().and_then(MinimalPlan::shrink_result),
+        suggestion: None,
+        real_time_reason: why_real.as_deref(),
     };
     if args.json {
-        say(&json(&shown, &compared, smallest.as_ref(), exit))?;
+        print_stdout(&format_json(&shown, &compared, smallest.as_ref(), exit))?;
     } else {
         let mut last = comparison_text(&plan, &judged, &compared);
         if let Some(smallest) = &smallest {
-            last.push('\n');
-            last.push_str(&smallest.text());
+            last.extend(["\n", &smallest.to_text()]);
         }
-        let text = report::text_with(&shown, &last);
+        let text = report::format_report(&shown, &last);
         // Omit the closing line, which could suggest success, if the replay diverged.
-        let text = if is_other { text.trim_end_matches(judged.word.closing()) } else { &text };
-        say(text.trim_end())?;
+        let text = if is_other { text.trim_end_matches(judged.word.closing_line()) } else { &text };
+        print_stdout(text.trim_end())?;
     }
     if let Some(error) = smallest.as_ref().and_then(MinimalPlan::error) {
-        remark(&format!("squall: --shrink: {error}"));
+        print_stderr(&format!("squall: --shrink: {error}"));
     }
-    if let (Compared::Other { .. }, ClockKind::Virtual) = (&compared, plan.clock) {
-        report_divergence(&plan, folder)?;
+    if let (ReplayComparison::Other { .. }, ClockKind::Virtual) = (&compared, plan.clock) {
+        report_divergence(&plan, dir)?;
     }
     Ok(exit)
 }
 
 /// Reads a plan from a file, and points it at the programs to use on this machine.
-fn prepare(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Failure> {
-    let mut plan = read(file)?;
+fn prepare_plan(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Failure> {
+    let mut plan = read_plan(file)?;
     check_memory(plan.nodes.len())?;
     if args.bin.is_some() && plan.has_servers() {
         return Err(Failure::usage("--bin does not apply to real servers; edit the cluster file"));
@@ -115,50 +117,52 @@ fn prepare(args: &ReplayArgs, file: &Path, is_of_run: bool) -> Result<Plan, Fail
         plan.knobs.retain(|name, _| !replaced.contains(&name.as_str()));
     }
     for path in relocate::relocate(&mut plan, file, is_of_run) {
-        remark(&format!("squall: using {}", plain(&path.to_string_lossy())));
+        print_stderr(&format!("squall: using {}", escape_for_display(&path.to_string_lossy())));
     }
-    if let Some(program) = plan.text_knob("bin").filter(|it| relocate::is_foreign(it, file)) {
-        remark(&format!(
+    if let Some(program) =
+        plan.text_knob("bin").filter(|it| relocate::is_in_other_checkout(it, file))
+    {
+        print_stderr(&format!(
             "squall: the program is not in this checkout, so running {} instead; use --bin to \
              select a different one",
-            plain(program)
+            escape_for_display(program)
         ));
     }
     if let Some(program) = &args.bin {
         plan.knobs.insert("bin".to_owned(), find_program(program)?.to_string_lossy().into());
     }
-    shims::adapt(&mut plan, args.bin.is_some())?;
+    shims::configure_shims(&mut plan, args.bin.is_some())?;
     Ok(plan)
 }
 
 /// Returns the `--json` output.
-fn json(
-    shown: &Shown<'_>,
-    compared: &Compared,
+fn format_json(
+    shown: &ReportData<'_>,
+    compared: &ReplayComparison,
     smallest: Option<&MinimalPlan>,
     exit: u8,
 ) -> String {
-    let Shown { plan, judged, .. } = shown;
+    let ReportData { plan, checked, .. } = shown;
     let (lines, mut verdict) = report::json_parts(shown);
     verdict["exit"] = exit.into();
     verdict["same"] = match compared {
-        Compared::Same => true.into(),
-        Compared::Other { .. } | Compared::Upgraded { .. } => false.into(),
+        ReplayComparison::Same => true.into(),
+        ReplayComparison::Other { .. } | ReplayComparison::Upgraded { .. } => false.into(),
         _ => serde_json::Value::Null,
     };
-    verdict["compared"] = compared.words(judged).into();
+    verdict["compared"] = compared.describe(checked).into();
     if plan.clock == ClockKind::Wall {
         verdict["hash"] = serde_json::Value::Null;
     }
-    if let Some(is_met) = expected(plan, judged) {
+    if let Some(is_met) = matches_expected_verdict(plan, checked) {
         verdict["expected"] = is_met.into();
     }
-    verdict["needed"] = smallest.map(MinimalPlan::json).into();
+    verdict["needed"] = smallest.map(MinimalPlan::to_json).into();
     format!("{lines}{verdict}")
 }
 
 /// Reads and parses a plan file.
-pub fn read(file: &Path) -> Result<Plan, Failure> {
+pub fn read_plan(file: &Path) -> Result<Plan, Failure> {
     let wrong = |what: String| Failure::data(format!("{}: {what}", file.display()));
     let bytes = fs::read(file)
         .map_err(|error| Failure::no_input(format!("{}: {error}", file.display())))?;
@@ -167,67 +171,71 @@ pub fn read(file: &Path) -> Result<Plan, Failure> {
 }
 
 /// A checked run, its duration, and where it was saved.
-type Run = (Judged, Duration, Option<Kept>);
+type ReplayedRun = (CheckedRun, Duration, Option<SavedRunDir>);
 
 /// Runs the plan again and compares the result with the earlier run.
-fn repeat(
+fn replay_and_compare(
     plan: &Arc<Plan>,
     store: &str,
-    before: Option<&Before>,
-    folder: Option<&Path>,
-) -> Result<(Run, Compared), Failure> {
-    let is_known = before.is_some_and(|before| !before.is_of_another(plan));
+    before: Option<&PreviousRun>,
+    dir: Option<&Path>,
+) -> Result<(ReplayedRun, ReplayComparison), Failure> {
+    let is_known = before.is_some_and(|before| !before.has_plan_changed(plan));
     // In virtual time the replay is identical to the saved run, so it need not be saved again.
     let is_kept = is_known && plan.clock == ClockKind::Virtual;
-    let run = if is_kept { again(plan)? } else { run_and_save(plan, store)? };
-    let compared = compare(plan, &run.0, before, folder);
-    if let (Compared::Other { .. }, Some(folder), Some(before)) = (&compared, folder, before)
-        && has_other_nodes(plan, &run.0, folder)?
+    let run = if is_kept { replay_without_saving(plan)? } else { run_and_save(plan, store)? };
+    let compared = compare(plan, &run.0, before, dir);
+    if let (ReplayComparison::Other { .. }, Some(dir), Some(before)) = (&compared, dir, before)
+        && have_built_in_nodes_changed(plan, &run.0, dir)?
     {
         let (now, (judged, wall, kept)) = (run.0.word.as_str(), run);
-        let saved = (now != before.verdict).then(|| judge_kept(plan, folder).ok()).flatten();
-        return Ok(((saved.unwrap_or(judged), wall, kept), Compared::Upgraded { now }));
+        let saved = (now != before.verdict).then(|| check_saved_run(plan, dir).ok()).flatten();
+        return Ok(((saved.unwrap_or(judged), wall, kept), ReplayComparison::Upgraded { now }));
     }
     // A modified program produces a different run, which is saved separately.
-    let is_new = matches!(compared, Compared::Corrected { .. });
+    let is_new = matches!(compared, ReplayComparison::Corrected { .. });
     Ok((if is_new { run_and_save(plan, store)? } else { run }, compared))
 }
 
 /// Returns whether a replay differs from the saved run because the built-in nodes have changed.
 /// That is the case if this version reproduces its own hash and the saved run is intact.
-fn has_other_nodes(plan: &Arc<Plan>, judged: &Judged, folder: &Path) -> Result<bool, Failure> {
-    if has_program(plan) || again(plan)?.0.hash != judged.hash {
+fn have_built_in_nodes_changed(
+    plan: &Arc<Plan>,
+    judged: &CheckedRun,
+    dir: &Path,
+) -> Result<bool, Failure> {
+    if has_program(plan) || replay_without_saving(plan)?.0.hash != judged.hash {
         return Ok(false);
     }
-    let trace = fs::read_to_string(folder.join("trace.jsonl")).unwrap_or_default();
+    let trace = fs::read_to_string(dir.join("trace.jsonl")).unwrap_or_default();
     let verdict = trace.lines().next_back().unwrap_or_default();
     // The saved files must agree with each other; otherwise one of them is corrupt.
-    let saved_hash = Before::read(folder).map(|before| before.hash);
+    let saved_hash = PreviousRun::load(dir).map(|before| before.hash);
     Ok(saved_hash.is_some_and(|hash| verdict.contains(&hash)))
 }
 
 /// Replays an already saved virtual-time run without saving it again.
-fn again(plan: &Arc<Plan>) -> Result<Run, Failure> {
+fn replay_without_saving(plan: &Arc<Plan>) -> Result<ReplayedRun, Failure> {
     let begun = now();
-    let report = in_virtual_time(plan, None)?;
-    let judged = judge(plan, report);
+    let report = run_in_virtual_time(plan, None)?;
+    let judged = check_run(plan, report);
     Ok((judged, now().saturating_sub(begun), None))
 }
 
 /// Runs a plan and saves it as a new run. Used for plans that have never been run, and for
 /// real-time runs, which are never identical.
-fn run_and_save(plan: &Arc<Plan>, store: &str) -> Result<Run, Failure> {
+fn run_and_save(plan: &Arc<Plan>, store: &str) -> Result<ReplayedRun, Failure> {
     // Validate first, so that an invalid plan leaves no directory behind.
     squall_workbench::check_plan(plan)?;
-    let kept = Store::new(store).begin(&plan.workload, &stamp())?;
-    let (judged, wall) = perform(&mut Arc::clone(plan), &kept, LogOptions::default())
+    let kept = Store::new(store).create_run(&plan.workload, &run_dir_name())?;
+    let (judged, wall) = execute_plan(&mut Arc::clone(plan), &kept, LogOptions::default())
         .inspect_err(|_| kept.abandon())?;
     Ok((judged, wall, Some(kept)))
 }
 
 /// The result of comparing a replay with the earlier run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Compared {
+enum ReplayComparison {
     /// There is no earlier run.
     Alone,
     /// The plan has changed since the earlier run.
@@ -246,8 +254,8 @@ enum Compared {
     Schedule { before: String },
 }
 
-impl Compared {
-    fn words(&self, judged: &Judged) -> String {
+impl ReplayComparison {
+    fn describe(&self, judged: &CheckedRun) -> String {
         let (hash, word) = (judged.hash, judged.word.as_str());
         match self {
             Self::Alone => "there is no earlier run of this plan to compare with".to_owned(),
@@ -281,9 +289,9 @@ impl Compared {
 
 /// Returns whether the node program, or a sibling source file that it mentions, was modified after
 /// the run.
-fn has_new_program(plan: &Plan, folder: Option<&Path>) -> bool {
+fn is_program_modified(plan: &Plan, dir: Option<&Path>) -> bool {
     let written = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
-    let ended = folder.and_then(|folder| written(&folder.join("results.json")));
+    let ended = dir.and_then(|dir| written(&dir.join("results.json")));
     let (Some(ended), Some(program)) = (ended, plan.text_knob("bin").map(Path::new)) else {
         return false;
     };
@@ -304,31 +312,31 @@ fn has_new_program(plan: &Plan, folder: Option<&Path>) -> bool {
 
 fn compare(
     plan: &Plan,
-    judged: &Judged,
-    before: Option<&Before>,
-    folder: Option<&Path>,
-) -> Compared {
-    let Some(before) = before else { return Compared::Alone };
-    if before.is_of_another(plan) {
-        return Compared::Changed;
+    judged: &CheckedRun,
+    before: Option<&PreviousRun>,
+    dir: Option<&Path>,
+) -> ReplayComparison {
+    let Some(before) = before else { return ReplayComparison::Alone };
+    if before.has_plan_changed(plan) {
+        return ReplayComparison::Changed;
     }
     if plan.clock == ClockKind::Wall {
-        return Compared::Schedule { before: before.verdict.clone() };
+        return ReplayComparison::Schedule { before: before.verdict.clone() };
     }
     if before.hash == format!("{:016x}", judged.hash) {
-        return Compared::Same;
+        return ReplayComparison::Same;
     }
-    if before.end == "interrupted" || stop::is_asked() {
-        return Compared::Cut;
+    if before.end == "interrupted" || stop::is_requested() {
+        return ReplayComparison::Cut;
     }
-    if has_new_program(plan, folder) {
-        return Compared::Corrected { before: before.verdict.clone() };
+    if is_program_modified(plan, dir) {
+        return ReplayComparison::Corrected { before: before.verdict.clone() };
     }
-    Compared::Other { before: before.hash.clone() }
+    ReplayComparison::Other { before: before.hash.clone() }
 }
 
 /// Returns whether the run matches the plan's expected verdict, or `None` if the plan has none.
-fn expected(plan: &Plan, judged: &Judged) -> Option<bool> {
+fn matches_expected_verdict(plan: &Plan, judged: &CheckedRun) -> Option<bool> {
     let expect = plan.expect.as_ref()?;
     let is_promise = expect.promise.as_ref().is_none_or(|name| {
         judged.outcome(name).is_some_and(|outcome| outcome.verdict.as_str() == expect.verdict)
@@ -337,23 +345,31 @@ fn expected(plan: &Plan, judged: &Judged) -> Option<bool> {
 }
 
 /// Formats the comparison for the report.
-fn comparison_text(plan: &Plan, judged: &Judged, compared: &Compared) -> String {
-    let paint = Paint::stdout();
+fn comparison_text(plan: &Plan, judged: &CheckedRun, compared: &ReplayComparison) -> String {
+    let paint = Painter::stdout();
     let word = judged.word.as_str();
     let mark = match compared {
-        Compared::Same => paint.good("✓"),
-        Compared::Other { .. } => paint.bad("✗"),
-        Compared::Schedule { before } if before == word || word == "held" => paint.good("✓"),
-        Compared::Corrected { .. } if word == "held" => paint.good("✓"),
-        _ => paint.doubtful("?"),
+        ReplayComparison::Same => paint.success("✓"),
+        ReplayComparison::Other { .. } => paint.failure("✗"),
+        ReplayComparison::Schedule { before } if before == word || word == "held" => {
+            paint.success("✓")
+        }
+        ReplayComparison::Corrected { .. } if word == "held" => paint.success("✓"),
+        _ => paint.warning("?"),
     };
-    let mut text = format!("  {mark} {}\n", compared.words(judged));
-    let was_broken = plan.expect.as_ref().is_some_and(|it| it.verdict == Word::Broken.as_str());
-    if was_broken && judged.word == Word::Held && has_program(plan) {
+    let mut text = format!("  {mark} {}\n", compared.describe(judged));
+    let was_broken =
+        plan.expect.as_ref().is_some_and(|it| it.verdict == RunVerdict::Broken.as_str());
+    if was_broken && judged.word == RunVerdict::Held && has_program(plan) {
         // A pass on a previously failing plan means that the program was fixed.
-        text.push_str(&format!("  {} this plan failed before and now passes\n", paint.good("✓")));
-    } else if let (Some(is_met), Some(expect)) = (expected(plan, judged), &plan.expect) {
-        let mark = if is_met { paint.good("✓") } else { paint.bad("✗") };
+        text.push_str(&format!(
+            "  {} this plan failed before and now passes\n",
+            paint.success("✓")
+        ));
+    } else if let (Some(is_met), Some(expect)) =
+        (matches_expected_verdict(plan, judged), &plan.expect)
+    {
+        let mark = if is_met { paint.success("✓") } else { paint.failure("✗") };
         let promise = expect.promise.as_deref().map_or_else(String::new, |it| format!(": {it}"));
         text.push_str(&format!("  {mark} the plan expects {}{promise}\n", expect.verdict));
     }
@@ -361,22 +377,22 @@ fn comparison_text(plan: &Plan, judged: &Judged, compared: &Compared) -> String 
 }
 
 /// Reports the first event at which two runs of the same plan diverge.
-fn report_divergence(plan: &Arc<Plan>, folder: Option<&Path>) -> Result<(), Failure> {
-    remark(
+fn report_divergence(plan: &Arc<Plan>, dir: Option<&Path>) -> Result<(), Failure> {
+    print_stderr(
         "squall: the same plan produced a different run: either the squall version differs, or a \
          node is not deterministic",
     );
-    let trace = folder.and_then(|folder| fs::read_to_string(folder.join("trace.jsonl")).ok());
+    let trace = dir.and_then(|dir| fs::read_to_string(dir.join("trace.jsonl")).ok());
     let Some(before) = trace else { return Ok(()) };
-    match Difference::between(&before, &trace_of(plan)?) {
-        Some(difference) => remark(difference.to_string().trim_end()),
-        None => remark("  the saved trace and the new trace are identical"),
+    match Difference::between(&before, &run_with_trace(plan)?) {
+        Some(difference) => print_stderr(difference.to_string().trim_end()),
+        None => print_stderr("  the saved trace and the new trace are identical"),
     }
     Ok(())
 }
 
 /// The recorded results of the earlier run.
-struct Before {
+struct PreviousRun {
     hash: String,
     verdict: String,
     end: String,
@@ -384,18 +400,18 @@ struct Before {
     plan: Option<String>,
 }
 
-impl Before {
+impl PreviousRun {
     /// Returns whether the plan has changed since the earlier run.
-    fn is_of_another(&self, plan: &Plan) -> bool {
+    fn has_plan_changed(&self, plan: &Plan) -> bool {
         self.plan.as_ref().is_some_and(|digest| *digest != format!("{:016x}", plan.digest()))
     }
 
-    fn read(folder: &Path) -> Option<Self> {
-        let text = fs::read_to_string(folder.join("results.json")).ok()?;
+    fn load(dir: &Path) -> Option<Self> {
+        let text = fs::read_to_string(dir.join("results.json")).ok()?;
         let results: serde_json::Value = serde_json::from_str(&text).ok()?;
         let text = |key: &str| results[key].as_str().map(str::to_owned);
         let mut first = String::new();
-        let trace = File::open(folder.join("trace.jsonl")).ok();
+        let trace = File::open(dir.join("trace.jsonl")).ok();
         trace.and_then(|file| BufReader::new(file).read_line(&mut first).ok());
         let header: Option<Header> = serde_json::from_str(&first).ok();
         Some(Self {
@@ -408,16 +424,16 @@ impl Before {
 }
 
 /// Returns the plan file to replay, and the directory of its run if it has one.
-fn find(args: &ReplayArgs) -> Result<(PathBuf, Option<PathBuf>), Failure> {
-    let folder = runs::find(Path::new(&args.store), &args.run)?;
-    if folder.is_file() {
-        let is_of_run = folder.file_name().is_some_and(|name| name == "plan.json");
-        let parent = folder.parent().filter(|_| is_of_run).map(Path::to_owned);
-        return Ok((folder, parent));
+fn find_plan_file(args: &ReplayArgs) -> Result<(PathBuf, Option<PathBuf>), Failure> {
+    let dir = runs::find(Path::new(&args.store), &args.run)?;
+    if dir.is_file() {
+        let is_of_run = dir.file_name().is_some_and(|name| name == "plan.json");
+        let parent = dir.parent().filter(|_| is_of_run).map(Path::to_owned);
+        return Ok((dir, parent));
     }
-    let plan = folder.join("plan.json");
+    let plan = dir.join("plan.json");
     if plan.is_file() {
-        return Ok((plan, Some(folder)));
+        return Ok((plan, Some(dir)));
     }
     let text = format!(
         "run {} not found: expected the directory of a run, a plan file, latest, or -1",
@@ -425,3 +441,8 @@ fn find(args: &ReplayArgs) -> Result<(PathBuf, Option<PathBuf>), Failure> {
     );
     Err(Failure::no_input(text))
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::read_plan as read;

@@ -8,9 +8,9 @@ use squall_terminal::exit::Failure;
 
 /// The directory of a saved run, sweep or benchmark.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Run {
+pub(crate) struct RunEntry {
     /// Modification time. Names are unsuitable for sorting because they use the local time zone.
-    written: Option<SystemTime>,
+    modified: Option<SystemTime>,
     pub(crate) name: String,
     pub(crate) workload: String,
     pub(crate) path: PathBuf,
@@ -26,12 +26,16 @@ pub fn find(store: &Path, run: &str) -> Result<PathBuf, Failure> {
 }
 
 /// Returns all saved runs, sweeps and benchmarks, oldest first.
-pub(crate) fn all(store: &Path) -> Vec<Run> {
+pub(crate) fn list_runs(store: &Path) -> Vec<RunEntry> {
     let mut runs = Vec::new();
     for of_workload in fs::read_dir(store).into_iter().flatten().flatten() {
-        if is_folder(&of_workload) {
+        if is_real_dir(&of_workload) {
             let entries = fs::read_dir(of_workload.path()).into_iter().flatten().flatten();
-            runs.extend(entries.filter(is_folder).filter_map(|run| Run::of(&of_workload, &run)));
+            runs.extend(
+                entries
+                    .filter(is_real_dir)
+                    .filter_map(|run| RunEntry::from_dir_entries(&of_workload, &run)),
+            );
         }
     }
     runs.sort();
@@ -39,25 +43,25 @@ pub(crate) fn all(store: &Path) -> Vec<Run> {
 }
 
 /// Excludes symlinks and copies of them, since their runs are already listed.
-fn is_folder(entry: &fs::DirEntry) -> bool {
+fn is_real_dir(entry: &fs::DirEntry) -> bool {
     let is_link = entry.path().file_stem().is_some_and(|it| it == "latest" || it == "current");
     !is_link && entry.file_type().is_ok_and(|kind| kind.is_dir())
 }
 
-impl Run {
-    fn of(workload: &fs::DirEntry, run: &fs::DirEntry) -> Option<Self> {
+impl RunEntry {
+    fn from_dir_entries(workload: &fs::DirEntry, run: &fs::DirEntry) -> Option<Self> {
         let path = run.path();
         // Use the trace's modification time, since plans may be edited by hand.
-        let written = ["trace.jsonl", "sweep.jsonl", "bench.md"]
+        let modified = ["trace.jsonl", "sweep.jsonl", "bench.md"]
             .into_iter()
             .find_map(|name| path.join(name).metadata().and_then(|data| data.modified()).ok());
         let name = run.file_name().into_string().ok()?;
-        Some(Self { written, name, workload: workload.file_name().into_string().ok()?, path })
+        Some(Self { modified, name, workload: workload.file_name().into_string().ok()?, path })
     }
 }
 
 fn nth_newest(store: &Path, n: u64) -> Result<PathBuf, Failure> {
-    let mut runs = all(store);
+    let mut runs = list_runs(store);
     runs.retain(|run| run.path.join("plan.json").is_file());
     let at = usize::try_from(n).ok().and_then(|n| runs.len().checked_sub(n));
     let found = at.and_then(|at| runs.get(at));

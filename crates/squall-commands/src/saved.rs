@@ -9,49 +9,51 @@ use squall_view::Scene;
 use squall_workbench::needed_faults;
 use squall_world::{Edit, Plan};
 
-use crate::needed;
+use crate::minimal_plan;
 use crate::test::COMMAND_FILE;
-use crate::test::report::cluster;
-use squall_page::{Ask, Look, Source, of_results};
+use crate::test::report::describe_cluster;
+use squall_page::{PollRequest, PollResponse, RunSource, verdict_from_results};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::shell_word;
+use squall_terminal::out::shell_quote;
 
 /// A saved run, fully loaded into memory.
 #[derive(Debug)]
-pub(crate) struct Kept {
+pub(crate) struct LoadedRun {
     about: Value,
     scene: Scene,
     verdict: Value,
 }
 
-impl Kept {
+impl LoadedRun {
     /// Loads the run saved in `folder`.
-    pub(crate) fn read(folder: &Path) -> Result<Self, Failure> {
-        let trace = folder.join("trace.jsonl");
+    pub(crate) fn load(dir: &Path) -> Result<Self, Failure> {
+        let trace = dir.join("trace.jsonl");
         let file = File::open(&trace).map_err(|error| {
-            Failure::no_input(format!("no saved run in {}: {error}", folder.display()))
+            Failure::no_input(format!("no saved run in {}: {error}", dir.display()))
         })?;
-        let (header, scene) =
-            Scene::read_with(&mut BufReader::with_capacity(1 << 20, file), crate::about::wording)
-                .map_err(|error| Failure::data(format!("{}: {error}", trace.display())))?;
-        let results = fs::read_to_string(folder.join("results.json")).ok();
+        let (header, scene) = Scene::read_with(
+            &mut BufReader::with_capacity(1 << 20, file),
+            crate::run_description::workload_wording,
+        )
+        .map_err(|error| Failure::data(format!("{}: {error}", trace.display())))?;
+        let results = fs::read_to_string(dir.join("results.json")).ok();
         let results: Value =
             results.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default();
-        let plan = read_plan(&folder.join("plan.json"));
-        let cluster = plan.as_ref().map(cluster).unwrap_or_default();
-        let about = crate::about::with_layout(json!({
+        let plan = read_plan(&dir.join("plan.json"));
+        let cluster = plan.as_ref().map(describe_cluster).unwrap_or_default();
+        let about = crate::run_description::with_layout(json!({
             "kind": "view",
             "workload": header.workload,
             "cluster": cluster,
             "seed": header.seed,
             "clock": header.clock,
-            "command": command(folder),
+            "command": repro_command(dir),
         }));
-        let mut verdict = of_results(&results);
-        if let (Some(plan), Some(smallest)) = (plan, read_plan(&folder.join(needed::FILE))) {
-            verdict["needed"] = needed(&plan, &smallest);
+        let mut verdict = verdict_from_results(&results);
+        if let (Some(plan), Some(smallest)) = (plan, read_plan(&dir.join(minimal_plan::FILE))) {
+            verdict["needed"] = required_faults_json(&plan, &smallest);
         }
-        if let Some(finding) = crate::hunt::Description::read(folder) {
+        if let Some(finding) = crate::hunt::FindingMetadata::read(dir) {
             verdict["sequence"] = json!(finding.sequence);
         }
         Ok(Self { about, scene, verdict })
@@ -59,9 +61,9 @@ impl Kept {
 
     /// Returns the entire run as one response, for an exported file or a server that hosts many
     /// runs.
-    pub(crate) fn json(&mut self) -> String {
+    pub(crate) fn export_json(&mut self) -> String {
         let about = self.about.clone();
-        self.look(Ask::default()).json(Some(&about))
+        self.look(PollRequest::default()).to_json(Some(&about))
     }
 }
 
@@ -71,31 +73,32 @@ fn read_plan(file: &Path) -> Option<Plan> {
 
 /// Returns the command that reproduces the run on any machine or, if none was recorded, the command
 /// that replays it locally.
-fn command(folder: &Path) -> String {
-    let made = fs::read_to_string(folder.join(COMMAND_FILE)).ok();
+fn repro_command(dir: &Path) -> String {
+    let made = fs::read_to_string(dir.join(COMMAND_FILE)).ok();
     let made = made.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
     made.unwrap_or_else(|| {
-        format!("squall replay {}", shell_word(&own_folder(folder).to_string_lossy()))
+        format!("squall replay {}", shell_quote(&resolve_run_dir(dir).to_string_lossy()))
     })
 }
 
 /// Resolves a symbolic link such as `latest`, which may later point to a different run.
-fn own_folder(folder: &Path) -> PathBuf {
+fn resolve_run_dir(dir: &Path) -> PathBuf {
     // Strip any trailing slash, which would make the path refer to the link's target.
-    let link = folder.components().as_path();
+    let link = dir.components().as_path();
     match (fs::read_link(link), link.parent()) {
         (Ok(named), Some(parent)) => parent.join(named),
-        _ => folder.to_owned(),
+        _ => dir.to_owned(),
     }
 }
 
 /// Lists the faults and edits and marks the necessary ones, in the same format as for an
 /// interactive run: `{"all":["kill n2"],"kept":[0]}`. Returns null if there were none.
-fn needed(plan: &Plan, smallest: &Plan) -> Value {
+fn required_faults_json(plan: &Plan, smallest: &Plan) -> Value {
     let faults = needed_faults(plan, smallest).into_iter().map(|it| (it.text, it.is_needed));
     // Edits have no id, so they are matched by their order.
     let mut left = smallest.edits.iter().peekable();
-    let edits = plan.edits.iter().map(|edit| (told(edit), left.next_if_eq(&edit).is_some()));
+    let edits =
+        plan.edits.iter().map(|edit| (describe_edit(edit), left.next_if_eq(&edit).is_some()));
     let (all, is_needed): (Vec<_>, Vec<_>) = faults.chain(edits).unzip();
     if all.is_empty() {
         return Value::Null;
@@ -105,7 +108,7 @@ fn needed(plan: &Plan, smallest: &Plan) -> Value {
 }
 
 /// Describes an edit as a command, such as `drop append n1 n2`.
-fn told(edit: &Edit) -> String {
+fn describe_edit(edit: &Edit) -> String {
     let (verb, name, from, to) = match edit {
         Edit::Drop(it) => ("drop", &it.name, &it.from, &it.to),
         Edit::Delay(it) => ("delay", &it.name, &it.from, &it.to),
@@ -117,13 +120,13 @@ fn told(edit: &Edit) -> String {
     format!("{verb} {name} {from} {to}")
 }
 
-impl Source for Kept {
+impl RunSource for LoadedRun {
     fn about(&self) -> Value {
         self.about.clone()
     }
 
-    fn look(&mut self, ask: Ask) -> Look {
-        Look {
+    fn look(&mut self, ask: PollRequest) -> PollResponse {
+        PollResponse {
             branch: 0,
             keep: ask.rows.min(self.scene.len()),
             rows: self.scene.json_from(ask.rows),

@@ -6,33 +6,33 @@ use toml::de::{DeTable, DeValue};
 use crate::{Entry, Error, Item};
 
 pub(crate) fn parse(text: &str) -> Result<Entry, Error> {
-    let lines = Lines(text.match_indices('\n').map(|(at, _)| at).collect());
+    let lines = LineIndex(text.match_indices('\n').map(|(at, _)| at).collect());
     let root = DeTable::parse(text).map_err(|error| Error {
-        line: error.span().map_or(0, |span| lines.at(span.start)),
+        line: error.span().map_or(0, |span| lines.line_at(span.start)),
         text: format!("invalid TOML: {}", error.message()),
     })?;
-    Ok(Entry { key: "the file".to_owned(), line: 0, item: lines.table(root.get_ref()) })
+    Ok(Entry { key: "the file".to_owned(), line: 0, item: lines.convert_table(root.get_ref()) })
 }
 
 /// The offsets of a text's line breaks.
-struct Lines(Vec<usize>);
+struct LineIndex(Vec<usize>);
 
-impl Lines {
-    fn at(&self, offset: usize) -> usize {
+impl LineIndex {
+    fn line_at(&self, offset: usize) -> usize {
         self.0.partition_point(|end| *end < offset) + 1
     }
 
-    fn table(&self, table: &DeTable<'_>) -> Item {
+    fn convert_table(&self, table: &DeTable<'_>) -> Item {
         let mut pairs: Vec<_> = table.iter().collect();
         pairs.sort_by_key(|(key, _)| key.span().start);
         let mut entries = Vec::new();
         for (key, value) in pairs {
-            entries.push(self.entry(key.get_ref(), key.span().start, value.get_ref()));
+            entries.push(self.convert_entry(key.get_ref(), key.span().start, value.get_ref()));
         }
         Item::Table(entries)
     }
 
-    fn entry(&self, key: &str, offset: usize, value: &DeValue<'_>) -> Entry {
+    fn convert_entry(&self, key: &str, offset: usize, value: &DeValue<'_>) -> Entry {
         let item = match value {
             DeValue::String(text) => Item::Scalar(text.to_string().into()),
             DeValue::Integer(number) => {
@@ -43,10 +43,12 @@ impl Lines {
             DeValue::Boolean(flag) => Item::Scalar((*flag).into()),
             DeValue::Datetime(time) => Item::Scalar(time.to_string().into()),
             DeValue::Array(list) => Item::List(
-                list.iter().map(|it| self.entry(key, it.span().start, it.get_ref())).collect(),
+                list.iter()
+                    .map(|it| self.convert_entry(key, it.span().start, it.get_ref()))
+                    .collect(),
             ),
-            DeValue::Table(table) => self.table(table),
+            DeValue::Table(table) => self.convert_table(table),
         };
-        Entry { key: key.to_owned(), line: self.at(offset), item }
+        Entry { key: key.to_owned(), line: self.line_at(offset), item }
     }
 }

@@ -17,7 +17,8 @@ const DEPTH_MAX: usize = 64;
 
 pub(crate) fn parse(text: &str) -> Result<Entry, Error> {
     let parser = Parser::new_from_str(text);
-    let root = Reader { parser, anchors: BTreeMap::new(), count: 0 }.value("the file", 0)?;
+    let root =
+        Reader { parser, anchors: BTreeMap::new(), value_count: 0 }.read_value("the file", 0)?;
     Ok(Entry { key: "the file".to_owned(), line: 0, ..root.unwrap_or_default() })
 }
 
@@ -25,50 +26,52 @@ struct Reader<'t> {
     parser: Parser<Chars<'t>>,
     /// Each anchor's entry, and the number of values in it.
     anchors: BTreeMap<usize, (Entry, usize)>,
-    count: usize,
+    value_count: usize,
 }
 
 impl Reader<'_> {
     /// Reads the next value, or returns `None` at the end of the enclosing collection.
-    fn value(&mut self, key: &str, depth: usize) -> Result<Option<Entry>, Error> {
+    fn read_value(&mut self, key: &str, depth: usize) -> Result<Option<Entry>, Error> {
         let (event, marker) = self.parser.next_token().map_err(|error| Error {
             line: error.marker().line(),
             text: format!("invalid YAML: {}", error.info()),
         })?;
-        let (line, before) = (marker.line(), self.count);
-        self.count += 1;
-        if self.count > VALUES_MAX || depth > DEPTH_MAX {
+        let (line, before) = (marker.line(), self.value_count);
+        self.value_count += 1;
+        if self.value_count > VALUES_MAX || depth > DEPTH_MAX {
             let text = format!("the limit is {VALUES_MAX} values, nested {DEPTH_MAX} deep");
             return Err(Error { line, text });
         }
         let (item, anchor) = match event {
-            Event::StreamStart | Event::DocumentStart => return self.value(key, depth),
+            Event::StreamStart | Event::DocumentStart => return self.read_value(key, depth),
             Event::Alias(anchor) => {
                 let missing = || Error { line, text: "an alias refers to itself".to_owned() };
                 let (entry, size) = self.anchors.get(&anchor).ok_or_else(missing)?;
-                self.count += size;
+                self.value_count += size;
                 (entry.item.clone(), 0)
             }
-            Event::Scalar(text, style, anchor, _) => (Item::Scalar(scalar(text, style)), anchor),
+            Event::Scalar(text, style, anchor, _) => {
+                (Item::Scalar(parse_scalar(text, style)), anchor)
+            }
             Event::SequenceStart(anchor, _) => {
-                let elements = std::iter::from_fn(|| self.value(key, depth + 1).transpose());
+                let elements = std::iter::from_fn(|| self.read_value(key, depth + 1).transpose());
                 (Item::List(elements.collect::<Result<_, _>>()?), anchor)
             }
-            Event::MappingStart(anchor, _) => (Item::Table(self.table(depth + 1)?), anchor),
+            Event::MappingStart(anchor, _) => (Item::Table(self.read_table(depth + 1)?), anchor),
             _ => return Ok(None),
         };
         let entry = Entry { key: key.to_owned(), line, item };
         if anchor > 0 {
-            self.anchors.insert(anchor, (entry.clone(), self.count - before));
+            self.anchors.insert(anchor, (entry.clone(), self.value_count - before));
         }
         Ok(Some(entry))
     }
 
-    fn table(&mut self, depth: usize) -> Result<Vec<Entry>, Error> {
+    fn read_table(&mut self, depth: usize) -> Result<Vec<Entry>, Error> {
         let (mut entries, mut merged) = (Vec::new(), Vec::new());
-        while let Some(name) = self.value("a key", depth)? {
+        while let Some(name) = self.read_value("a key", depth)? {
             let key = name.text()?;
-            let value = self.value(&key, depth)?.unwrap_or_default();
+            let value = self.read_value(&key, depth)?.unwrap_or_default();
             if key == "<<" {
                 merged.extend(
                     value.list().iter().filter_map(|it| it.table().ok()).flatten().cloned(),
@@ -86,7 +89,7 @@ impl Reader<'_> {
     }
 }
 
-fn scalar(text: String, style: TScalarStyle) -> Value {
+fn parse_scalar(text: String, style: TScalarStyle) -> Value {
     if style != TScalarStyle::Plain {
         return text.into();
     }

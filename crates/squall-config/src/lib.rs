@@ -3,6 +3,7 @@
 //! **Internal to squall.** It also fills in placeholders, but does not depend on the keys of a
 //! cluster file.
 
+mod deprecated;
 mod from_toml;
 mod from_yaml;
 pub mod template;
@@ -10,7 +11,7 @@ pub mod template;
 use std::fmt;
 
 use serde_json::Value;
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 
 /// A problem in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,7 +78,7 @@ impl Entry {
         Error { line: self.line, text: text.into() }
     }
 
-    fn expected(&self, what: &str) -> Error {
+    fn type_error(&self, what: &str) -> Error {
         let found = match &self.item {
             Item::Scalar(value) => value.to_string(),
             Item::List(_) => "a list".to_owned(),
@@ -99,7 +100,7 @@ impl Entry {
     pub fn table(&self) -> Result<&[Self], Error> {
         match &self.item {
             Item::Table(entries) => Ok(entries),
-            _ => Err(self.expected("a table")),
+            _ => Err(self.type_error("a table")),
         }
     }
 
@@ -122,9 +123,9 @@ impl Entry {
     ///
     /// # Errors
     /// Fails on the first other key, and suggests the nearest known one.
-    pub fn only(&self, known: &[&str]) -> Result<(), Error> {
+    pub fn check_known_keys(&self, known: &[&str]) -> Result<(), Error> {
         match self.table()?.iter().find(|entry| !known.contains(&entry.key.as_str())) {
-            Some(other) => Err(other.error(unknown("key", &other.key, known))),
+            Some(other) => Err(other.error(unknown_name_message("key", &other.key, known))),
             None => Ok(()),
         }
     }
@@ -146,7 +147,7 @@ impl Entry {
         match &self.item {
             Item::Scalar(Value::String(text)) => Ok(text.clone()),
             Item::Scalar(value) if !value.is_null() => Ok(value.to_string()),
-            _ => Err(self.expected("a string")),
+            _ => Err(self.type_error("a string")),
         }
     }
 
@@ -157,7 +158,7 @@ impl Entry {
     pub fn number(&self, least: u16, most: u16) -> Result<u16, Error> {
         let number = self.text().ok().and_then(|text| text.trim().parse().ok());
         let number = number.filter(|number| (least..=most).contains(number));
-        number.ok_or_else(|| self.expected(&format!("a whole number from {least} to {most}")))
+        number.ok_or_else(|| self.type_error(&format!("a whole number from {least} to {most}")))
     }
 
     /// Returns a Boolean.
@@ -167,7 +168,7 @@ impl Entry {
     pub fn flag(&self) -> Result<bool, Error> {
         match self.item {
             Item::Scalar(Value::Bool(flag)) => Ok(flag),
-            _ => Err(self.expected("true or false")),
+            _ => Err(self.type_error("true or false")),
         }
     }
 

@@ -12,8 +12,9 @@ pub fn fill(text: &str, value: &mut dyn FnMut(&str) -> Option<String>) -> Result
     while let Some(open) = rest.find('{') {
         filled.push_str(&rest[..open]);
         rest = &rest[open..];
-        let escaped = name(&rest[1..]).filter(|name| rest[name.len() + 3..].starts_with('}'));
-        let used = match (escaped, name(rest)) {
+        let escaped =
+            leading_placeholder(&rest[1..]).filter(|name| rest[name.len() + 3..].starts_with('}'));
+        let used = match (escaped, leading_placeholder(rest)) {
             (Some(name), _) => {
                 filled.push_str(&format!("{{{name}}}"));
                 name.len() + 4
@@ -34,14 +35,19 @@ pub fn fill(text: &str, value: &mut dyn FnMut(&str) -> Option<String>) -> Result
 
 /// Returns the name of the placeholder that is all of `text`, if it is one.
 #[must_use]
-pub fn whole(text: &str) -> Option<&str> {
-    name(text).filter(|name| name.len() + 2 == text.len())
+pub fn sole_placeholder(text: &str) -> Option<&str> {
+    leading_placeholder(text).filter(|name| name.len() + 2 == text.len())
 }
 
 /// Returns the name of the placeholder at the start of `text`.
-fn name(text: &str) -> Option<&str> {
+fn leading_placeholder(text: &str) -> Option<&str> {
     let inside = text.strip_prefix('{')?;
     let end = inside.find(|c: char| !c.is_ascii_alphanumeric() && !"_-.".contains(c))?;
     let is_name = inside.starts_with(|c: char| c.is_ascii_alphabetic());
     (is_name && inside[end..].starts_with('}')).then(|| &inside[..end])
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::sole_placeholder as whole;

@@ -7,7 +7,7 @@
 use squall_node::DiskError;
 
 use crate::device::{Device, FileId, SECTOR_BYTES, read_full};
-use crate::store::{CELL_BYTES_MAX, Synced, Trust, group_of};
+use crate::store::{CELL_BYTES_MAX, Syncable, TrustLevel, name_checksum};
 
 /// `crc32c u32 · header-crc u32 · len u32 · group u32 · generation u64 · durable-up-to u64`
 const HEADER_BYTES: usize = 32;
@@ -15,19 +15,19 @@ const HEADER_BYTES: usize = 32;
 /// The in-memory state of a cell.
 ///
 /// - `value` belongs to `newest`, the highest generation with an intact copy.
-/// - No generation above `highest` has ever been written. It exceeds `newest` after a power loss
-///   has torn a put.
-/// - Generations up to `durable` are known to be durable. Those up to `covered` may be durable,
-///   since a sync that covers them has begun.
+/// - No generation above `highest_generation` has ever been written. It exceeds `newest` after a
+///   power loss has torn a put.
+/// - Generations up to `durable` are known to be durable. Those up to `syncing_generation` may be
+///   durable, since a sync that covers them has begun.
 #[derive(Clone, Debug)]
 pub(crate) struct Cell {
     name: String,
     group: u32,
     slots: Vec<Slot>,
-    newest: u64,
-    highest: u64,
-    durable: u64,
-    covered: u64,
+    newest_generation: u64,
+    highest_generation: u64,
+    durable_generation: u64,
+    syncing_generation: u64,
     pub(crate) value: Option<Vec<u8>>,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct Cell {
 #[derive(Clone, Copy, Debug)]
 struct Slot {
     /// Each copy takes `1 << class` bytes. Slots of the same class share a file.
-    class: u32,
+    size_class: u32,
     number: u64,
     file: FileId,
     /// The highest generation with a header in this slot, or 0. A torn generation counts too and
@@ -51,35 +51,35 @@ impl Cell {
     pub(crate) fn load<D: Device>(
         device: &mut D,
         name: &str,
-        trust: Trust,
+        trust: TrustLevel,
     ) -> Result<Self, DiskError> {
         let mut cell = Self {
             name: name.to_owned(),
-            group: group_of(name),
+            group: name_checksum(name),
             slots: Vec::new(),
-            newest: 0,
-            highest: 0,
-            durable: 0,
-            covered: 0,
+            newest_generation: 0,
+            highest_generation: 0,
+            durable_generation: 0,
+            syncing_generation: 0,
             value: None,
         };
-        let mut claims = Claims::default();
+        let mut claims = RecoveryEvidence::default();
         for file_name in device.names()? {
-            if let Some(class) = class_of(&file_name, name) {
+            if let Some(class) = parse_size_class(&file_name, name) {
                 cell.scan(device, &file_name, class, &mut claims)?;
             }
         }
-        claims.judge(&cell)?;
-        cell.covered = cell.highest;
+        claims.check_no_data_loss(&cell)?;
+        cell.syncing_generation = cell.highest_generation;
         if trust.is_settled {
-            cell.durable = cell.newest;
+            cell.durable_generation = cell.newest_generation;
         }
-        if let Some(mark) = trust.only_upto {
+        if let Some(mark) = trust.trusted_upto {
             // This lets the slots of older generations be reused, however often the process
             // restarts.
-            cell.durable = mark.max(claims.durable).min(cell.newest);
-            if cell.newest > cell.durable {
-                cell.rewrite(device, &claims.newest)?;
+            cell.durable_generation = mark.max(claims.durable).min(cell.newest_generation);
+            if cell.newest_generation > cell.durable_generation {
+                cell.rewrite(device, &claims.newest_copy)?;
             }
         }
         Ok(cell)
@@ -88,17 +88,17 @@ impl Cell {
     /// Rewrites the newest generation in place. The bytes are identical, so a torn write is
     /// harmless.
     fn rewrite<D: Device>(&self, device: &mut D, copy: &[u8]) -> Result<(), DiskError> {
-        let slot = self.slots.iter().find(|slot| slot.generation == self.newest);
-        let Some(&Slot { class, number, file, .. }) = slot else { return Ok(()) };
-        let stride = 1_u64 << class;
+        let slot = self.slots.iter().find(|slot| slot.generation == self.newest_generation);
+        let Some(&Slot { size_class, number, file, .. }) = slot else { return Ok(()) };
+        let stride = 1_u64 << size_class;
         device.renew_name(file)?;
         device.write_at(file, (2 * number + 1) * stride, copy)?;
         device.write_at(file, 2 * number * stride, copy)
     }
 
     /// Checks that the cell has reached `generation`, which is known to have been durable.
-    pub(crate) fn reaching(self, generation: u64) -> Result<Self, DiskError> {
-        if self.newest < generation {
+    pub(crate) fn require_generation(self, generation: u64) -> Result<Self, DiskError> {
+        if self.newest_generation < generation {
             let what = format!("cell {}: a durable value is missing", self.name);
             return Err(DiskError::Corrupt(what));
         }
@@ -109,30 +109,30 @@ impl Cell {
         &mut self,
         device: &mut D,
         file_name: &str,
-        class: u32,
-        claims: &mut Claims,
+        size_class: u32,
+        claims: &mut RecoveryEvidence,
     ) -> Result<(), DiskError> {
         let file = device.open(file_name)?;
         let length = device.len(file)?;
         let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX)];
         let read = read_full(device, file, 0, &mut bytes)?;
         bytes.truncate(read);
-        let stride = 1_usize << class;
+        let stride = 1_usize << size_class;
         for (number, slot) in (0..).zip(bytes.chunks(2 * stride)) {
             let mut generation = 0;
-            claims.broken = 0;
+            claims.damaged_copy_count = 0;
             for copy in slot.chunks(stride) {
-                let (found, value) = claims.read(copy, self.group, class);
+                let (found, value) = claims.read_copy(copy, self.group, size_class);
                 generation = generation.max(found);
-                if let Some(value) = value.filter(|_| found > self.newest) {
-                    self.newest = found;
+                if let Some(value) = value.filter(|_| found > self.newest_generation) {
+                    self.newest_generation = found;
                     self.value = Some(value.to_vec());
-                    claims.newest = copy[..HEADER_BYTES + value.len()].to_vec();
+                    claims.newest_copy = copy[..HEADER_BYTES + value.len()].to_vec();
                 }
             }
-            claims.has_damaged_slot |= claims.broken > 1;
-            self.highest = self.highest.max(generation);
-            self.slots.push(Slot { class, number, file, generation });
+            claims.has_damaged_slot |= claims.damaged_copy_count > 1;
+            self.highest_generation = self.highest_generation.max(generation);
+            self.slots.push(Slot { size_class, number, file, generation });
         }
         Ok(())
     }
@@ -149,11 +149,11 @@ impl Cell {
         }
         let stride = (value.len() + HEADER_BYTES).next_power_of_two();
         let stride = stride.max(usize::try_from(SECTOR_BYTES).unwrap_or(4096));
-        let generation = self.highest + 1;
-        let at = self.free_slot(device, stride.trailing_zeros())?;
+        let generation = self.highest_generation + 1;
+        let at = self.find_free_slot(device, stride.trailing_zeros())?;
         let Slot { number, file, .. } = self.slots[at];
         scratch.clear();
-        encode(scratch, self.group, (generation, self.durable), value);
+        encode(scratch, self.group, (generation, self.durable_generation), value);
         let offset = number * 2 * stride as u64;
         // Write the second copy first, so that neither is written if both do not fit.
         device.write_at(file, offset + stride as u64, scratch)?;
@@ -161,7 +161,7 @@ impl Cell {
         self.slots[at].generation = 0;
         device.write_at(file, offset, scratch)?;
         self.slots[at].generation = generation;
-        (self.newest, self.highest) = (generation, generation);
+        (self.newest_generation, self.highest_generation) = (generation, generation);
         let old = self.value.get_or_insert_default();
         old.clear();
         old.extend_from_slice(value);
@@ -169,54 +169,58 @@ impl Cell {
     }
 
     /// Returns a slot that cannot hold the newest durable generation, allocating one if necessary.
-    fn free_slot<D: Device>(&mut self, device: &mut D, class: u32) -> Result<usize, DiskError> {
+    fn find_free_slot<D: Device>(
+        &mut self,
+        device: &mut D,
+        size_class: u32,
+    ) -> Result<usize, DiskError> {
         let is_free = |slot: &Slot| {
-            let is_never_synced = slot.generation > self.covered;
-            let is_outdated = slot.generation < self.durable;
-            slot.class == class && (is_never_synced || is_outdated)
+            let is_never_synced = slot.generation > self.syncing_generation;
+            let is_outdated = slot.generation < self.durable_generation;
+            slot.size_class == size_class && (is_never_synced || is_outdated)
         };
         if let Some(at) = self.slots.iter().position(is_free) {
             return Ok(at);
         }
-        let file = device.open(&format!("{}.{class}{}", self.name, Self::SUFFIX))?;
-        let number = self.slots.iter().filter(|slot| slot.class == class).count() as u64;
-        self.slots.push(Slot { class, number, file, generation: 0 });
+        let file = device.open(&format!("{}.{size_class}{}", self.name, Self::SUFFIX))?;
+        let number = self.slots.iter().filter(|slot| slot.size_class == size_class).count() as u64;
+        self.slots.push(Slot { size_class, number, file, generation: 0 });
         Ok(self.slots.len() - 1)
     }
 }
 
-impl Synced for Cell {
+impl Syncable for Cell {
     fn begin_sync(&mut self) -> u64 {
-        self.covered = self.covered.max(self.newest);
-        self.newest
+        self.syncing_generation = self.syncing_generation.max(self.newest_generation);
+        self.newest_generation
     }
 
-    fn durable(&self) -> u64 {
-        self.durable
+    fn durable_position(&self) -> u64 {
+        self.durable_generation
     }
 
     fn end_sync<D: Device>(&mut self, _device: &mut D, generation: u64) -> Result<(), DiskError> {
-        self.durable = self.durable.max(generation);
+        self.durable_generation = self.durable_generation.max(generation);
         Ok(())
     }
 }
 
 /// Evidence collected from all copies of a cell, including invalid ones.
 #[derive(Default)]
-struct Claims {
+struct RecoveryEvidence {
     /// The highest generation that any header records as durable.
     durable: u64,
     /// Number of single-sector copies in the current slot that are neither intact nor empty.
-    broken: usize,
+    damaged_copy_count: usize,
     /// Whether both copies in some slot are damaged. A power loss can tear only one.
     has_damaged_slot: bool,
     /// An intact copy of the newest generation.
-    newest: Vec<u8>,
+    newest_copy: Vec<u8>,
 }
 
-impl Claims {
+impl RecoveryEvidence {
     /// Returns a copy's generation (0 if unreadable), and its value if that is intact.
-    fn read<'c>(&mut self, copy: &'c [u8], group: u32, class: u32) -> (u64, Option<&'c [u8]>) {
+    fn read_copy<'c>(&mut self, copy: &'c [u8], group: u32, class: u32) -> (u64, Option<&'c [u8]>) {
         let mut generation = 0;
         if let Some(header) = decode_header(copy, group) {
             generation = header.generation;
@@ -227,13 +231,13 @@ impl Claims {
             }
         }
         let is_one_sector = 1_u64 << class == SECTOR_BYTES;
-        self.broken += usize::from(is_one_sector && copy.iter().any(|&b| b != 0));
+        self.damaged_copy_count += usize::from(is_one_sector && copy.iter().any(|&b| b != 0));
         (generation, None)
     }
 
     /// Fails if the newest durable value is lost, so that the cell never appears older or empty.
-    fn judge(&self, cell: &Cell) -> Result<(), DiskError> {
-        let is_lost = cell.newest < self.durable;
+    fn check_no_data_loss(&self, cell: &Cell) -> Result<(), DiskError> {
+        let is_lost = cell.newest_generation < self.durable;
         let is_wrecked = cell.value.is_none() && self.has_damaged_slot;
         if is_lost || is_wrecked {
             let what = format!("cell {}: no valid copy of its durable value", cell.name);
@@ -282,7 +286,7 @@ fn decode_header(copy: &[u8], group: u32) -> Option<Header> {
 }
 
 /// Returns the size class of a file, if it belongs to `cell`.
-fn class_of(file_name: &str, cell: &str) -> Option<u32> {
+fn parse_size_class(file_name: &str, cell: &str) -> Option<u32> {
     let class = file_name.strip_prefix(cell)?.strip_prefix('.')?.strip_suffix(Cell::SUFFIX)?;
     class.parse().ok().filter(|class| (12..=32).contains(class))
 }

@@ -10,8 +10,8 @@ use squall_node::DiskError;
 use crate::device::{Device, FileId, SyncMark};
 use crate::journal::{self, Journal};
 use crate::log::Log;
-use crate::removed::Removals;
-use crate::sync::{Piece, SyncJob, Written, push_piece, write_whole};
+use crate::removal::RemovalQueue;
+use crate::sync::{FileWrites, PendingWrite, SyncJob, push_piece, write_whole};
 
 /// Step size for preallocation, which detects a full disk before a write is accepted.
 const RESERVE_BYTES: u64 = 2 << 20;
@@ -39,8 +39,9 @@ const JOURNALED_LOGS_MIN: usize = 3;
 /// killed process therefore loses what a power loss could, none of which was acknowledged. When
 /// many logs are written together, a single journal is synced instead.
 ///
-/// A sync can run on another thread. Take it with [`FileDevice::job`] after [`Device::begin_sync`],
-/// and pass its result to [`FileDevice::done`] before [`Device::end_sync`].
+/// A sync can run on another thread. Take it with [`FileDevice::take_sync_job`] after
+/// [`Device::begin_sync`], and pass its result to [`FileDevice::set_sync_result`] before
+/// [`Device::end_sync`].
 ///
 /// There is no way to know whether an earlier incarnation synced its writes, so a non-empty
 /// directory starts out dirty, and the first sync covers all of its files. That alone is not
@@ -49,8 +50,8 @@ const JOURNALED_LOGS_MIN: usize = 3;
 #[derive(Debug)]
 pub struct FileDevice {
     directory: PathBuf,
-    files: Vec<Handle>,
-    removals: Removals,
+    files: Vec<OpenFile>,
+    removals: RemovalQueue,
     journal: Option<Journal>,
     /// False once creating a journal has been attempted, or a sync has failed.
     may_begin_journal: bool,
@@ -60,35 +61,36 @@ pub struct FileDevice {
     wants_checkpoint: bool,
     names_changed: bool,
     /// Whether the files of an earlier incarnation still need a sync.
-    inherited: bool,
+    needs_initial_sync: bool,
     /// The hint file, which is never synced.
-    remark: Option<File>,
-    /// The current sync, until [`FileDevice::job`] takes it.
-    begun: Option<SyncJob>,
-    /// The result passed to [`FileDevice::done`].
-    outcome: Option<Result<(), DiskError>>,
+    hint_file: Option<File>,
+    /// The current sync, until [`FileDevice::take_sync_job`] takes it.
+    pending_sync: Option<SyncJob>,
+    /// The result passed to [`FileDevice::set_sync_result`].
+    sync_result: Option<Result<(), DiskError>>,
     /// Whether the [`SPARE`] file is allocated.
     has_spare: bool,
-    syncs: u64,
+    sync_count: u64,
     /// The number of the sync that is made to fail, for tests.
-    fails_at: Option<u64>,
-    /// See [`FileDevice::only_writing`].
-    only_writes: bool,
+    failing_sync: Option<u64>,
+    /// See [`FileDevice::without_fsync`].
+    skips_fsync: bool,
 }
 
-/// An open file. Reads see the bytes on disk, overlaid by `writing`, `journaled` and `waiting`.
+/// An open file. Reads see the bytes on disk, overlaid by `in_flight_writes`, `journaled` and
+/// `pending_writes`.
 #[derive(Debug)]
-struct Handle {
+struct OpenFile {
     name: String,
     /// `None` once the file is removed, since an open handle would keep its space allocated.
     file: Option<Arc<File>>,
     length: u64,
     reserved: u64,
     is_log: bool,
-    waiting: Vec<Piece>,
+    pending_writes: Vec<PendingWrite>,
     /// The pieces that are in the journal, and are written to this file at the next checkpoint.
-    journaled: Vec<Piece>,
-    writing: Arc<Vec<Piece>>,
+    journaled: Vec<PendingWrite>,
+    in_flight_writes: Arc<Vec<PendingWrite>>,
 }
 
 impl FileDevice {
@@ -97,59 +99,60 @@ impl FileDevice {
     /// # Errors
     /// Fails if the directory cannot be read or created.
     pub fn open(directory: &Path) -> Result<Self, DiskError> {
-        create(directory).map_err(|error| failed(directory, &error))?;
+        create_dir_durably(directory).map_err(|error| io_error(directory, &error))?;
         let mut device = Self {
             directory: directory.to_owned(),
             files: Vec::new(),
-            removals: Removals::default(),
+            removals: RemovalQueue::default(),
             journal: None,
             may_begin_journal: true,
             is_journaling: false,
             wants_checkpoint: false,
             names_changed: false,
-            inherited: false,
-            remark: None,
-            begun: None,
-            outcome: None,
+            needs_initial_sync: false,
+            hint_file: None,
+            pending_sync: None,
+            sync_result: None,
             has_spare: false,
-            syncs: 0,
-            fails_at: None,
-            only_writes: false,
+            sync_count: 0,
+            failing_sync: None,
+            skips_fsync: false,
         };
         device.restore_names()?;
         journal::replay(directory)
-            .map_err(|error| failed(&directory.join(journal::NAME), &error))?;
-        device.inherited = !device.names()?.is_empty();
-        device.spare();
+            .map_err(|error| io_error(&directory.join(journal::NAME), &error))?;
+        device.needs_initial_sync = !device.names()?.is_empty();
+        device.allocate_spare();
         Ok(device)
     }
 
     /// Makes syncs write without flushing to disk. The data then survives a kill but not a power
     /// loss, which is enough for nodes whose faults are simulated.
     #[must_use]
-    pub const fn only_writing(mut self) -> Self {
-        self.only_writes = true;
+    pub const fn without_fsync(mut self) -> Self {
+        self.skips_fsync = true;
         self
     }
 
     /// Makes the sync with this number fail, counting from 1. Used to test error handling.
     pub const fn fail_sync(&mut self, number: u64) {
-        self.fails_at = Some(number);
+        self.failing_sync = Some(number);
     }
 
-    /// Makes the next sync write the logs themselves, so that they are complete without the journal.
+    /// Makes the next sync write the logs themselves, so that they are complete without the
+    /// journal.
     pub const fn request_checkpoint(&mut self) {
         self.wants_checkpoint = true;
     }
 
     /// Takes the sync that has begun, so that it can run on another thread.
-    pub const fn job(&mut self) -> Option<SyncJob> {
-        self.begun.take()
+    pub const fn take_sync_job(&mut self) -> Option<SyncJob> {
+        self.pending_sync.take()
     }
 
-    /// Records the result of the sync taken with [`FileDevice::job`].
-    pub fn done(&mut self, outcome: Result<(), DiskError>) {
-        self.outcome = Some(outcome);
+    /// Records the result of the sync taken with [`FileDevice::take_sync_job`].
+    pub fn set_sync_result(&mut self, outcome: Result<(), DiskError>) {
+        self.sync_result = Some(outcome);
     }
 
     /// Restores the names of files whose renaming was interrupted by a crash.
@@ -159,14 +162,14 @@ impl FileDevice {
             let (from, to) = (self.directory.join(&name), self.directory.join(original));
             // If both names exist, they refer to the same file.
             let done = if to.exists() { fs::remove_file(&from) } else { fs::rename(&from, &to) };
-            done.map_err(|error| failed(&from, &error))?;
+            done.map_err(|error| io_error(&from, &error))?;
             self.names_changed = true;
         }
         Ok(())
     }
 
     /// Allocates the spare file, if there is enough space.
-    fn spare(&mut self) {
+    fn allocate_spare(&mut self) {
         let path = self.directory.join(SPARE);
         let take = || -> io::Result<()> {
             let file = OpenOptions::new().write(true).create(true).truncate(false).open(&path)?;
@@ -211,30 +214,31 @@ impl FileDevice {
             }
         }
         outcome.map_err(|error| {
-            let failure = failed(handle.name.as_ref(), &error);
+            let failure = io_error(handle.name.as_ref(), &error);
             if is_full(&error) { DiskError::Full } else { failure }
         })
     }
 
     /// Collects everything that a sync starting now must cover.
-    fn gather(&mut self) -> SyncJob {
-        let mut must_fail = self.fails_at == Some(self.syncs);
-        if self.inherited {
+    fn build_sync_job(&mut self) -> SyncJob {
+        let mut must_fail = self.failing_sync == Some(self.sync_count);
+        if self.needs_initial_sync {
             // Fail the sync if a file cannot be included, so that it does not count as durable.
             let names = self.names();
             let mut opened = names.iter().flatten().map(|name| self.open(name).is_ok());
             must_fail |= !opened.all(|is_open| is_open) || names.is_err();
         }
-        let inherited = self.inherited;
+        let inherited = self.needs_initial_sync;
         let mut has_names = std::mem::take(&mut self.names_changed) || inherited;
-        let logs = self.files.iter().filter(|handle| handle.is_log && !handle.waiting.is_empty());
-        let logs: Vec<_> = logs.map(|handle| (&*handle.name, &handle.waiting[..])).collect();
+        let logs =
+            self.files.iter().filter(|handle| handle.is_log && !handle.pending_writes.is_empty());
+        let logs: Vec<_> = logs.map(|handle| (&*handle.name, &handle.pending_writes[..])).collect();
         let logs_count = logs.len();
         let wants_checkpoint = std::mem::take(&mut self.wants_checkpoint);
         // The journal cannot record the creation or removal of a file, so those need a checkpoint.
         let journal =
             self.journal.as_mut().filter(|_| !has_names && !wants_checkpoint && logs_count > 0);
-        let record = journal.and_then(|journal| journal.record(&logs));
+        let record = journal.and_then(|journal| journal.encode_record(&logs));
         let is_checkpoint = record.is_none() && (has_names || wants_checkpoint || logs_count > 0);
         if is_checkpoint {
             self.journal.iter_mut().for_each(Journal::next_lap);
@@ -244,7 +248,8 @@ impl FileDevice {
         for handle in &mut self.files {
             if handle.is_log && !is_checkpoint {
                 handle.move_to_journaled();
-            } else if inherited || !handle.waiting.is_empty() || !handle.journaled.is_empty() {
+            } else if inherited || !handle.pending_writes.is_empty() || !handle.journaled.is_empty()
+            {
                 files.extend(handle.begin_writing());
             }
         }
@@ -262,13 +267,13 @@ impl FileDevice {
             directory: has_names.then(|| self.directory.clone()),
             path: self.directory.clone(),
             must_fail,
-            only_writes: self.only_writes,
-            removed: self.removals.next(),
+            is_write_only: self.skips_fsync,
+            removed: self.removals.take_waiting(),
         }
     }
 
     /// Creates the journal if there is space, and returns the write that initializes it.
-    fn begin_journal(&mut self) -> Option<Written> {
+    fn begin_journal(&mut self) -> Option<FileWrites> {
         let path = self.directory.join(journal::NAME);
         let file = File::create(&path).and_then(|file| {
             reserve(&file, 0, journal::BYTES as u64, true)?;
@@ -286,7 +291,7 @@ impl FileDevice {
 
 impl Device for FileDevice {
     fn may_show_lost(&self) -> bool {
-        self.inherited
+        self.needs_initial_sync
     }
 
     /// Renames the file and renames it back, since a directory entry is rewritten only if it
@@ -297,7 +302,7 @@ impl Device for FileDevice {
         other.push(RENEWED);
         let renamed = fs::rename(&path, &other).and_then(|()| fs::rename(&other, &path));
         self.names_changed = true;
-        renamed.map_err(|error| failed(&path, &error))
+        renamed.map_err(|error| io_error(&path, &error))
     }
 
     fn names(&mut self) -> Result<Vec<String>, DiskError> {
@@ -317,19 +322,19 @@ impl Device for FileDevice {
             names.sort_unstable();
             Ok(names)
         };
-        list().map_err(|error| failed(&self.directory, &error))
+        list().map_err(|error| io_error(&self.directory, &error))
     }
 
     fn open(&mut self, name: &str) -> Result<FileId, DiskError> {
-        let is_it = |handle: &Handle| handle.file.is_some() && handle.name == name;
+        let is_it = |handle: &OpenFile| handle.file.is_some() && handle.name == name;
         if let Some(at) = self.files.iter().position(is_it) {
             return Ok(FileId::new(at));
         }
         let path = self.directory.join(name);
-        if self.removals.has(name) {
+        if self.removals.contains(name) {
             self.removals.remove_now();
         }
-        if self.removals.has(name) {
+        if self.removals.contains(name) {
             return Err(DiskError::Failed(format!(
                 "{}: the file is being removed",
                 path.display()
@@ -342,17 +347,17 @@ impl Device for FileDevice {
             let length = file.metadata()?.len();
             Ok((file, length))
         };
-        let (file, length) = open().map_err(|error| failed(&path, &error))?;
+        let (file, length) = open().map_err(|error| io_error(&path, &error))?;
         self.names_changed |= is_new;
-        self.files.push(Handle {
+        self.files.push(OpenFile {
             name: name.to_owned(),
             file: Some(Arc::new(file)),
             length,
             reserved: length,
             is_log: name.ends_with(Log::SUFFIX),
-            waiting: Vec::new(),
+            pending_writes: Vec::new(),
             journaled: Vec::new(),
-            writing: Arc::default(),
+            in_flight_writes: Arc::default(),
         });
         Ok(FileId::new(self.files.len() - 1))
     }
@@ -362,10 +367,10 @@ impl Device for FileDevice {
         if let Some(file) = handle.file.take() {
             self.removals.add(&handle.name, self.directory.join(&handle.name), file);
         }
-        (handle.waiting, handle.journaled) = (Vec::new(), Vec::new());
+        (handle.pending_writes, handle.journaled) = (Vec::new(), Vec::new());
         self.names_changed = true;
         if !self.has_spare {
-            self.spare();
+            self.allocate_spare();
         }
         Ok(())
     }
@@ -385,12 +390,14 @@ impl Device for FileDevice {
                 Ok(0) => break,
                 Ok(count) => read += count,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Err(error) => return Err(failed(handle.name.as_ref(), &error)),
+                Err(error) => return Err(io_error(handle.name.as_ref(), &error)),
             }
         }
         into[read..].fill(0);
-        for piece in handle.writing.iter().chain(&handle.journaled).chain(&handle.waiting) {
-            piece.lay_over(offset, into);
+        for piece in
+            handle.in_flight_writes.iter().chain(&handle.journaled).chain(&handle.pending_writes)
+        {
+            piece.copy_overlap(offset, into);
         }
         Ok(into.len())
     }
@@ -400,27 +407,28 @@ impl Device for FileDevice {
         self.reserve(file, end, bytes.len() <= SHORT_BYTES)?;
         let handle = &mut self.files[file.index()];
         handle.length = handle.length.max(end);
-        push_piece(&mut handle.waiting, offset, bytes);
+        push_piece(&mut handle.pending_writes, offset, bytes);
         Ok(())
     }
 
     fn begin_sync(&mut self) -> SyncMark {
-        self.syncs += 1;
-        self.begun = Some(self.gather());
-        SyncMark(self.syncs)
+        self.sync_count += 1;
+        self.pending_sync = Some(self.build_sync_job());
+        SyncMark(self.sync_count)
     }
 
     fn end_sync(&mut self, mark: SyncMark) -> Result<(), DiskError> {
-        assert!(mark.0 == self.syncs, "a sync ends before the next one begins");
-        let outcome = match (self.outcome.take(), self.begun.take()) {
+        assert!(mark.0 == self.sync_count, "a sync ends before the next one begins");
+        let outcome = match (self.sync_result.take(), self.pending_sync.take()) {
             (Some(outcome), _) => outcome,
             (None, Some(job)) => job.run(),
             (None, None) => Err(DiskError::Failed("the outcome of a sync is unknown".to_owned())),
         };
         if outcome.is_ok() {
-            (self.inherited, self.is_journaling) = (false, false);
-            let written = self.files.iter_mut().filter(|handle| !handle.writing.is_empty());
-            written.for_each(|handle| handle.writing = Arc::default());
+            (self.needs_initial_sync, self.is_journaling) = (false, false);
+            let written =
+                self.files.iter_mut().filter(|handle| !handle.in_flight_writes.is_empty());
+            written.for_each(|handle| handle.in_flight_writes = Arc::default());
         } else {
             // After a failed checkpoint, the next incarnation needs the journal unchanged.
             (self.journal, self.may_begin_journal) = (None, false);
@@ -429,8 +437,10 @@ impl Device for FileDevice {
     }
 
     fn is_dirty(&self) -> bool {
-        let has_pieces = |handle: &Handle| !handle.waiting.is_empty() || !handle.writing.is_empty();
-        self.inherited
+        let has_pieces = |handle: &OpenFile| {
+            !handle.pending_writes.is_empty() || !handle.in_flight_writes.is_empty()
+        };
+        self.needs_initial_sync
             || self.names_changed
             || self.is_journaling
             || self.files.iter().any(has_pieces)
@@ -438,23 +448,23 @@ impl Device for FileDevice {
 
     fn is_nearly_full(&mut self) -> bool {
         if !self.has_spare {
-            self.spare();
+            self.allocate_spare();
         }
         !self.has_spare
     }
 
     fn leave(&mut self, remark: &dyn Fn() -> String) {
-        if self.remark.is_none() {
+        if self.hint_file.is_none() {
             let mut options = OpenOptions::new();
             let options = options.write(true).create(true).truncate(false);
-            self.remark = options.open(self.directory.join(HINT_FILE)).ok();
+            self.hint_file = options.open(self.directory.join(HINT_FILE)).ok();
         }
         let text = remark();
         let length = u32::try_from(text.len()).unwrap_or(0);
         let said = [&length.to_le_bytes()[..], text.as_bytes()].concat();
         let bytes = [&crc32c::crc32c(&said).to_le_bytes()[..], &said].concat();
         // The hint is optional: without it, fewer records are known to be durable.
-        self.remark.iter().for_each(|file| drop(write_whole(file, 0, &bytes)));
+        self.hint_file.iter().for_each(|file| drop(write_whole(file, 0, &bytes)));
     }
 
     fn left(&mut self) -> Option<String> {
@@ -467,20 +477,20 @@ impl Device for FileDevice {
     }
 }
 
-impl Handle {
+impl OpenFile {
     /// Records that the waiting pieces are in the journal.
     fn move_to_journaled(&mut self) {
-        for piece in self.waiting.drain(..) {
+        for piece in self.pending_writes.drain(..) {
             push_piece(&mut self.journaled, piece.offset, &piece.bytes);
         }
     }
 
     /// Returns everything that has yet to be written to the file, unless it was removed.
-    fn begin_writing(&mut self) -> Option<Written> {
+    fn begin_writing(&mut self) -> Option<FileWrites> {
         let mut pieces = std::mem::take(&mut self.journaled);
-        pieces.append(&mut self.waiting);
-        self.writing = Arc::new(pieces);
-        Some((Arc::clone(self.file.as_ref()?), Arc::clone(&self.writing)))
+        pieces.append(&mut self.pending_writes);
+        self.in_flight_writes = Arc::new(pieces);
+        Some((Arc::clone(self.file.as_ref()?), Arc::clone(&self.in_flight_writes)))
     }
 
     fn file(&self) -> Result<&Arc<File>, DiskError> {
@@ -489,9 +499,9 @@ impl Handle {
     }
 }
 
-impl Piece {
+impl PendingWrite {
     /// Copies the part of this piece that overlaps `into`, which starts at `offset`.
-    fn lay_over(&self, offset: u64, into: &mut [u8]) {
+    fn copy_overlap(&self, offset: u64, into: &mut [u8]) {
         let end = offset + into.len() as u64;
         let (from, upto) = (self.offset, self.offset + self.bytes.len() as u64);
         let (first, last) = (from.max(offset), upto.min(end));
@@ -506,7 +516,7 @@ impl Piece {
 }
 
 /// Creates a directory, and makes its entry and those of any new parents durable.
-pub(crate) fn create(directory: &Path) -> io::Result<()> {
+pub(crate) fn create_dir_durably(directory: &Path) -> io::Result<()> {
     let is_new = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
     let new_count = directory.ancestors().take_while(is_new).count();
     fs::create_dir_all(directory)?;
@@ -524,7 +534,7 @@ pub(crate) fn create(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub(crate) fn failed(path: &Path, error: &io::Error) -> DiskError {
+pub(crate) fn io_error(path: &Path, error: &io::Error) -> DiskError {
     DiskError::Failed(format!("{}: {error}", path.display()))
 }
 

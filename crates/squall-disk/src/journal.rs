@@ -12,7 +12,7 @@
 //! `name length u32 · name · offset u64 · length u32 · bytes`.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, TryLockError};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -24,7 +24,7 @@ use squall_node::binary::{Reader, put_bytes, put_u64};
 use crate::direct::BLOCK_BYTES;
 use crate::file::sync_directory;
 use crate::log::Log;
-use crate::sync::{Piece, Written, write_whole};
+use crate::sync::{FileWrites, PendingWrite, write_whole};
 
 /// The journal's file name.
 pub(crate) const NAME: &str = "JOURNAL";
@@ -42,7 +42,7 @@ const PREFIX_BYTES: usize = 8;
 #[derive(Debug)]
 pub(crate) struct Journal {
     file: Arc<File>,
-    lap: u64,
+    cycle: u64,
     /// The offset of the next record.
     end: usize,
     /// The bytes between the start of the current block and `end`, which the next write repeats.
@@ -52,21 +52,23 @@ pub(crate) struct Journal {
 impl Journal {
     /// Creates a journal in an empty file. Also returns the write that the next sync must perform
     /// before the journal is used.
-    pub(crate) fn new(file: File) -> (Self, Written) {
+    pub(crate) fn new(file: File) -> (Self, FileWrites) {
+        // The lock tells `replay` that the journal is in use. Not every file system supports it.
+        file.try_lock().ok();
         let file = Arc::new(file);
         let zeros = (
             Arc::clone(&file),
-            Arc::new(vec![Piece { offset: 0, bytes: vec![0; BYTES], is_direct: true }]),
+            Arc::new(vec![PendingWrite { offset: 0, bytes: vec![0; BYTES], is_direct: true }]),
         );
         // Stale client data follows the last record. A random lap number keeps it from passing as a
         // valid record.
-        let lap = RandomState::new().hash_one(NAME);
-        (Self { file, lap, end: 0, tail: Vec::new() }, zeros)
+        let cycle = RandomState::new().hash_one(NAME);
+        (Self { file, cycle, end: 0, tail: Vec::new() }, zeros)
     }
 
     /// Returns the journal write that makes these log pieces durable, or `None` if they do not fit.
-    pub(crate) fn record(&mut self, logs: &[(&str, &[Piece])]) -> Option<Written> {
-        let size = |(name, pieces): &(&str, &[Piece])| -> usize {
+    pub(crate) fn encode_record(&mut self, logs: &[(&str, &[PendingWrite])]) -> Option<FileWrites> {
+        let size = |(name, pieces): &(&str, &[PendingWrite])| -> usize {
             pieces.iter().map(|piece| name.len() + 16 + piece.bytes.len()).sum()
         };
         let size = PREFIX_BYTES + 8 + logs.iter().map(size).sum::<usize>();
@@ -76,7 +78,7 @@ impl Journal {
         let (mut bytes, start) = (Vec::with_capacity(self.tail.len() + size), self.tail.len());
         bytes.append(&mut self.tail);
         bytes.resize(start + PREFIX_BYTES, 0);
-        put_u64(&mut bytes, self.lap);
+        put_u64(&mut bytes, self.cycle);
         for (name, pieces) in logs {
             for piece in *pieces {
                 put_bytes(&mut bytes, name.as_bytes());
@@ -90,7 +92,7 @@ impl Journal {
         let crc = crc32c::crc32c(&record[4..]);
         record[..4].copy_from_slice(&crc.to_le_bytes());
         self.tail.extend_from_slice(&bytes[bytes.len() - bytes.len() % BLOCK_BYTES..]);
-        let piece = Piece { offset: (self.end - start) as u64, bytes, is_direct: true };
+        let piece = PendingWrite { offset: (self.end - start) as u64, bytes, is_direct: true };
         self.end += size;
         Some((Arc::clone(&self.file), Arc::new(vec![piece])))
     }
@@ -98,11 +100,12 @@ impl Journal {
     /// Begins the next lap. Nothing may be recorded until the checkpoint has succeeded.
     pub(crate) fn next_lap(&mut self) {
         self.tail.clear();
-        (self.lap, self.end) = (self.lap.wrapping_add(1), 0);
+        (self.cycle, self.end) = (self.cycle.wrapping_add(1), 0);
     }
 }
 
-/// Copies a directory's journal into its logs, syncs them, and removes the journal.
+/// Copies a directory's journal into its logs, syncs them, and removes the journal unless it is
+/// still in use.
 pub(crate) fn replay(directory: &Path) -> io::Result<()> {
     let path = directory.join(NAME);
     let bytes = match fs::read(&path) {
@@ -110,9 +113,9 @@ pub(crate) fn replay(directory: &Path) -> io::Result<()> {
         read => read?,
     };
     let mut logs: BTreeMap<String, Option<File>> = BTreeMap::new();
-    for record in last_lap(&bytes) {
+    for record in last_cycle_records(&bytes) {
         let mut from = Reader::new(record);
-        while let Ok((name, offset, piece)) = next_piece(&mut from) {
+        while let Ok((name, offset, piece)) = decode_write(&mut from) {
             if !logs.contains_key(&name) {
                 logs.insert(name.clone(), open_log(directory, &name)?);
             }
@@ -120,13 +123,16 @@ pub(crate) fn replay(directory: &Path) -> io::Result<()> {
         }
     }
     logs.values().flatten().try_for_each(File::sync_data)?;
+    if matches!(File::open(&path)?.try_lock_shared(), Err(TryLockError::WouldBlock)) {
+        return Ok(());
+    }
     fs::remove_file(&path)?;
     sync_directory(directory)
 }
 
 /// Iterates over the records' pieces, stopping at the first record that is torn or from another
 /// lap.
-fn last_lap(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+fn last_cycle_records(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut first_lap = None;
     std::iter::from_fn(move || {
         let (crc, checked) = bytes.split_first_chunk()?;
@@ -139,7 +145,7 @@ fn last_lap(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-fn next_piece<'b>(from: &mut Reader<'b>) -> Result<(String, u64, &'b [u8]), WireError> {
+fn decode_write<'b>(from: &mut Reader<'b>) -> Result<(String, u64, &'b [u8]), WireError> {
     Ok((from.text()?, from.u64()?, from.bytes()?))
 }
 

@@ -25,7 +25,7 @@
 //! # What this does not do
 //!
 //! - Damage to a log's newest synced records looks like a torn tail, and is truncated, if no later
-//!   record shows that they were durable. [`Store::remember`] makes this rare.
+//!   record shows that they were durable. [`Store::persist_durability_marks`] makes this rare.
 //! - It does not repair damage. A node recovers lost records from its peers.
 //! - It does not store blobs.
 //!
@@ -35,6 +35,7 @@
 //! restart. The file-backed device keeps unsynced data in process memory, so `kill -9` loses what a
 //! power loss could, and tests with real processes are as strict as simulated ones.
 
+mod deprecated;
 mod store;
 
 mod cell;
@@ -46,12 +47,17 @@ mod file;
 mod journal;
 mod lock;
 mod memory;
-mod removed;
+mod removal;
 mod sync;
 
 pub use device::{Device, FileId, SECTOR_BYTES, SyncMark};
 pub use file::FileDevice;
 pub use lock::{DirectoryLock, LockError};
-pub use memory::{Harm, MemoryDevice};
+pub use memory::{DiskFault, MemoryDevice};
 pub use store::{CELL_BYTES_MAX, PAYLOAD_BYTES_MAX, SEGMENT_BYTES_MAX, Store};
 pub use sync::SyncJob;
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::DiskFault as Harm;

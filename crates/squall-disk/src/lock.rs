@@ -32,10 +32,10 @@ impl DirectoryLock {
     ///
     /// # Errors
     /// Returns a [`LockError`], leaving the directory unchanged.
-    pub fn take(directory: &Path) -> Result<Self, LockError> {
-        crate::file::create(directory).map_err(LockError::Io)?;
+    pub fn acquire(directory: &Path) -> Result<Self, LockError> {
+        crate::file::create_dir_durably(directory).map_err(LockError::Io)?;
         let path = directory.join(NAME);
-        if let Some(name) = foreign(directory).map_err(LockError::Io)? {
+        if let Some(name) = find_foreign_file(directory).map_err(LockError::Io)? {
             return Err(LockError::Foreign(name));
         }
         let mut options = OpenOptions::new();
@@ -60,7 +60,7 @@ impl DirectoryLock {
 
 /// Returns the name of a file that shows that the directory belongs to another program. A directory
 /// with our lock file is ours, whatever else it contains.
-fn foreign(directory: &Path) -> io::Result<Option<String>> {
+fn find_foreign_file(directory: &Path) -> io::Result<Option<String>> {
     match fs::read(directory.join(NAME)) {
         Ok(text) if text.is_empty() || text.starts_with(HOLDER.as_bytes()) => return Ok(None),
         Ok(_) => return Ok(Some(NAME.to_owned())),

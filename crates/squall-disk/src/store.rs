@@ -7,7 +7,7 @@ use squall_node::{Bounds, Disk, DiskError, READ_BYTES_MAX, Record, draw_key, has
 use crate::cell::Cell;
 use crate::device::{Device, SyncMark};
 use crate::log::Log;
-use crate::{Harm, MemoryDevice};
+use crate::{DiskFault, MemoryDevice};
 
 /// Maximum size of a cell's value. A larger one is refused with [`DiskError::Full`].
 pub const CELL_BYTES_MAX: usize = READ_BYTES_MAX;
@@ -32,10 +32,10 @@ pub const SEGMENT_BYTES_MAX: u64 = 8 << 20;
 #[derive(Clone, Debug)]
 pub struct Store<D> {
     device: D,
-    cells: Table<Cell>,
-    logs: Table<Log>,
+    cells: FileTable<Cell>,
+    logs: FileTable<Log>,
     is_settled: bool,
-    syncing: Option<Syncing>,
+    syncing: Option<PendingSync>,
     /// The error that all further syncs return.
     failure: Option<DiskError>,
     is_damaged: bool,
@@ -49,7 +49,7 @@ pub struct Store<D> {
 
 /// A sync in progress, with the position up to which it covers each cell and log.
 #[derive(Clone, Debug)]
-struct Syncing {
+struct PendingSync {
     mark: SyncMark,
     cells: Vec<(usize, u64)>,
     logs: Vec<(usize, u64)>,
@@ -62,8 +62,8 @@ impl<D: Device> Store<D> {
         Self {
             is_settled: !device.is_dirty(),
             device,
-            cells: Table::default(),
-            logs: Table::default(),
+            cells: FileTable::default(),
+            logs: FileTable::default(),
             syncing: None,
             failure: None,
             is_damaged: false,
@@ -78,8 +78,8 @@ impl<D: Device> Store<D> {
     pub fn restart(&mut self) {
         self.device.restart();
         self.is_settled = !self.device.is_dirty();
-        self.cells = Table::default();
-        self.logs = Table::default();
+        self.cells = FileTable::default();
+        self.logs = FileTable::default();
         self.syncing = None;
         self.failure = None;
         self.marks = None;
@@ -116,11 +116,11 @@ impl<D: Device> Store<D> {
     pub fn begin_sync(&mut self) -> SyncMark {
         assert!(self.syncing.is_none(), "a sync is already in progress");
         if self.device.may_show_lost() && self.failure.is_none() {
-            self.failure = self.take_over().err();
+            self.failure = self.load_all().err();
         }
         let (cells, logs) = (self.cells.begin_sync(), self.logs.begin_sync());
         let mark = self.device.begin_sync();
-        self.syncing = Some(Syncing { mark, cells, logs });
+        self.syncing = Some(PendingSync { mark, cells, logs });
         mark
     }
 
@@ -132,20 +132,20 @@ impl<D: Device> Store<D> {
     /// # Panics
     /// Panics if `mark` does not belong to the sync in progress.
     pub fn end_sync(&mut self, mark: SyncMark) -> Result<(), DiskError> {
-        self.end_sync_first(mark)?;
-        self.vouch();
+        self.end_sync_without_hint(mark)?;
+        self.write_durability_hint();
         Ok(())
     }
 
     /// Like [`Store::end_sync`], but does not write the hint for the next incarnation. The caller
-    /// can respond to waiting clients first, and then call [`Store::vouch`].
+    /// can respond to waiting clients first, and then call [`Store::write_durability_hint`].
     ///
     /// # Errors
     /// See [`Store::end_sync`].
     ///
     /// # Panics
     /// See [`Store::end_sync`].
-    pub fn end_sync_first(&mut self, mark: SyncMark) -> Result<(), DiskError> {
+    pub fn end_sync_without_hint(&mut self, mark: SyncMark) -> Result<(), DiskError> {
         let syncing = self.syncing.take().filter(|syncing| syncing.mark == mark);
         let syncing = syncing.expect("the mark belongs to the sync in progress");
         if let Some(failure) = &self.failure {
@@ -161,11 +161,11 @@ impl<D: Device> Store<D> {
 
     /// Writes a hint that tells the next incarnation how far each log is durable. Without it,
     /// recovery falls back on an older hint.
-    pub fn vouch(&mut self) {
+    pub fn write_durability_hint(&mut self) {
         // Keep the previous hint until a log has been opened in this incarnation.
         let logs = &self.logs;
-        if !logs.parts.is_empty() {
-            self.device.leave(&|| lines(logs.durable(), Log::SUFFIX));
+        if !logs.entries.is_empty() {
+            self.device.leave(&|| format_marks(logs.durable_positions(), Log::SUFFIX));
         }
     }
 
@@ -189,7 +189,7 @@ impl<D: Device> Store<D> {
     ///
     /// # Panics
     /// Panics if a sync is already in progress.
-    pub fn count_life(&mut self) -> Result<u32, DiskError> {
+    pub fn next_incarnation(&mut self) -> Result<u32, DiskError> {
         let last = self.get(INCARNATION)?.and_then(|value| value.try_into().ok());
         let this = last.map_or(0, |last| u32::from_le_bytes(last).saturating_add(1));
         self.put(INCARNATION, &this.to_le_bytes())?;
@@ -205,26 +205,28 @@ impl<D: Device> Store<D> {
     ///
     /// # Errors
     /// See [`Disk::put`].
-    pub fn remember(&mut self) -> Result<(), DiskError> {
-        let marks =
-            lines(self.cells.durable(), Cell::SUFFIX) + &lines(self.logs.durable(), Log::SUFFIX);
+    pub fn persist_durability_marks(&mut self) -> Result<(), DiskError> {
+        let marks = format_marks(self.cells.durable_positions(), Cell::SUFFIX)
+            + &format_marks(self.logs.durable_positions(), Log::SUFFIX);
         self.put(MARKS, marks.as_bytes())
     }
 
     /// Loads all cells and logs, which rewrites any data that may have been lost. Corruption is
     /// left to be reported on first use.
-    fn take_over(&mut self) -> Result<(), DiskError> {
+    fn load_all(&mut self) -> Result<(), DiskError> {
         let is_damaged = self.is_damaged;
         for file in self.device.names()? {
-            let Some((name, _)) = file.split_once('.').filter(|(name, _)| is_name(name)) else {
+            let Some((name, _)) = file.split_once('.').filter(|(name, _)| is_valid_name(name))
+            else {
                 continue;
             };
             let loaded = match &file {
-                it if it.ends_with(Cell::SUFFIX) => self.cell(name).map(drop),
-                it if it.ends_with(Log::SUFFIX) => self.log(name).map(drop),
+                it if it.ends_with(Cell::SUFFIX) => self.open_cell(name).map(drop),
+                it if it.ends_with(Log::SUFFIX) => self.open_log(name).map(drop),
                 _ => Ok(()),
             };
-            loaded.or_else(|error| if is_damage(&error) { Ok(()) } else { Err(error) })?;
+            loaded
+                .or_else(|error| if is_corruption_error(&error) { Ok(()) } else { Err(error) })?;
         }
         self.is_damaged = is_damaged;
         Ok(())
@@ -232,9 +234,9 @@ impl<D: Device> Store<D> {
 
     /// Returns how far a file is known to have been durable. `name` excludes the epoch or size
     /// class.
-    fn mark(&mut self, name: &str) -> Result<u64, DiskError> {
+    fn durability_mark(&mut self, name: &str) -> Result<u64, DiskError> {
         if self.marks.is_none() {
-            let cell = Cell::load(&mut self.device, MARKS, Trust::default())?.value;
+            let cell = Cell::load(&mut self.device, MARKS, TrustLevel::default())?.value;
             let text = String::from_utf8(cell.unwrap_or_default()).unwrap_or_default();
             let text = text + &self.device.left().unwrap_or_default();
             let lines = text.lines().filter_map(|line| line.split_once(' '));
@@ -251,37 +253,37 @@ impl<D: Device> Store<D> {
     }
 
     /// Returns how far to trust the contents of a file that was durable up to `mark`.
-    fn trust(&self, mark: u64) -> Trust {
+    fn trust_level(&self, mark: u64) -> TrustLevel {
         let durable = (!self.is_settled && self.device.may_show_lost()).then_some(mark);
-        Trust { is_settled: self.is_settled, only_upto: durable }
+        TrustLevel { is_settled: self.is_settled, trusted_upto: durable }
     }
 
     /// Opens a cell for modification, loading it if necessary.
-    fn cell(&mut self, name: &str) -> Result<Open<'_, Cell, D>, DiskError> {
-        let mark = match self.cells.places.contains_key(name) || name == MARKS {
+    fn open_cell(&mut self, name: &str) -> Result<OpenEntry<'_, Cell, D>, DiskError> {
+        let mark = match self.cells.indices.contains_key(name) || name == MARKS {
             true => 0,
-            false => self.mark(&format!("{name}{}", Cell::SUFFIX))?,
+            false => self.durability_mark(&format!("{name}{}", Cell::SUFFIX))?,
         };
-        let trust = self.trust(mark);
+        let trust = self.trust_level(mark);
         let Self { device, is_settled, .. } = self;
-        let load = || Cell::load(device, name, trust)?.reaching(mark);
-        let at = self.cells.place(name, *is_settled, load);
-        let at = at.inspect_err(|error| self.is_damaged |= is_damage(error))?;
-        Ok(Open { part: &mut self.cells.parts[at], device, scratch: &mut self.scratch })
+        let load = || Cell::load(device, name, trust)?.require_generation(mark);
+        let at = self.cells.get_or_load_index(name, *is_settled, load);
+        let at = at.inspect_err(|error| self.is_damaged |= is_corruption_error(error))?;
+        Ok(OpenEntry { entry: &mut self.cells.entries[at], device, scratch: &mut self.scratch })
     }
 
     /// Opens a log for modification, loading it if necessary.
-    fn log(&mut self, name: &str) -> Result<Open<'_, Log, D>, DiskError> {
-        let mark = match self.logs.places.contains_key(name) {
+    fn open_log(&mut self, name: &str) -> Result<OpenEntry<'_, Log, D>, DiskError> {
+        let mark = match self.logs.indices.contains_key(name) {
             true => 0,
-            false => self.mark(&format!("{name}{}", Log::SUFFIX))?,
+            false => self.durability_mark(&format!("{name}{}", Log::SUFFIX))?,
         };
-        let trust = self.trust(mark);
+        let trust = self.trust_level(mark);
         let Self { device, is_settled, ignores_checksums, .. } = self;
-        let load = || Log::load(device, name, trust, *ignores_checksums)?.reaching(mark);
-        let at = self.logs.place(name, *is_settled, load);
-        let at = at.inspect_err(|error| self.is_damaged |= is_damage(error))?;
-        Ok(Open { part: &mut self.logs.parts[at], device, scratch: &mut self.scratch })
+        let load = || Log::load(device, name, trust, *ignores_checksums)?.require_sequence(mark);
+        let at = self.logs.get_or_load_index(name, *is_settled, load);
+        let at = at.inspect_err(|error| self.is_damaged |= is_corruption_error(error))?;
+        Ok(OpenEntry { entry: &mut self.logs.entries[at], device, scratch: &mut self.scratch })
     }
 }
 
@@ -295,21 +297,21 @@ impl Store<MemoryDevice> {
     /// Injects a fault that lasts until [`Store::heal`]. Returns `false` if there was no data to
     /// corrupt. Only data covered by a durability mark is corrupted, since other damage is
     /// indistinguishable from a torn tail.
-    pub fn harm(&mut self, harm: Harm, key: u64) -> bool {
-        if !harm.is_damage() {
-            return self.device.harm(harm, key);
+    pub fn inject_fault(&mut self, harm: DiskFault, key: u64) -> bool {
+        if !harm.is_corruption() {
+            return self.device.inject_fault(harm, key);
         }
-        let whole = Self::new(self.device.durable_only());
-        let contents = whole.clone().contents();
+        let whole = Self::new(self.device.clone_durable());
+        let contents = whole.clone().content_hash();
         let keys = (0..DAMAGES_MAX).map(|nth| draw_key(key, DOMAIN_DAMAGE, 0, nth));
         let is_noticed = |key: &u64| {
             let mut damaged = whole.clone();
-            damaged.device.harm(harm, *key) && {
-                let found = damaged.contents();
+            damaged.device.inject_fault(harm, *key) && {
+                let found = damaged.content_hash();
                 found.is_err() || found == contents
             }
         };
-        keys.into_iter().find(is_noticed).is_some_and(|key| self.device.harm(harm, key))
+        keys.into_iter().find(is_noticed).is_some_and(|key| self.device.inject_fault(harm, key))
     }
 
     /// Ends all disk faults.
@@ -318,7 +320,7 @@ impl Store<MemoryDevice> {
     }
 
     /// Returns a hash of all cells and logs.
-    fn contents(&mut self) -> Result<u64, DiskError> {
+    fn content_hash(&mut self) -> Result<u64, DiskError> {
         let mut sum = 0;
         let mut add = |text: &str, bytes: &[u8]| {
             sum = mix(sum ^ u64::from(crc32c::crc32c(bytes)) ^ hash_text(text));
@@ -346,35 +348,35 @@ const DOMAIN_DAMAGE: u64 = 0x6461_6d61_6765_0001;
 
 impl<D: Device> Disk for Store<D> {
     fn put(&mut self, cell: &str, value: &[u8]) -> Result<(), DiskError> {
-        let Open { part, device, scratch } = self.cell(cell)?;
-        part.is_dirty = true;
-        part.it.put(device, value, scratch)
+        let OpenEntry { entry, device, scratch } = self.open_cell(cell)?;
+        entry.is_dirty = true;
+        entry.file.put(device, value, scratch)
     }
 
     fn get(&mut self, cell: &str) -> Result<Option<Vec<u8>>, DiskError> {
-        Ok(self.cell(cell)?.part.it.value.clone())
+        Ok(self.open_cell(cell)?.entry.file.value.clone())
     }
 
     fn append(&mut self, log: &str, term: u64, kind: u8, payload: &[u8]) -> Result<u64, DiskError> {
-        let Open { part, device, scratch } = self.log(log)?;
-        part.is_dirty = true;
-        part.it.append(device, (term, kind), payload, scratch)
+        let OpenEntry { entry, device, scratch } = self.open_log(log)?;
+        entry.is_dirty = true;
+        entry.file.append(device, (term, kind), payload, scratch)
     }
 
     fn truncate_from(&mut self, log: &str, index: u64) -> Result<(), DiskError> {
-        let Open { part, device, scratch } = self.log(log)?;
-        part.is_dirty = true;
-        part.it.truncate_from(device, index, scratch)
+        let OpenEntry { entry, device, scratch } = self.open_log(log)?;
+        entry.is_dirty = true;
+        entry.file.truncate_from(device, index, scratch)
     }
 
     fn compact(&mut self, log: &str, index: u64) -> Result<(), DiskError> {
-        let Open { part, device, scratch } = self.log(log)?;
-        part.is_dirty = true;
-        part.it.compact(device, index, scratch)
+        let OpenEntry { entry, device, scratch } = self.open_log(log)?;
+        entry.is_dirty = true;
+        entry.file.compact(device, index, scratch)
     }
 
     fn bounds(&mut self, log: &str) -> Result<Bounds, DiskError> {
-        Ok(self.log(log)?.part.it.bounds())
+        Ok(self.open_log(log)?.entry.file.bounds())
     }
 
     fn read(
@@ -384,9 +386,9 @@ impl<D: Device> Disk for Store<D> {
         upto: u64,
         sink: &mut dyn FnMut(Record<'_>),
     ) -> Result<u64, DiskError> {
-        let Open { part, device, scratch } = self.log(log)?;
-        let read = part.it.read(device, (from, upto), sink, scratch);
-        read.inspect_err(|error| self.is_damaged |= is_damage(error))
+        let OpenEntry { entry, device, scratch } = self.open_log(log)?;
+        let read = entry.file.read(device, (from, upto), sink, scratch);
+        read.inspect_err(|error| self.is_damaged |= is_corruption_error(error))
     }
 
     fn is_dirty(&self) -> bool {
@@ -399,7 +401,7 @@ impl<D: Device> Disk for Store<D> {
 }
 
 /// Formats durability marks, one file per line.
-fn lines<'n>(durable: impl Iterator<Item = (&'n str, u64)>, suffix: &str) -> String {
+fn format_marks<'n>(durable: impl Iterator<Item = (&'n str, u64)>, suffix: &str) -> String {
     let (mut text, mut digits) = (String::new(), itoa::Buffer::new());
     for (name, upto) in durable {
         text.extend([name, suffix, " ", digits.format(upto), "\n"]);
@@ -407,33 +409,33 @@ fn lines<'n>(durable: impl Iterator<Item = (&'n str, u64)>, suffix: &str) -> Str
     text
 }
 
-const fn is_damage(error: &DiskError) -> bool {
+const fn is_corruption_error(error: &DiskError) -> bool {
     matches!(error, DiskError::Corrupt(_))
 }
 
 /// Returns whether `name` is a valid name for a cell or log.
-fn is_name(name: &str) -> bool {
+fn is_valid_name(name: &str) -> bool {
     let is_fit = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     !name.is_empty() && name.bytes().all(is_fit)
 }
 
 /// How far the data read from a device can be trusted.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Trust {
+pub(crate) struct TrustLevel {
     /// Whether everything on the device has been synced.
     pub(crate) is_settled: bool,
     /// Data after this position may be readable without being on disk, and must be rewritten.
     /// `None` if all readable data is on disk or waiting for a sync.
-    pub(crate) only_upto: Option<u64>,
+    pub(crate) trusted_upto: Option<u64>,
 }
 
 /// A cell or log that tracks which of its writes are durable.
-pub(crate) trait Synced {
+pub(crate) trait Syncable {
     /// Records the start of a sync, and returns the last position that it covers.
     fn begin_sync(&mut self) -> u64;
 
     /// Returns the last durable position.
-    fn durable(&self) -> u64;
+    fn durable_position(&self) -> u64;
 
     /// Records that the sync covering `upto` has ended.
     fn end_sync<D: Device>(&mut self, device: &mut D, upto: u64) -> Result<(), DiskError>;
@@ -441,55 +443,57 @@ pub(crate) trait Synced {
 
 /// The cells or logs loaded in this incarnation.
 #[derive(Clone, Debug)]
-struct Table<T> {
-    places: BTreeMap<String, usize>,
-    parts: Vec<Part<T>>,
+struct FileTable<T> {
+    indices: BTreeMap<String, usize>,
+    entries: Vec<TableEntry<T>>,
 }
 
 /// A cell or log, and whether the next sync must update it.
 #[derive(Clone, Debug)]
-struct Part<T> {
-    it: T,
+struct TableEntry<T> {
+    file: T,
     is_dirty: bool,
 }
 
 /// A cell or log, with the device and buffer needed to modify it.
-struct Open<'s, T, D> {
-    part: &'s mut Part<T>,
+struct OpenEntry<'s, T, D> {
+    entry: &'s mut TableEntry<T>,
     device: &'s mut D,
     scratch: &'s mut Vec<u8>,
 }
 
-impl<T: Synced> Table<T> {
+impl<T: Syncable> FileTable<T> {
     /// Returns the name and last durable position of each part.
-    fn durable(&self) -> impl Iterator<Item = (&str, u64)> {
-        self.places.iter().map(|(name, &at)| (name.as_str(), self.parts[at].it.durable()))
+    fn durable_positions(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.indices
+            .iter()
+            .map(|(name, &at)| (name.as_str(), self.entries[at].file.durable_position()))
     }
 
-    fn place(
+    fn get_or_load_index(
         &mut self,
         name: &str,
         is_settled: bool,
         load: impl FnOnce() -> Result<T, DiskError>,
     ) -> Result<usize, DiskError> {
-        if let Some(&at) = self.places.get(name) {
+        if let Some(&at) = self.indices.get(name) {
             return Ok(at);
         }
-        assert!(is_name(name), "a name must consist of [a-z0-9-]: {name:?}");
+        assert!(is_valid_name(name), "a name must consist of [a-z0-9-]: {name:?}");
         // Until the store is settled, the next sync must update this part even if it is not
         // written.
-        self.parts.push(Part { it: load()?, is_dirty: !is_settled });
-        self.places.insert(name.to_owned(), self.parts.len() - 1);
-        Ok(self.parts.len() - 1)
+        self.entries.push(TableEntry { file: load()?, is_dirty: !is_settled });
+        self.indices.insert(name.to_owned(), self.entries.len() - 1);
+        Ok(self.entries.len() - 1)
     }
 
     fn begin_sync(&mut self) -> Vec<(usize, u64)> {
-        let parts = self.parts.iter_mut().enumerate();
+        let parts = self.entries.iter_mut().enumerate();
         let dirty = parts.filter(|(_, part)| part.is_dirty);
         dirty
             .map(|(at, part)| {
                 part.is_dirty = false;
-                (at, part.it.begin_sync())
+                (at, part.file.begin_sync())
             })
             .collect()
     }
@@ -499,17 +503,17 @@ impl<T: Synced> Table<T> {
         device: &mut D,
         covered: Vec<(usize, u64)>,
     ) -> Result<(), DiskError> {
-        covered.into_iter().try_for_each(|(at, upto)| self.parts[at].it.end_sync(device, upto))
+        covered.into_iter().try_for_each(|(at, upto)| self.entries[at].file.end_sync(device, upto))
     }
 }
 
-impl<T> Default for Table<T> {
+impl<T> Default for FileTable<T> {
     fn default() -> Self {
-        Self { places: BTreeMap::new(), parts: Vec::new() }
+        Self { indices: BTreeMap::new(), entries: Vec::new() }
     }
 }
 
 /// Returns the checksum of a cell's or log's name, which is stored in all of its headers.
-pub(crate) fn group_of(name: &str) -> u32 {
+pub(crate) fn name_checksum(name: &str) -> u32 {
     crc32c::crc32c(name.as_bytes())
 }

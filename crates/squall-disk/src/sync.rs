@@ -8,11 +8,11 @@ use std::thread;
 
 use squall_node::DiskError;
 
-use crate::file::{failed, sync_directory};
-use crate::removed::Removed;
+use crate::file::{io_error, sync_directory};
+use crate::removal::PendingRemoval;
 
 #[derive(Debug)]
-pub(crate) struct Piece {
+pub(crate) struct PendingWrite {
     pub(crate) offset: u64,
     pub(crate) bytes: Vec<u8>,
     /// Whether it is written [in whole blocks](crate::direct::write).
@@ -20,29 +20,29 @@ pub(crate) struct Piece {
 }
 
 /// Appends bytes to a list of pieces, as part of the last one if they continue it.
-pub(crate) fn push_piece(pieces: &mut Vec<Piece>, offset: u64, bytes: &[u8]) {
+pub(crate) fn push_piece(pieces: &mut Vec<PendingWrite>, offset: u64, bytes: &[u8]) {
     match pieces.last_mut() {
         Some(last) if last.offset + last.bytes.len() as u64 == offset => {
             last.bytes.extend_from_slice(bytes);
         }
-        _ => pieces.push(Piece { offset, bytes: bytes.to_vec(), is_direct: false }),
+        _ => pieces.push(PendingWrite { offset, bytes: bytes.to_vec(), is_direct: false }),
     }
 }
 
 /// A file and the pieces to write to it.
-pub(crate) type Written = (Arc<File>, Arc<Vec<Piece>>);
+pub(crate) type FileWrites = (Arc<File>, Arc<Vec<PendingWrite>>);
 
 /// A sync that can run on any thread.
 #[derive(Debug)]
 pub struct SyncJob {
-    pub(crate) files: Vec<Written>,
+    pub(crate) files: Vec<FileWrites>,
     /// The directory to sync, if its entries have changed.
     pub(crate) directory: Option<PathBuf>,
     pub(crate) path: PathBuf,
     pub(crate) must_fail: bool,
-    pub(crate) only_writes: bool,
+    pub(crate) is_write_only: bool,
     /// Files that are deleted when the job is dropped.
-    pub(crate) removed: Vec<Arc<Removed>>,
+    pub(crate) removed: Vec<Arc<PendingRemoval>>,
 }
 
 /// Writes up to this size take about as long to sync as a tiny one.
@@ -51,7 +51,7 @@ const SHORT_JOB_BYTES: usize = 64 << 10;
 impl SyncJob {
     /// Returns whether this is a minimal sync: a small write to at most one file.
     #[must_use]
-    pub fn is_short(&self) -> bool {
+    pub fn is_small(&self) -> bool {
         let pieces = self.files.iter().flat_map(|(_, pieces)| pieces.iter());
         let bytes: usize = pieces.map(|piece| piece.bytes.len()).sum();
         let others = self.directory.is_some() || !self.removed.is_empty();
@@ -77,13 +77,13 @@ impl SyncJob {
                 return Err(io::Error::other("some files cannot be synced"));
             }
 
-            if self.only_writes {
-                return self.files.iter().try_for_each(write_pieces);
+            if self.is_write_only {
+                return self.files.iter().try_for_each(apply_writes);
             }
             sync_files(&self.files)?;
             self.directory.as_deref().map_or(Ok(()), sync_directory)
         };
-        run().map_err(|error| failed(&self.path, &error))
+        run().map_err(|error| io_error(&self.path, &error))
     }
 }
 
@@ -92,10 +92,10 @@ impl SyncJob {
 const SYNCED_TOGETHER: usize = 12;
 
 /// Writes and syncs each file, in no particular order.
-fn sync_files(files: &[Written]) -> io::Result<()> {
-    let each = |files: &[Written]| -> io::Result<()> {
+fn sync_files(files: &[FileWrites]) -> io::Result<()> {
+    let each = |files: &[FileWrites]| -> io::Result<()> {
         for written in files {
-            write_pieces(written)?;
+            apply_writes(written)?;
             written.0.sync_data()?;
         }
         Ok(())
@@ -122,7 +122,7 @@ fn sync_files(files: &[Written]) -> io::Result<()> {
     })
 }
 
-fn write_pieces((file, pieces): &Written) -> io::Result<()> {
+fn apply_writes((file, pieces): &FileWrites) -> io::Result<()> {
     pieces.iter().try_for_each(|piece| match piece.is_direct {
         true => crate::direct::write(file, piece.offset, &piece.bytes),
         false => write_whole(file, piece.offset, &piece.bytes),

@@ -18,7 +18,7 @@ enum Encoding {
 impl Encoding {
     /// Detects the encoding from the first bytes. Without a byte-order mark, the input is UTF-16 if
     /// every other byte is 0, since JSON and EDN start with ASCII and contain no NUL bytes.
-    fn of(head: &[u8]) -> Self {
+    fn detect(head: &[u8]) -> Self {
         /// Maximum number of characters to inspect.
         const CHARS: usize = 8;
         match head {
@@ -46,29 +46,37 @@ impl Encoding {
 ///
 /// # Errors
 /// Fails if the start of the input cannot be read.
-pub fn decoded<'t>(mut text: impl BufRead + 't) -> io::Result<Box<dyn BufRead + 't>> {
+pub fn decoding_reader<'t>(mut text: impl BufRead + 't) -> io::Result<Box<dyn BufRead + 't>> {
     let mut head = Vec::new();
     text.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut head)?;
-    let encoding = Encoding::of(&head);
+    let encoding = Encoding::detect(&head);
     let whole = Cursor::new(head).chain(text);
-    let Encoding::Utf16 { is_little } = encoding else { return with_newlines(whole) };
-    let text = Utf16 { text: whole, is_little, high: None, out: Vec::new(), taken: 0 };
-    with_newlines(BufReader::with_capacity(HEAD_BYTES, text))
+    let Encoding::Utf16 { is_little: is_little_endian } = encoding else {
+        return normalize_newlines(whole);
+    };
+    let text = Utf16Reader {
+        inner: whole,
+        is_little_endian,
+        high_surrogate: None,
+        out: Vec::new(),
+        consumed: 0,
+    };
+    normalize_newlines(BufReader::with_capacity(HEAD_BYTES, text))
 }
 
 /// Converts line endings to newlines if the input uses only carriage returns.
-fn with_newlines<'t>(mut text: impl BufRead + 't) -> io::Result<Box<dyn BufRead + 't>> {
+fn normalize_newlines<'t>(mut text: impl BufRead + 't) -> io::Result<Box<dyn BufRead + 't>> {
     let head = text.fill_buf()?;
     if head.contains(&b'\r') && !head.contains(&b'\n') {
-        return Ok(Box::new(BufReader::with_capacity(HEAD_BYTES, Returns(text))));
+        return Ok(Box::new(BufReader::with_capacity(HEAD_BYTES, CrToLfReader(text))));
     }
     Ok(Box::new(text))
 }
 
 /// A reader that replaces carriage returns with newlines.
-struct Returns<R>(R);
+struct CrToLfReader<R>(R);
 
-impl<R: Read> Read for Returns<R> {
+impl<R: Read> Read for CrToLfReader<R> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         let size = self.0.read(out)?;
         out[..size].iter_mut().filter(|b| **b == b'\r').for_each(|b| *b = b'\n');
@@ -77,32 +85,35 @@ impl<R: Read> Read for Returns<R> {
 }
 
 /// A reader that converts UTF-16 to UTF-8.
-struct Utf16<R> {
-    text: R,
-    is_little: bool,
+struct Utf16Reader<R> {
+    inner: R,
+    is_little_endian: bool,
     /// The first half of a surrogate pair.
-    high: Option<u16>,
+    high_surrogate: Option<u16>,
     /// The decoded bytes, and how many of them have been read.
     out: Vec<u8>,
-    taken: usize,
+    consumed: usize,
 }
 
-impl<R: BufRead> Utf16<R> {
+impl<R: BufRead> Utf16Reader<R> {
     /// Decodes the next chunk, which is empty at the end of the input.
-    fn fill(&mut self) -> io::Result<()> {
+    fn fill_buffer(&mut self) -> io::Result<()> {
         self.out.clear();
-        self.taken = 0;
+        self.consumed = 0;
         let mut raw = Vec::new();
-        self.text.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut raw)?;
+        self.inner.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut raw)?;
         let (pairs, rest) = raw.as_chunks::<2>();
         for &pair in pairs {
-            let unit =
-                if self.is_little { u16::from_le_bytes(pair) } else { u16::from_be_bytes(pair) };
-            self.push(unit);
+            let unit = if self.is_little_endian {
+                u16::from_le_bytes(pair)
+            } else {
+                u16::from_be_bytes(pair)
+            };
+            self.push_code_unit(unit);
         }
         if raw.len() < HEAD_BYTES {
-            if let Some(high) = self.high.take() {
-                push_half(high, &mut self.out);
+            if let Some(high) = self.high_surrogate.take() {
+                push_unpaired_surrogate(high, &mut self.out);
             }
             // A trailing odd byte becomes invalid UTF-8.
             self.out.extend(rest.iter().map(|_| 0xff));
@@ -110,15 +121,15 @@ impl<R: BufRead> Utf16<R> {
         Ok(())
     }
 
-    fn push(&mut self, unit: u16) {
-        let units = self.high.take().into_iter().chain([unit]);
+    fn push_code_unit(&mut self, unit: u16) {
+        let units = self.high_surrogate.take().into_iter().chain([unit]);
         for c in char::decode_utf16(units) {
             match c {
                 Ok(c) => self.out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
                 Err(half) if half.unpaired_surrogate() == unit && unit < 0xdc00 => {
-                    self.high = Some(unit);
+                    self.high_surrogate = Some(unit);
                 }
-                Err(half) => push_half(half.unpaired_surrogate(), &mut self.out),
+                Err(half) => push_unpaired_surrogate(half.unpaired_surrogate(), &mut self.out),
             }
         }
         if self.out == BYTE_ORDER_MARK {
@@ -128,18 +139,18 @@ impl<R: BufRead> Utf16<R> {
 }
 
 /// Appends an unpaired surrogate as a three-byte sequence, as in WTF-8.
-fn push_half(unit: u16, out: &mut Vec<u8>) {
+fn push_unpaired_surrogate(unit: u16, out: &mut Vec<u8>) {
     let [high, low] = unit.to_be_bytes();
     out.extend([0xe0 | (high >> 4), 0x80 | ((high & 0xf) << 2) | (low >> 6), 0x80 | (low & 0x3f)]);
 }
 
-impl<R: BufRead> Read for Utf16<R> {
+impl<R: BufRead> Read for Utf16Reader<R> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        if self.taken == self.out.len() {
-            self.fill()?;
+        if self.consumed == self.out.len() {
+            self.fill_buffer()?;
         }
-        let size = (&self.out[self.taken..]).read(out)?;
-        self.taken += size;
+        let size = (&self.out[self.consumed..]).read(out)?;
+        self.consumed += size;
         Ok(size)
     }
 }

@@ -11,7 +11,7 @@ pub type Name = Cow<'static, str>;
 
 /// Converts a string to a [`Name`]. Common names need no allocation.
 #[must_use]
-pub fn name(text: &str) -> Name {
+pub fn to_name(text: &str) -> Name {
     const USUAL: &[&str] = &[
         "read",
         "write",
@@ -100,27 +100,27 @@ impl Process {
 
     /// Returns the process with the given name.
     #[must_use]
-    pub fn of_name(text: &str) -> Self {
+    pub fn from_name(text: &str) -> Self {
         if text.starts_with("nemesis") {
             Self::Nemesis(if text == "nemesis" { "nemesis".into() } else { text.to_owned().into() })
         } else {
-            Self::Named(name(text))
+            Self::Named(to_name(text))
         }
     }
 
     /// Converts a `process` field to a process. Returns `None` if the value has the wrong type.
     #[must_use]
-    pub fn of_value(value: &Value) -> Option<Self> {
+    pub fn from_value(value: &Value) -> Option<Self> {
         match value {
             Value::Nil => Some(Self::Missing),
             Value::Int(int) => Some(Self::Client(*int)),
-            value => value.as_text().map(Self::of_name),
+            value => value.as_text().map(Self::from_name),
         }
     }
 
     /// Returns a derived name such as `0/2`, for when the process continues as a separate client.
     #[must_use]
-    pub fn life(&self, mark: char, number: u32) -> Self {
+    pub fn with_incarnation(&self, mark: char, number: u32) -> Self {
         let name = self.to_value();
         let name = name.as_text().map_or_else(|| name.to_edn(), str::to_owned);
         Self::Named(format!("{name}{mark}{number}").into())
@@ -193,36 +193,36 @@ impl Event {
     #[must_use]
     pub fn to_value(&self) -> Value {
         let mut pairs = Vec::new();
-        self.each_field(|name, field| pairs.push((name, field.into_value())));
+        self.for_each_field(|name, field| pairs.push((name, field.into_value())));
         Value::record(pairs)
     }
 
     /// Calls `take` for each entry of the map that [`Event::to_value`] returns.
-    pub(crate) fn each_field<'e>(&'e self, mut take: impl FnMut(&'e str, Field<'_>)) {
-        take("index", Field::Value(Value::uint(self.index)));
-        take("time", Field::Value(Value::uint(self.time)));
-        take("type", Field::Name(self.kind.as_str()));
-        take("process", Field::Value(self.process.to_value()));
-        take("f", Field::Name(&self.f));
-        take("value", Field::Value(self.value.clone()));
+    pub(crate) fn for_each_field<'e>(&'e self, mut take: impl FnMut(&'e str, FieldValue<'_>)) {
+        take("index", FieldValue::Value(Value::uint(self.index)));
+        take("time", FieldValue::Value(Value::uint(self.time)));
+        take("type", FieldValue::Name(self.kind.as_str()));
+        take("process", FieldValue::Value(self.process.to_value()));
+        take("f", FieldValue::Name(&self.f));
+        take("value", FieldValue::Value(self.value.clone()));
         if let Some(error) = &self.error {
-            take("error", Field::Value(named_error(error)));
+            take("error", FieldValue::Value(keywordize_error(error)));
         }
         if let Some(exception) = self.exception.as_deref() {
-            take("exception", Field::Value(exception.clone()));
+            take("exception", FieldValue::Value(exception.clone()));
         }
         if self.is_final {
-            take("final?", Field::Value(Value::Bool(true)));
+            take("final?", FieldValue::Value(Value::Bool(true)));
         }
         for (name, value) in self.other.iter().filter(|(name, _)| is_keyword_name(name)) {
-            take(name, Field::Value(value.clone()));
+            take(name, FieldValue::Value(value.clone()));
         }
     }
 
     /// Describes the event in at most 120 characters, such as `write 3`. A long value is shortened
     /// in the middle.
     #[must_use]
-    pub fn text(&self) -> String {
+    pub fn summary(&self) -> String {
         let mut text = self.f.to_string();
         if !self.value.is_nil() || self.kind == Kind::Ok {
             text.push(' ');
@@ -234,12 +234,12 @@ impl Event {
 
 /// The value of an event's field. Names have their own variant so that they can be written without
 /// conversion.
-pub(crate) enum Field<'e> {
+pub(crate) enum FieldValue<'e> {
     Name(&'e str),
     Value(Value),
 }
 
-impl Field<'_> {
+impl FieldValue<'_> {
     fn into_value(self) -> Value {
         match self {
             Self::Name(name) => Value::keyword(name),
@@ -258,7 +258,7 @@ impl Field<'_> {
 /// Converts an error's name to a keyword, as Maelstrom writes it: `:net-timeout`, `[:abort
 /// "text"]`.
 #[must_use]
-pub fn named_error(error: &Value) -> Value {
+pub fn keywordize_error(error: &Value) -> Value {
     match error {
         Value::Str(text) => Value::Keyword(text.clone()),
         Value::List(items) => match items.split_first() {
@@ -329,15 +329,16 @@ impl History {
     }
 
     /// Marks the run as interrupted, so that checkers do not treat missing events as errors.
-    pub fn cut_off(&mut self) {
+    pub fn mark_interrupted(&mut self) {
         let mut event = Event::new(Kind::Info, Process::NEMESIS, CUT_OFF, Value::Nil);
         event.time = self.events.last().map_or(0, |last| last.time);
         self.push(event);
     }
 
-    /// Returns whether the history lacks the mark of an interrupted run; see [`History::cut_off`].
+    /// Returns whether the history lacks the mark of an interrupted run; see
+    /// [`History::mark_interrupted`].
     #[must_use]
-    pub fn is_whole(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         let mut last = self.events.last().into_iter();
         !last.any(|event| event.process == Process::NEMESIS && event.f == CUT_OFF)
     }
@@ -352,14 +353,14 @@ impl History {
     /// Renumbers the events by position if their indices are out of order, since checkers use the
     /// list order and indices must identify events. Returns a problem (E06) for the first event
     /// that is out of order.
-    pub fn index_by_place(&mut self) -> Option<Problem> {
+    pub fn reindex_by_position(&mut self) -> Option<Problem> {
         let is_late = |pair: &[Event]| pair[1].index <= pair[0].index;
         let place = self.events.windows(2).position(is_late)? + 1;
         self.number_events();
         let event = &self.events[place];
         let hint = "`index` contradicts the order of the lines; the line order was used, and the \
              events were renumbered from 0";
-        Some(Problem::of_event(ProblemCode::E06, event.index, &event.text(), hint))
+        Some(Problem::for_event(ProblemCode::E06, event.index, &event.summary(), hint))
     }
 
     /// Appends an event, sets its index to its position, and returns that index.

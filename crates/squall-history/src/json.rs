@@ -17,8 +17,8 @@ use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
-use crate::lines::without_mark;
-use crate::lookalikes::common_json_mistake;
+use crate::lines::strip_bom;
+use crate::lookalikes::diagnose_json_mistake;
 use crate::problem::ParseError;
 use crate::value::Value;
 
@@ -31,7 +31,7 @@ impl Value {
     /// # Errors
     /// Fails if the text is not valid JSON, or is nested deeper than [`JSON_DEPTH_MAX`].
     pub fn from_json(text: impl AsRef<[u8]>) -> Result<Self, ParseError> {
-        Memory::default().read(text.as_ref())
+        ParserState::default().parse(text.as_ref())
     }
 
     /// Formats the value as JSON on one line. Keywords and symbols become strings, sets become
@@ -45,19 +45,19 @@ impl Value {
 
     /// Appends the output of [`Value::to_json`] to `out`.
     pub fn write_json(&self, out: &mut String) {
-        write(self, out, false);
+        write_value(self, out, false);
     }
 
     /// Like [`Value::write_json`], but preserves map entries. A map becomes an array of pairs if a
     /// key is not a string, keyword or symbol, or if two keys would collide (`:a` and `"a"`).
     pub fn write_json_pairs(&self, out: &mut String) {
-        write(self, out, true);
+        write_value(self, out, true);
     }
 }
 
 /// A parser for many JSON documents that interns recurring short strings and lists.
 #[derive(Default)]
-pub struct JsonReader(Memory);
+pub struct JsonReader(ParserState);
 
 impl JsonReader {
     /// Parses a single JSON value, which may be surrounded by whitespace.
@@ -65,8 +65,8 @@ impl JsonReader {
     /// # Errors
     /// Fails if the text is not valid JSON, or is nested deeper than [`JSON_DEPTH_MAX`].
     pub fn read(&mut self, text: impl AsRef<[u8]>) -> Result<Value, ParseError> {
-        self.0.widen();
-        self.0.read(text.as_ref())
+        self.0.grow_tables();
+        self.0.parse(text.as_ref())
     }
 }
 
@@ -76,7 +76,7 @@ impl fmt::Debug for JsonReader {
     }
 }
 
-fn write(value: &Value, out: &mut String, pairs: bool) {
+fn write_value(value: &Value, out: &mut String, pairs: bool) {
     match value {
         Value::Nil => out.push_str("null"),
         Value::Bool(true) => out.push_str("true"),
@@ -90,9 +90,9 @@ fn write(value: &Value, out: &mut String, pairs: bool) {
             items.sort();
             write_array(items.into_iter(), out, pairs);
         }
-        Value::Map(members) if pairs && !has_names(members) => {
+        Value::Map(members) if pairs && !has_distinct_string_keys(members) => {
             let list = members.iter().map(|(k, v)| Value::list([k.clone(), v.clone()])).collect();
-            write(&list, out, pairs);
+            write_value(&list, out, pairs);
         }
         Value::Map(members) => {
             for (i, (key, value)) in members.iter().enumerate() {
@@ -102,7 +102,7 @@ fn write(value: &Value, out: &mut String, pairs: bool) {
                     None => write_string(&key.to_edn(), out),
                 }
                 out.push(':');
-                write(value, out, pairs);
+                write_value(value, out, pairs);
             }
             out.push_str(if members.is_empty() { "{}" } else { "}" });
         }
@@ -110,7 +110,7 @@ fn write(value: &Value, out: &mut String, pairs: bool) {
 }
 
 /// Returns whether the keys can be written as distinct JSON strings.
-fn has_names(members: &[(Value, Value)]) -> bool {
+fn has_distinct_string_keys(members: &[(Value, Value)]) -> bool {
     let mut names = BTreeSet::new();
     members.iter().all(|(key, _)| key.as_text().is_some_and(|name| names.insert(name)))
 }
@@ -121,20 +121,20 @@ fn write_array<'v>(items: impl Iterator<Item = &'v Value>, out: &mut String, pai
         if i > 0 {
             out.push(',');
         }
-        write(item, out, pairs);
+        write_value(item, out, pairs);
     }
     out.push(']');
 }
 
 /// Appends `text` as a JSON string.
 pub(crate) fn write_string(text: &str, out: &mut String) {
-    serde_json::to_writer(Sink(out), text).expect("writing a string to memory cannot fail");
+    serde_json::to_writer(StringWriter(out), text).expect("writing a string to memory cannot fail");
 }
 
 /// An adapter that appends serde_json's output, which is always UTF-8, to a `String`.
-struct Sink<'s>(&'s mut String);
+struct StringWriter<'s>(&'s mut String);
 
-impl io::Write for Sink<'_> {
+impl io::Write for StringWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.push_str(std::str::from_utf8(bytes).map_err(io::Error::other)?);
         Ok(bytes.len())
@@ -156,7 +156,7 @@ pub(crate) fn push_integer(out: &mut String, integer: impl itoa::Integer) {
 }
 
 /// Converts bytes to a string, or returns an error at the first invalid byte.
-pub(crate) fn utf8(bytes: &[u8]) -> Result<&str, ParseError> {
+pub(crate) fn decode_utf8(bytes: &[u8]) -> Result<&str, ParseError> {
     std::str::from_utf8(bytes).map_err(|error| {
         let at = error.valid_up_to();
         let message = match bytes[at..] {
@@ -166,13 +166,13 @@ pub(crate) fn utf8(bytes: &[u8]) -> Result<&str, ParseError> {
             }
             _ => "this byte is not UTF-8; save the file as UTF-8",
         };
-        ParseError::at(bytes, at, message)
+        ParseError::at_offset(bytes, at, message)
     })
 }
 
 /// Parses a single JSON value on the fast path. An error may only mean that the exact path is
 /// needed.
-pub(crate) fn fast<'de, S: DeserializeSeed<'de>>(
+pub(crate) fn parse_fast<'de, S: DeserializeSeed<'de>>(
     text: &'de str,
     seed: S,
 ) -> Result<S::Value, serde_json::Error> {
@@ -203,7 +203,7 @@ const KEPT_ITEMS_MAX: usize = 32;
 /// The parser state that is reused between lines. It interns short strings and lists, such as
 /// function names and the arguments that responses echo.
 #[derive(Default)]
-pub(crate) struct Memory {
+pub(crate) struct ParserState {
     /// Parsed values that are not yet part of a collection, such as the elements of an open array.
     /// It may be non-empty after an error.
     pub stack: Vec<Value>,
@@ -212,39 +212,39 @@ pub(crate) struct Memory {
     lines_count: usize,
     /// Hash tables of the most recent strings and lists. Interning is disabled while they are
     /// empty.
-    texts: Vec<Value>,
+    strings: Vec<Value>,
     lists: Vec<Value>,
     /// Extra hash bits for each interned list. Most lists are new, and comparing tags first avoids
     /// a cache miss for each list in the bucket.
     tags: Vec<u32>,
 }
 
-impl Memory {
+impl ParserState {
     /// Grows the tables before the next line is parsed. They grow gradually, since allocating them
     /// in full takes longer than parsing a short file.
-    pub(crate) fn widen(&mut self) {
+    pub(crate) fn grow_tables(&mut self) {
         self.lines_count += 1;
         let places = self.lines_count.saturating_mul(KEPT_A_LINE).min(KEPT_MAX);
-        if self.lines_count.is_power_of_two() && self.texts.len() < places {
-            self.texts.resize(places, Value::Nil);
+        if self.lines_count.is_power_of_two() && self.strings.len() < places {
+            self.strings.resize(places, Value::Nil);
             self.lists.resize(places, Value::Nil);
             self.tags.resize(places, 0);
         }
     }
 
     /// Parses a value on the fast path, falling back to the exact path.
-    fn read(&mut self, text: &[u8]) -> Result<Value, ParseError> {
-        let text = utf8(text)?;
+    fn parse(&mut self, text: &[u8]) -> Result<Value, ParseError> {
+        let text = decode_utf8(text)?;
         self.stack.clear();
-        match self.value(text) {
+        match self.parse_value_fast(text) {
             Ok(value) => Ok(value),
-            Err(error) => Exact::of(text, &error)?.value(self),
+            Err(error) => JsonFragment::after_fast_error(text, &error)?.parse_value(self),
         }
     }
 
     /// Parses a value on the fast path.
-    fn value(&mut self, text: &str) -> Result<Value, serde_json::Error> {
-        fast(text, Fast { memory: self })?;
+    fn parse_value_fast(&mut self, text: &str) -> Result<Value, serde_json::Error> {
+        parse_fast(text, FastVisitor { memory: self })?;
         Ok(self.pop())
     }
 
@@ -253,8 +253,8 @@ impl Memory {
         self.stack.pop().unwrap_or_default()
     }
 
-    fn text(&mut self, text: &str) -> Value {
-        if self.texts.is_empty() || text.len() > KEPT_BYTES_MAX {
+    fn intern_string(&mut self, text: &str) -> Value {
+        if self.strings.is_empty() || text.len() > KEPT_BYTES_MAX {
             return Value::str(text);
         }
         let words = text.as_bytes().chunks(8).map(|chunk| {
@@ -262,15 +262,15 @@ impl Memory {
             word[..chunk.len()].copy_from_slice(chunk);
             u64::from_le_bytes(word)
         });
-        let place = place(words.fold(0, mix), self.texts.len());
-        if !matches!(&self.texts[place], Value::Str(known) if **known == *text) {
-            self.texts[place] = Value::str(text);
+        let place = slot_index(words.fold(0, mix), self.strings.len());
+        if !matches!(&self.strings[place], Value::Str(known) if **known == *text) {
+            self.strings[place] = Value::str(text);
         }
-        self.texts[place].clone()
+        self.strings[place].clone()
     }
 
     /// Builds a map, and records whether it had a duplicate key.
-    fn map(&mut self, pairs: Vec<(Value, Value)>) -> Value {
+    fn build_map(&mut self, pairs: Vec<(Value, Value)>) -> Value {
         let count = pairs.len();
         let map = Value::map(pairs);
         self.has_name_twice |= matches!(&map, Value::Map(kept) if kept.len() < count);
@@ -278,17 +278,18 @@ impl Memory {
     }
 
     /// Pops the stack from `start` into a list, interning it if possible.
-    fn list(&mut self, start: usize) -> Value {
+    fn pop_list(&mut self, start: usize) -> Value {
         let items = &self.stack[start..];
         let is_short = items.len() <= KEPT_ITEMS_MAX && !self.lists.is_empty();
         let hash = if is_short { items.iter().try_fold(0, mix_value) } else { None };
         let Some(hash) = hash else { return Value::list(self.stack.drain(start..)) };
         let is_step = matches!(items, [Value::Str(_), _, _] | [Value::List(_), ..]);
         let places = if is_step { STEPS_KEPT_MAX } else { KEPT_MAX };
-        let first = place(hash, self.lists.len().min(places)) / LISTS_PER_HASH * LISTS_PER_HASH;
+        let first =
+            slot_index(hash, self.lists.len().min(places)) / LISTS_PER_HASH * LISTS_PER_HASH;
         let places = first..first + LISTS_PER_HASH;
         let (tags, kept) = (&mut self.tags[places.clone()], &mut self.lists[places]);
-        let tag = tag(hash);
+        let tag = hash_tag(hash);
         let is_it = |(&other, kept): (&u32, &Value)| {
             other == tag && matches!(kept, Value::List(known) if **known == *items)
         };
@@ -326,30 +327,30 @@ fn mix(hash: u64, word: u64) -> u64 {
 }
 
 /// Returns the slot for a hash in a table of size `places`, which must be a power of two.
-fn place(hash: u64, places: usize) -> usize {
+fn slot_index(hash: u64, places: usize) -> usize {
     usize::try_from(hash >> 40).unwrap_or(0) & (places - 1)
 }
 
-/// Returns hash bits that are independent of its [`place`].
-fn tag(hash: u64) -> u32 {
+/// Returns hash bits that are independent of its [`slot_index`].
+fn hash_tag(hash: u64) -> u32 {
     let [_, a, b, c, d, ..] = hash.to_le_bytes();
     u32::from_le_bytes([a, b, c, d])
 }
 
 /// The visitor of the fast path. It pushes values onto the stack, since returning them through
 /// nested `Result`s would cost more than parsing them.
-pub(crate) struct Fast<'s> {
-    pub memory: &'s mut Memory,
+pub(crate) struct FastVisitor<'s> {
+    pub memory: &'s mut ParserState,
 }
 
-impl Fast<'_> {
+impl FastVisitor<'_> {
     fn push<E>(self, value: Value) -> Result<(), E> {
         self.memory.stack.push(value);
         Ok(())
     }
 }
 
-impl<'de> DeserializeSeed<'de> for Fast<'_> {
+impl<'de> DeserializeSeed<'de> for FastVisitor<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
@@ -357,7 +358,7 @@ impl<'de> DeserializeSeed<'de> for Fast<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Fast<'_> {
+impl<'de> Visitor<'de> for FastVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -385,153 +386,159 @@ impl<'de> Visitor<'de> for Fast<'_> {
     }
 
     fn visit_str<E>(self, text: &str) -> Result<(), E> {
-        let text = self.memory.text(text);
+        let text = self.memory.intern_string(text);
         self.push(text)
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
         let start = self.memory.stack.len();
-        while items.next_element_seed(Fast { memory: self.memory })?.is_some() {}
-        let list = self.memory.list(start);
+        while items.next_element_seed(FastVisitor { memory: self.memory })?.is_some() {}
+        let list = self.memory.pop_list(start);
         self.push(list)
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<(), A::Error> {
         let mut pairs = Vec::new();
-        while let Some(Text(key)) = members.next_key()? {
-            members.next_value_seed(Fast { memory: self.memory })?;
+        while let Some(CowStr(key)) = members.next_key()? {
+            members.next_value_seed(FastVisitor { memory: self.memory })?;
             let value = self.memory.pop();
-            pairs.push((self.memory.text(&key), value));
+            pairs.push((self.memory.intern_string(&key), value));
         }
-        let map = self.memory.map(pairs);
+        let map = self.memory.build_map(pairs);
         self.push(map)
     }
 }
 
 /// A string, borrowed when it has no escapes.
 #[derive(Deserialize)]
-struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+struct CowStr<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// A fragment of the input on the exact path. It is known to be valid JSON, except that its strings
 /// may contain unpaired surrogates.
-pub(crate) struct Exact<'a> {
-    whole: &'a str,
-    part: &'a RawValue,
+pub(crate) struct JsonFragment<'a> {
+    input: &'a str,
+    raw: &'a RawValue,
     /// The nesting depth of the fragment.
     depth: usize,
 }
 
-impl<'a> Exact<'a> {
+impl<'a> JsonFragment<'a> {
     /// Wraps the whole input after the fast path has failed with `error`.
-    pub(crate) fn of(text: &'a str, error: &serde_json::Error) -> Result<Self, ParseError> {
+    pub(crate) fn after_fast_error(
+        text: &'a str,
+        error: &serde_json::Error,
+    ) -> Result<Self, ParseError> {
         match serde_json::from_str(text) {
-            Ok(part) => Ok(Self { whole: text, part, depth: 0 }),
+            Ok(raw) => Ok(Self { input: text, raw, depth: 0 }),
             // Report excessive nesting in preference to any later syntax error.
-            Err(_) if message(error) == TOO_DEEP => {
-                Err(ParseError { message: TOO_DEEP.into(), ..located(text, text, error) })
+            Err(_) if error_message(error) == TOO_DEEP => {
+                Err(ParseError { message: TOO_DEEP.into(), ..locate_error(text, text, error) })
             }
-            Err(error) => Err(located(text, text, &error)),
+            Err(error) => Err(locate_error(text, text, &error)),
         }
     }
 
     /// Wraps the whole input, to be parsed piece by piece.
-    pub(crate) fn whole(text: &'a [u8]) -> Result<Self, ParseError> {
-        let whole = utf8(text)?;
-        let json = utf8(without_mark(text))?;
-        let part = serde_json::from_str(json).map_err(|error| located(whole, json, &error))?;
-        Ok(Self { whole, part, depth: 0 })
+    pub(crate) fn from_input(text: &'a [u8]) -> Result<Self, ParseError> {
+        let input = decode_utf8(text)?;
+        let json = decode_utf8(strip_bom(text))?;
+        let raw = serde_json::from_str(json).map_err(|error| locate_error(input, json, &error))?;
+        Ok(Self { input, raw, depth: 0 })
     }
 
     /// Splits the input into whitespace-separated JSON values.
-    pub(crate) fn sequence(text: &'a [u8]) -> Result<Vec<Self>, ParseError> {
-        let whole = utf8(text)?;
-        let json = utf8(without_mark(text))?;
+    pub(crate) fn split_values(text: &'a [u8]) -> Result<Vec<Self>, ParseError> {
+        let input = decode_utf8(text)?;
+        let json = decode_utf8(strip_bom(text))?;
         let parts = serde_json::Deserializer::from_str(json).into_iter::<&RawValue>();
-        let part = |part: Result<_, _>| match part {
-            Ok(part) => Ok(Self { whole, part, depth: 0 }),
-            Err(error) => Err(located(whole, json, &error)),
+        let raw = |raw: Result<_, _>| match raw {
+            Ok(raw) => Ok(Self { input, raw, depth: 0 }),
+            Err(error) => Err(locate_error(input, json, &error)),
         };
-        parts.map(part).collect()
+        parts.map(raw).collect()
     }
 
     /// Returns the fragment's source text.
-    pub(crate) fn text(&self) -> &'a str {
-        self.part.get()
+    pub(crate) fn source_text(&self) -> &'a str {
+        self.raw.get()
     }
 
     /// Returns the fragment's byte offset in the input.
     pub(crate) fn offset(&self) -> usize {
-        offset(self.whole, self.text())
+        offset(self.input, self.source_text())
     }
 
     /// Parses the fragment into a value.
-    pub(crate) fn value(&self, memory: &mut Memory) -> Result<Value, ParseError> {
-        let text = self.text();
+    pub(crate) fn parse_value(&self, memory: &mut ParserState) -> Result<Value, ParseError> {
+        let text = self.source_text();
         match text.as_bytes().first() {
             Some(b'[') => {
-                let items = self.items()?.into_iter().map(|item| item.value(memory));
+                let items = self.items()?.into_iter().map(|item| item.parse_value(memory));
                 Ok(Value::list(items.collect::<Result<Vec<Value>, _>>()?))
             }
             Some(b'{') => {
                 let members = self.members()?.into_iter();
-                let pairs = members.map(|(key, part)| Ok((Value::str(key), part.value(memory)?)));
+                let pairs =
+                    members.map(|(key, part)| Ok((Value::str(key), part.parse_value(memory)?)));
                 let pairs = pairs.collect::<Result<Vec<_>, _>>()?;
-                Ok(memory.map(pairs))
+                Ok(memory.build_map(pairs))
             }
             Some(b'-' | b'0'..=b'9') => {
                 Value::number(text).ok_or_else(|| self.error("not a valid JSON number"))
             }
-            _ => memory.value(text).map_err(|error| located(self.whole, text, &error)),
+            _ => memory
+                .parse_value_fast(text)
+                .map_err(|error| locate_error(self.input, text, &error)),
         }
     }
 
     /// Returns the elements of an array.
     pub(crate) fn items(&self) -> Result<Vec<Self>, ParseError> {
-        let text = self.text();
+        let text = self.source_text();
         if !text.starts_with('[') {
             return Err(self.error("expected an array"));
         }
-        let items: Vec<&RawValue> = self.inside(serde_json::from_str(text))?;
-        Ok(items.into_iter().map(|part| self.member(part)).collect())
+        let items: Vec<&RawValue> = self.check_depth(serde_json::from_str(text))?;
+        Ok(items.into_iter().map(|part| self.child(part)).collect())
     }
 
     /// Returns the members of an object in source order.
     pub(crate) fn members(&self) -> Result<Vec<(Cow<'a, str>, Self)>, ParseError> {
-        let text = self.text();
+        let text = self.source_text();
         if !text.starts_with('{') {
             return Err(self.error("expected an object"));
         }
-        let Members(members) = self.inside(serde_json::from_str(text))?;
-        Ok(members.into_iter().map(|(key, part)| (key, self.member(part))).collect())
+        let RawMembers(members) = self.check_depth(serde_json::from_str(text))?;
+        Ok(members.into_iter().map(|(key, part)| (key, self.child(part))).collect())
     }
 
     /// Returns the parsed contents of a collection, unless it is nested too deeply.
-    fn inside<T>(&self, parsed: Result<T, serde_json::Error>) -> Result<T, ParseError> {
+    fn check_depth<T>(&self, parsed: Result<T, serde_json::Error>) -> Result<T, ParseError> {
         if self.depth == JSON_DEPTH_MAX {
             return Err(self.error(TOO_DEEP));
         }
-        parsed.map_err(|error| located(self.whole, self.text(), &error))
+        parsed.map_err(|error| locate_error(self.input, self.source_text(), &error))
     }
 
-    fn member(&self, part: &'a RawValue) -> Self {
-        Self { whole: self.whole, part, depth: self.depth + 1 }
+    fn child(&self, raw: &'a RawValue) -> Self {
+        Self { input: self.input, raw, depth: self.depth + 1 }
     }
 
     fn error(&self, message: &'static str) -> ParseError {
-        ParseError::at(self.whole.as_bytes(), self.offset(), message)
+        ParseError::at_offset(self.input.as_bytes(), self.offset(), message)
     }
 }
 
 /// The keys of an object, each with the source text of its value.
-struct Members<'a>(Vec<(Cow<'a, str>, &'a RawValue)>);
+struct RawMembers<'a>(Vec<(Cow<'a, str>, &'a RawValue)>);
 
-impl<'de: 'a, 'a> Deserialize<'de> for Members<'a> {
+impl<'de: 'a, 'a> Deserialize<'de> for RawMembers<'a> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_map(Self(Vec::new()))
     }
 }
 
-impl<'de: 'a, 'a> Visitor<'de> for Members<'a> {
+impl<'de: 'a, 'a> Visitor<'de> for RawMembers<'a> {
     type Value = Self;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -539,7 +546,7 @@ impl<'de: 'a, 'a> Visitor<'de> for Members<'a> {
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut members: A) -> Result<Self, A::Error> {
-        while let Some((Text(key), part)) = members.next_entry()? {
+        while let Some((CowStr(key), part)) = members.next_entry()? {
             self.0.push((key, part));
         }
         Ok(self)
@@ -555,7 +562,7 @@ fn offset(whole: &str, part: &str) -> usize {
 }
 
 /// Converts a serde_json error in `part` to an error with a position in `whole`.
-fn located(whole: &str, part: &str, error: &serde_json::Error) -> ParseError {
+fn locate_error(whole: &str, part: &str, error: &serde_json::Error) -> ParseError {
     let inside = if error.is_eof() {
         part.len()
     } else {
@@ -569,13 +576,13 @@ fn located(whole: &str, part: &str, error: &serde_json::Error) -> ParseError {
     let message = if rest.starts_with(['}', ']']) && before.trim_ascii_end().ends_with(',') {
         Cow::Borrowed(TRAILING_COMMA)
     } else {
-        common_json_mistake(rest).map_or_else(|| message(error), Cow::Borrowed)
+        diagnose_json_mistake(rest).map_or_else(|| error_message(error), Cow::Borrowed)
     };
-    ParseError::at(whole.as_bytes(), at, message)
+    ParseError::at_offset(whole.as_bytes(), at, message)
 }
 
 /// Returns serde_json's message without its position, reworded to avoid parser jargon.
-fn message(error: &serde_json::Error) -> Cow<'static, str> {
+fn error_message(error: &serde_json::Error) -> Cow<'static, str> {
     let mut text = error.to_string();
     text.truncate(text.rfind(" at line ").unwrap_or(text.len()));
     match PLAIN.iter().find(|(known, _)| *known == text) {

@@ -16,13 +16,15 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use crate::event::{Event, Header, History, Name};
+use crate::event_fields::{EventFields, is_transaction_step};
 use crate::fields::spans;
 use crate::formats::dbcop;
-use crate::json::{Exact, Memory, push_display, push_integer, utf8, write_string};
-use crate::lines::{Lines, Position, behind_comments, is_comment, trimmed, without_mark};
+use crate::json::{
+    JsonFragment, ParserState, decode_utf8, push_display, push_integer, write_string,
+};
+use crate::lines::{Position, SourceMap, is_comment, skip_comments, strip_bom, trim_with_column};
 use crate::operation::PROBLEMS_MAX;
 use crate::problem::{Problem, ProblemCode};
-use crate::record::{Fields, is_step};
 use crate::value::Value;
 
 /// One line of the file.
@@ -36,11 +38,11 @@ pub enum Line {
 
 /// A parsed history and its non-fatal problems.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Read {
+pub struct ParsedHistory {
     /// The history.
     pub history: History,
     /// The position of each event. An event that spans lines is located at its first line.
-    pub lines: Lines,
+    pub lines: SourceMap,
     /// Problems such as a truncated last line (E09) or a contradiction in the file (E06).
     pub problems: Vec<Problem>,
     /// Number of lines without an event, in formats that allow them.
@@ -50,14 +52,14 @@ pub struct Read {
 /// Returns whether the first line of `text` is a JSON object, possibly truncated. An object without
 /// a `type` also matches, so that the parser can report the missing field.
 #[must_use]
-pub fn looks_like(text: &[u8]) -> bool {
-    let text = behind_comments(text);
+pub fn matches_format(text: &[u8]) -> bool {
+    let text = skip_comments(text);
     let line = text.split(|&b| b == b'\n').next().unwrap_or_default();
     let has_type = || line.windows(6).any(|word| word == b"\"type\"");
     // These wrong quotes can only be an attempt at JSON.
     let has_odd_quote =
         ["{'", "{\u{201c}", "{\u{2018}"].iter().any(|it| line.starts_with(it.as_bytes()));
-    let is_object = || has_odd_quote || (is_object(line) && !dbcop::looks_like(text));
+    let is_object = || has_odd_quote || (is_object(line) && !dbcop::matches_format(text));
     line.starts_with(b"{") && (has_type() || is_object()) && !is_multiline(line, text)
 }
 
@@ -84,7 +86,7 @@ pub(crate) fn is_object(line: &[u8]) -> bool {
 ///
 /// # Errors
 /// Fails on the first line that is not valid JSON (E01) or not an event (E02).
-pub fn read(text: &[u8]) -> Result<Read, Problem> {
+pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
     read_from(text).expect("reading from memory cannot fail")
 }
 
@@ -93,18 +95,19 @@ pub fn read(text: &[u8]) -> Result<Read, Problem> {
 ///
 /// # Errors
 /// The outer error is an I/O error, and the inner one is a parse error.
-pub fn read_from(mut text: impl BufRead) -> io::Result<Result<Read, Problem>> {
-    let mut whole = Whole::default();
-    let mut memories = vec![Memory::default()];
-    let (mut parsed, mut next) = (Vec::new(), vec![Part::default()]);
+pub fn read_from(mut text: impl BufRead) -> io::Result<Result<ParsedHistory, Problem>> {
+    let mut whole = HistoryBuilder::default();
+    let mut memories = vec![ParserState::default()];
+    let (mut parsed, mut next) = (Vec::new(), vec![Chunk::default()]);
     loop {
         for part in &mut next {
-            part.fill(&mut text)?;
+            part.read_lines(&mut text)?;
         }
         let is_end = next.iter().any(|part| part.raw.len() < PART_BYTES);
-        let added = parse_all(&mut next, &mut memories, || whole.add_all(&mut parsed));
+        let added = parse_chunks(&mut next, &mut memories, || whole.add_chunks(&mut parsed));
         std::mem::swap(&mut parsed, &mut next);
-        let added = added.and_then(|()| if is_end { whole.add_all(&mut parsed) } else { Ok(()) });
+        let added =
+            added.and_then(|()| if is_end { whole.add_chunks(&mut parsed) } else { Ok(()) });
         if let Err(problem) = added {
             return Ok(Err(problem));
         }
@@ -112,21 +115,25 @@ pub fn read_from(mut text: impl BufRead) -> io::Result<Result<Read, Problem>> {
             return Ok(whole.finish());
         }
         let threads = thread::available_parallelism().map_or(1, usize::from);
-        memories.resize_with(threads, Memory::default);
-        next.resize_with(threads * PARTS_PER_THREAD, Part::default);
+        memories.resize_with(threads, ParserState::default);
+        next.resize_with(threads * PARTS_PER_THREAD, Chunk::default);
     }
 }
 
 /// Parses `parts` with one thread per memory. The calling thread runs `first` before it joins in,
 /// and returns its result.
-fn parse_all<T>(parts: &mut [Part], memories: &mut [Memory], first: impl FnOnce() -> T) -> T {
+fn parse_chunks<T>(
+    parts: &mut [Chunk],
+    memories: &mut [ParserState],
+    first: impl FnOnce() -> T,
+) -> T {
     let left = Mutex::new(parts.iter_mut().filter(|part| !part.raw.is_empty()));
     let next = || left.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let work = |memory: &mut Memory| {
+    let work = |memory: &mut ParserState| {
         while let Some(part) = next() {
-            std::mem::swap(&mut part.objects.memory, memory);
+            std::mem::swap(&mut part.objects.parser, memory);
             part.parse();
-            std::mem::swap(&mut part.objects.memory, memory);
+            std::mem::swap(&mut part.objects.parser, memory);
         }
     };
     thread::scope(|scope| {
@@ -143,24 +150,24 @@ fn parse_all<T>(parts: &mut [Part], memories: &mut [Memory], first: impl FnOnce(
 
 /// The accumulated result of the parts parsed so far.
 #[derive(Default)]
-struct Whole {
-    read: Read,
+struct HistoryBuilder {
+    read: ParsedHistory,
     lines_count: usize,
-    seen: Seen,
+    summary: EventSummary,
 }
 
-impl Whole {
-    fn add_all(&mut self, parts: &mut [Part]) -> Result<(), Problem> {
+impl HistoryBuilder {
+    fn add_chunks(&mut self, parts: &mut [Chunk]) -> Result<(), Problem> {
         parts.iter_mut().try_for_each(|part| {
-            part.objects.events.iter().for_each(|event| self.seen.add(event));
-            part.move_into(&mut self.read, &mut self.lines_count)
+            part.objects.events.iter().for_each(|event| self.summary.observe(event));
+            part.drain_into(&mut self.read, &mut self.lines_count)
         })
     }
 
-    fn finish(self) -> Result<Read, Problem> {
-        let Self { read, seen, .. } = self;
-        let read = if seen.has_fields { read.take_fields()? } else { read };
-        Ok(if seen.goes_back { read.compare_times() } else { read })
+    fn finish(self) -> Result<ParsedHistory, Problem> {
+        let Self { read, summary, .. } = self;
+        let read = if summary.needs_normalization { read.normalize_fields()? } else { read };
+        Ok(if summary.has_time_regression { read.check_timestamps() } else { read })
     }
 }
 
@@ -174,20 +181,20 @@ const LINE_BYTES_USUAL: usize = 1 << 12;
 
 /// A chunk of input lines and its parsed events.
 #[derive(Default)]
-struct Part {
+struct Chunk {
     raw: Vec<u8>,
     lines_count: usize,
     comments_count: usize,
-    objects: Objects,
+    objects: ParsedObjects,
     /// The parse error, with a line number relative to this part.
     problem: Option<Problem>,
     /// Whether the invalid line is truncated, which only the last line can be.
-    is_cut: bool,
+    is_truncated: bool,
 }
 
-impl Part {
+impl Chunk {
     /// Reads the next lines. Reading fewer than [`PART_BYTES`] means that the input has ended.
-    fn fill(&mut self, text: &mut impl BufRead) -> io::Result<()> {
+    fn read_lines(&mut self, text: &mut impl BufRead) -> io::Result<()> {
         self.raw.clear();
         self.raw.reserve(PART_BYTES + LINE_BYTES_USUAL);
         text.by_ref().take(PART_BYTES as u64).read_to_end(&mut self.raw)?;
@@ -201,7 +208,7 @@ impl Part {
         self.lines_count = 0;
         for raw in self.raw.split_inclusive(|&b| b == b'\n') {
             self.lines_count += 1;
-            let (column, line) = trimmed(without_mark(raw));
+            let (column, line) = trim_with_column(strip_bom(raw));
             if line.is_empty() {
                 continue;
             }
@@ -210,9 +217,9 @@ impl Part {
                 continue;
             }
             let object = line.strip_suffix(b",").unwrap_or(line);
-            if let Err(problem) = self.objects.add(object, (self.lines_count, column)) {
+            if let Err(problem) = self.objects.parse_object(object, (self.lines_count, column)) {
                 let is_closed = line.ends_with(b"}") && problem.column < column + line.len();
-                self.is_cut =
+                self.is_truncated =
                     !raw.ends_with(b"\n") && !is_closed && problem.code == ProblemCode::E01;
                 self.problem = Some(problem);
                 break;
@@ -221,15 +228,19 @@ impl Part {
     }
 
     /// Appends this part's events and problems to `read`.
-    fn move_into(&mut self, read: &mut Read, lines_before: &mut usize) -> Result<(), Problem> {
-        self.objects.move_into(read, *lines_before);
+    fn drain_into(
+        &mut self,
+        read: &mut ParsedHistory,
+        lines_before: &mut usize,
+    ) -> Result<(), Problem> {
+        self.objects.drain_into(read, *lines_before);
         read.lines_skipped += std::mem::take(&mut self.comments_count);
         if let Some(mut problem) = self.problem.take() {
             problem.line += *lines_before;
-            if !self.is_cut || problem.line == 1 {
+            if !self.is_truncated || problem.line == 1 {
                 return Err(problem);
             }
-            read.problems.push(Problem::cut_off((problem.line, 1), problem.raw.as_bytes()));
+            read.problems.push(Problem::truncated_line((problem.line, 1), problem.raw.as_bytes()));
         }
         *lines_before += self.lines_count;
         Ok(())
@@ -238,57 +249,63 @@ impl Part {
 
 /// Facts collected during parsing, to avoid extra passes over millions of events.
 #[derive(Default)]
-struct Seen {
+struct EventSummary {
     /// Whether any event needs normalization by the `fields` module.
-    has_fields: bool,
+    needs_normalization: bool,
     /// Whether any event has an earlier time than its predecessor.
-    goes_back: bool,
-    time_last: u64,
+    has_time_regression: bool,
+    last_time: u64,
 }
 
-impl Seen {
-    fn add(&mut self, event: &Event) {
+impl EventSummary {
+    fn observe(&mut self, event: &Event) {
         let has_object = match &event.value {
             Value::Map(_) => true,
             value => matches!(value.as_list(), Some([Value::Map(_), ..])),
         };
         // A transaction whose response omits all of its steps.
         let is_short = event.f == "txn" && event.value.as_list().is_some_and(<[Value]>::is_empty);
-        self.has_fields |= event.f.is_empty() || !event.other.is_empty() || has_object || is_short;
-        self.goes_back |= event.time < self.time_last;
-        self.time_last = event.time;
+        self.needs_normalization |=
+            event.f.is_empty() || !event.other.is_empty() || has_object || is_short;
+        self.has_time_regression |= event.time < self.last_time;
+        self.last_time = event.time;
     }
 }
 
 /// The header and events parsed from a sequence of objects.
 #[derive(Default)]
-pub(crate) struct Objects {
+pub(crate) struct ParsedObjects {
     header: Option<Header>,
     /// An event's index is `u64::MAX` if the source does not specify one.
     events: Vec<Event>,
     /// Positions relative to this part's first event and first line.
-    lines: Lines,
-    /// Contradictions; see [`note`].
-    notes: Vec<Problem>,
-    memory: Memory,
+    lines: SourceMap,
+    /// Contradictions; see [`add_warning`].
+    warnings: Vec<Problem>,
+    parser: ParserState,
 }
 
-impl Objects {
+impl ParsedObjects {
     /// Parses the next object, which starts at `position`.
-    pub(crate) fn add(&mut self, object: &[u8], position: Position) -> Result<(), Problem> {
-        self.memory.widen();
-        let fields = parse_fields(object, position, &mut self.memory)?;
-        if fields.has_name_twice || self.memory.has_name_twice {
-            let name = name_twice(object).unwrap_or_default();
-            note(&mut self.notes, Problem::name_twice(position, object, &name));
+    pub(crate) fn parse_object(
+        &mut self,
+        object: &[u8],
+        position: Position,
+    ) -> Result<(), Problem> {
+        self.parser.grow_tables();
+        let fields = parse_fields(object, position, &mut self.parser)?;
+        if fields.has_name_twice || self.parser.has_name_twice {
+            let name = find_duplicate_key(object).unwrap_or_default();
+            add_warning(&mut self.warnings, Problem::duplicate_key(position, object, &name));
         }
         if fields.is_header() {
             self.header = Some(fields.into_header());
             return Ok(());
         }
-        let event = fields.into_event().map_err(|hint| no_event(object, position, &hint))?;
+        let event =
+            fields.into_event().map_err(|hint| invalid_event_problem(object, position, &hint))?;
         if spans::is_untyped(&event) {
-            note(&mut self.notes, spans::untyped(position, object));
+            add_warning(&mut self.warnings, spans::missing_type_problem(position, object));
         }
         self.lines.add(self.events.len(), position);
         self.events.push(event);
@@ -296,32 +313,35 @@ impl Objects {
     }
 
     /// Appends the parsed events and problems to `read`.
-    pub(crate) fn move_into(&mut self, read: &mut Read, lines_before: usize) {
+    pub(crate) fn drain_into(&mut self, read: &mut ParsedHistory, lines_before: usize) {
         if let Some(header) = self.header.take() {
             read.history.header = header;
         }
         read.lines.append(&mut self.lines, read.history.events.len(), lines_before);
         for event in self.events.drain(..) {
-            push(&mut read.history, event);
+            push_event(&mut read.history, event);
         }
-        for problem in self.notes.drain(..) {
-            note(&mut read.problems, Problem { line: problem.line + lines_before, ..problem });
+        for problem in self.warnings.drain(..) {
+            add_warning(
+                &mut read.problems,
+                Problem { line: problem.line + lines_before, ..problem },
+            );
         }
     }
 }
 
 /// Adds a problem that does not affect the verdict, unless the same hint was already reported.
-pub(crate) fn note(problems: &mut Vec<Problem>, problem: Problem) {
+pub(crate) fn add_warning(problems: &mut Vec<Problem>, problem: Problem) {
     if problems.iter().all(|known| known.hint != problem.hint) && problems.len() < PROBLEMS_MAX {
         problems.push(problem);
     }
 }
 
 /// Returns the first duplicate key in an object, including nested objects.
-fn name_twice(object: &[u8]) -> Option<String> {
-    fn find(part: &Exact<'_>) -> Option<String> {
+fn find_duplicate_key(object: &[u8]) -> Option<String> {
+    fn find_in_fragment(part: &JsonFragment<'_>) -> Option<String> {
         let mut parts = Vec::new();
-        if part.text().starts_with('{') {
+        if part.source_text().starts_with('{') {
             let mut names = BTreeSet::new();
             for (name, part) in part.members().ok()? {
                 if !names.insert(name.clone()) {
@@ -329,21 +349,22 @@ fn name_twice(object: &[u8]) -> Option<String> {
                 }
                 parts.push(part);
             }
-        } else if part.text().starts_with('[') {
+        } else if part.source_text().starts_with('[') {
             parts = part.items().ok()?;
         }
-        parts.iter().find_map(find)
+        parts.iter().find_map(find_in_fragment)
     }
-    find(&Exact::whole(object).ok()?)
+    find_in_fragment(&JsonFragment::from_input(object).ok()?)
 }
 
 /// Appends an event, using its position as its index if it has none. If the event has a separate
 /// key field, the header is marked as keyed.
-pub(crate) fn push(history: &mut History, mut event: Event) {
+pub(crate) fn push_event(history: &mut History, mut event: Event) {
     if event.index == u64::MAX {
         event.index = history.events.len() as u64;
     }
-    if pair_with_key(&mut event) && history.header.check.is_nil() && event.process.is_client() {
+    if pair_with_key_field(&mut event) && history.header.check.is_nil() && event.process.is_client()
+    {
         history.header.check = Value::map([("independent".into(), true.into())]);
     }
     history.events.push(event);
@@ -351,22 +372,22 @@ pub(crate) fn push(history: &mut History, mut event: Event) {
 
 /// Pairs the value with a separate key field, so that `"key":1,"value":2` becomes `[1,2]`.
 /// Transactions and null keys are not paired. Returns whether the value was paired.
-fn pair_with_key(event: &mut Event) -> bool {
+fn pair_with_key_field(event: &mut Event) -> bool {
     let is_key = |(field, _): &(Name, Value)| *field == "key";
     let Some(at) = event.other.iter().rposition(is_key) else { return false };
     let mut steps = event.value.as_list().unwrap_or_default().iter();
-    let has_steps = event.f != "cas" && steps.len() > 0 && steps.all(is_step);
+    let has_steps = event.f != "cas" && steps.len() > 0 && steps.all(is_transaction_step);
     if has_steps || event.f == "txn" {
         return false;
     }
     // If the field is repeated, the last one wins.
     let (_, key) = event.other.remove(at);
     event.other.retain(|field| !is_key(field));
-    pair_with(event, key)
+    pair_value_with(event, key)
 }
 
 /// Pairs an event's value with `key` unless the key is nil. Returns whether it did.
-pub(crate) fn pair_with(event: &mut Event, key: Value) -> bool {
+pub(crate) fn pair_value_with(event: &mut Event, key: Value) -> bool {
     let has_key = !key.is_nil();
     if has_key {
         event.value = Value::list([key, std::mem::take(&mut event.value)]);
@@ -381,22 +402,27 @@ pub(crate) fn pair_with(event: &mut Event, key: Value) -> bool {
 /// Fails with E01 if the line is not a JSON object, or E02 if it is neither a header nor an event.
 pub fn parse_line(line: &[u8], number: usize) -> Result<Line, Problem> {
     let position = (number, 1);
-    let fields = parse_fields(line, position, &mut Memory::default())?;
+    let fields = parse_fields(line, position, &mut ParserState::default())?;
     if fields.is_header() {
         return Ok(Line::Header(fields.into_header()));
     }
-    let mut event = fields.into_event().map_err(|hint| no_event(line, position, &hint))?;
+    let mut event =
+        fields.into_event().map_err(|hint| invalid_event_problem(line, position, &hint))?;
     if spans::is_untyped(&event) {
-        return Err(no_event(line, position, "`type` is missing"));
+        return Err(invalid_event_problem(line, position, "`type` is missing"));
     }
-    pair_with_key(&mut event);
+    pair_with_key_field(&mut event);
     Ok(Line::Event(Box::new(event)))
 }
 
 /// Parses the fields of a line that starts at `position`.
-fn parse_fields(line: &[u8], position: Position, memory: &mut Memory) -> Result<Fields, Problem> {
+fn parse_fields(
+    line: &[u8],
+    position: Position,
+    memory: &mut ParserState,
+) -> Result<EventFields, Problem> {
     let (number, start) = position;
-    utf8(line).and_then(|text| Fields::parse(text, memory)).map_err(|error| {
+    decode_utf8(line).and_then(|text| EventFields::parse(text, memory)).map_err(|error| {
         let column = if error.line == 1 { start + error.column - 1 } else { error.column };
         let position = (number + error.line - 1, column);
         Problem::new(ProblemCode::E01, position, line, &error.message)
@@ -406,7 +432,7 @@ fn parse_fields(line: &[u8], position: Position, memory: &mut Memory) -> Result<
 /// A sample event for error messages.
 const EXAMPLE: &str = r#"{"type":"invoke","process":0,"f":"write","value":3}"#;
 
-fn no_event(line: &[u8], position: Position, hint: &str) -> Problem {
+fn invalid_event_problem(line: &[u8], position: Position, hint: &str) -> Problem {
     let hint = format!("{hint}; an event looks like {EXAMPLE}");
     Problem::new(ProblemCode::E02, position, line, &hint)
 }
@@ -482,3 +508,8 @@ pub fn write_event(event: &Event, out: &mut String) {
     }
     out.push_str("}\n");
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{ParsedHistory as Read, matches_format as looks_like};

@@ -11,8 +11,8 @@
 //! - the formats: [`jsonl`] (squall's own), [`formats`] (Jepsen and related tools) and [`text`]
 //!   (human-readable).
 //!
-//! The parsers take UTF-8, and [`decoded`] converts other encodings. No parser panics: any input
-//! yields a history, or a [`Problem`] with a position and a hint.
+//! The parsers take UTF-8, and [`decoding_reader`] converts other encodings. No parser panics: any
+//! input yields a history, or a [`Problem`] with a position and a hint.
 //!
 //! ```
 //! use squall_history::{jsonl, Kind};
@@ -24,6 +24,7 @@
 //! assert_eq!(operations.list[0].outcome(), Kind::Ok);
 //! ```
 
+mod deprecated;
 mod value;
 
 mod number;
@@ -32,15 +33,15 @@ mod event;
 
 mod operation;
 
-mod called;
+mod timed_call;
 
-mod clocks;
+mod time_order;
 
 mod fields;
 
 mod lookalikes;
 
-mod printed;
+mod event_text;
 
 mod encoding;
 
@@ -52,7 +53,7 @@ mod json;
 
 mod edn;
 
-mod record;
+mod event_fields;
 
 pub mod jsonl;
 
@@ -64,22 +65,37 @@ pub mod trace;
 
 mod merge;
 
-mod shown;
+mod display;
 
-pub use called::Called;
-pub use clocks::{in_order_of_time, overlapping, released_early};
+pub use display::{escape_for_display, format_thousands, wrap_text};
 pub use edn::{EDN_DEPTH_MAX, EdnReader};
-pub use encoding::decoded;
-pub use event::{Event, Header, History, Kind, Name, Process, name, named_error, shorten};
+pub use encoding::decoding_reader;
+pub use event::{Event, Header, History, Kind, Name, Process, keywordize_error, shorten, to_name};
 pub use fields::{
-    Ending, Objection, by_other_field, by_usual_field, doubt_success, is_known_field, letters,
-    returns_beside_argument, says_error, unread_answer,
+    FailureField, LoggedOutcome, downgrade_ok_on_error, indicates_error, is_known_field,
+    keyed_by_any_field, keyed_by_common_field, normalize_name, returns_argument_and_result,
+    unused_result,
 };
 pub use json::{JSON_DEPTH_MAX, JsonReader};
-pub use lines::Lines;
+pub use lines::SourceMap;
 pub use merge::merge;
-pub use number::{Number, Parsed};
+pub use number::{Number, ParsedNumber};
 pub use operation::{Operation, Operations, PROBLEMS_MAX, PackedOperations};
 pub use problem::{ParseError, Problem, ProblemCode};
-pub use shown::{grouped, plain, wrapped};
+pub use time_order::{sorted_by_time, with_concurrent_ties, with_early_releases};
+pub use timed_call::TimedCall;
 pub use value::Value;
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    FailureField as Objection, LoggedOutcome as Ending, ParsedNumber as Parsed, SourceMap as Lines,
+    TimedCall as Called, decoding_reader as decoded, downgrade_ok_on_error as doubt_success,
+    escape_for_display as plain, format_thousands as grouped, indicates_error as says_error,
+    keyed_by_any_field as by_other_field, keyed_by_common_field as by_usual_field,
+    keywordize_error as named_error, normalize_name as letters,
+    returns_argument_and_result as returns_beside_argument, sorted_by_time as in_order_of_time,
+    to_name as name, unused_result as unread_answer, with_concurrent_ties as overlapping,
+    with_early_releases as released_early, wrap_text as wrapped,
+};

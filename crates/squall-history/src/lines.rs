@@ -10,7 +10,7 @@ use crate::problem::Problem;
 /// An event almost always starts on the line after the previous one, in the same column. Only the
 /// exceptions are stored, so memory is needed just for headers, blank lines and comments.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Lines {
+pub struct SourceMap {
     /// The index and position of each event that does not directly follow its predecessor.
     jumps: Vec<(usize, Position)>,
 }
@@ -18,10 +18,10 @@ pub struct Lines {
 /// A 1-based line and byte column.
 pub(crate) type Position = (usize, usize);
 
-impl Lines {
+impl SourceMap {
     /// Records the position of an event. Events must be added in order.
     pub(crate) fn add(&mut self, place: usize, position: Position) {
-        if self.of(place) != Some(position) {
+        if self.position(place) != Some(position) {
             self.jumps.push((place, position));
         }
     }
@@ -37,7 +37,7 @@ impl Lines {
     /// Returns the line and column of the event at `place`, or `None` if the history has no source
     /// text.
     #[must_use]
-    pub fn of(&self, place: usize) -> Option<(usize, usize)> {
+    pub fn position(&self, place: usize) -> Option<(usize, usize)> {
         let later = match self.jumps.last() {
             // Fast path for `add`, which always looks up the last event.
             Some((last, _)) if *last <= place => self.jumps.len(),
@@ -66,38 +66,38 @@ impl Lines {
             let found = problem.event.and_then(|index| places.get(&index));
             let place = match found.map(Vec::as_slice) {
                 Some([place]) => Some(*place),
-                Some(several) => problem.place.filter(|place| several.contains(place)),
+                Some(several) => problem.event_position.filter(|place| several.contains(place)),
                 None => None,
             };
-            let position = place.and_then(|place| self.of(place));
+            let position = place.and_then(|place| self.position(place));
             (problem.line, problem.column) = position.unwrap_or((0, 0));
         }
     }
 }
 
 /// Converts increasing byte offsets to lines and columns.
-pub(crate) struct LineCount<'t> {
+pub(crate) struct LineCounter<'t> {
     text: &'t [u8],
     offset: usize,
     line: usize,
     /// The offset at which the current line starts.
-    start: usize,
+    line_start: usize,
 }
 
-impl<'t> LineCount<'t> {
-    pub(crate) fn of(text: &'t [u8]) -> Self {
-        Self { text, offset: 0, line: 1, start: text.len() - without_mark(text).len() }
+impl<'t> LineCounter<'t> {
+    pub(crate) fn new(text: &'t [u8]) -> Self {
+        Self { text, offset: 0, line: 1, line_start: text.len() - strip_bom(text).len() }
     }
 
     /// Returns the line and column of `offset`, which must not precede the previous offset.
-    pub(crate) fn at(&mut self, offset: usize) -> Position {
+    pub(crate) fn position_at(&mut self, offset: usize) -> Position {
         let passed = &self.text[self.offset..offset];
         if let Some(last) = passed.iter().rposition(|&b| b == b'\n') {
             self.line += passed[..=last].iter().filter(|&&b| b == b'\n').count();
-            self.start = self.offset + last + 1;
+            self.line_start = self.offset + last + 1;
         }
         self.offset = offset;
-        (self.line, offset - self.start + 1)
+        (self.line, offset - self.line_start + 1)
     }
 }
 
@@ -105,7 +105,7 @@ impl<'t> LineCount<'t> {
 pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Strips a leading byte-order mark.
-pub(crate) fn without_mark(text: &[u8]) -> &[u8] {
+pub(crate) fn strip_bom(text: &[u8]) -> &[u8] {
     text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text)
 }
 
@@ -128,9 +128,9 @@ pub(crate) fn is_comment(line: &[u8]) -> bool {
 
 /// Skips leading blank lines and comments. A `#` that may start an EDN form is not treated as a
 /// comment.
-pub(crate) fn behind_comments(text: &[u8]) -> &[u8] {
-    let mut rest = without_mark(text).trim_ascii_start();
-    while is_comment(rest) && !is_edn(rest) {
+pub(crate) fn skip_comments(text: &[u8]) -> &[u8] {
+    let mut rest = strip_bom(text).trim_ascii_start();
+    while is_comment(rest) && !may_be_edn(rest) {
         let end = rest.iter().position(|&b| b == b'\n').unwrap_or(rest.len());
         rest = rest[end..].trim_ascii_start();
     }
@@ -138,12 +138,12 @@ pub(crate) fn behind_comments(text: &[u8]) -> &[u8] {
 }
 
 /// Returns whether text that starts with `#` may be EDN, such as a tag, a set or a discard.
-pub(crate) fn is_edn(text: &[u8]) -> bool {
+pub(crate) fn may_be_edn(text: &[u8]) -> bool {
     text.get(1).is_some_and(|b| b.is_ascii_alphabetic() || b"{_:^".contains(b))
 }
 
 /// Trims a line, and returns its starting column with the trimmed text.
-pub(crate) fn trimmed(line: &[u8]) -> (usize, &[u8]) {
+pub(crate) fn trim_with_column(line: &[u8]) -> (usize, &[u8]) {
     let rest = line.trim_ascii_start();
     (line.len() - rest.len() + 1, rest.trim_ascii_end())
 }
@@ -153,15 +153,15 @@ pub(crate) fn raw_lines(text: &[u8]) -> impl Iterator<Item = RawLine<'_>> {
     let lines = text.split_inclusive(|&b| b == b'\n').zip(1..);
     let lines = lines.map(|(line, number)| match line.strip_suffix(b"\n") {
         // Concatenated files may have byte-order marks on later lines too.
-        Some(text) => RawLine { number, text: without_mark(text), may_be_cut: false },
-        None => RawLine { number, text: without_mark(line), may_be_cut: number > 1 },
+        Some(text) => RawLine { number, text: strip_bom(text), may_be_cut: false },
+        None => RawLine { number, text: strip_bom(line), may_be_cut: number > 1 },
     });
     lines.filter(|line| !line.text.trim_ascii().is_empty())
 }
 
 /// Returns whether the last token of a line may be truncated. It is complete if it ends in a
 /// bracket or quote, or is `0` or `nil`.
-pub(crate) fn has_open_end(line: &[u8]) -> bool {
+pub(crate) fn may_be_truncated(line: &[u8]) -> bool {
     let is_end = |b: &u8| b.is_ascii_whitespace() || b"()[]{}\",".contains(b);
     let word = line.rsplit(is_end).next().unwrap_or_default();
     !matches!(word, b"" | b"0" | b"nil" | b"null")

@@ -2,7 +2,7 @@
 
 /// Returns the byte length of a leading non-ASCII space, such as a no-break space, a zero-width
 /// space or a byte-order mark.
-pub(crate) fn non_ascii_space(text: &[u8]) -> Option<usize> {
+pub(crate) fn non_ascii_space_len(text: &[u8]) -> Option<usize> {
     match text {
         [0xc2, 0x85 | 0xa0, ..] => Some(2),
         [0xe1, 0x9a, 0x80, ..]
@@ -15,7 +15,7 @@ pub(crate) fn non_ascii_space(text: &[u8]) -> Option<usize> {
 }
 
 /// Returns the offset of a typographic quotation mark in `word`, with an error message.
-pub(crate) fn typographic_quote(word: &str) -> Option<(usize, &'static str)> {
+pub(crate) fn find_typographic_quote(word: &str) -> Option<(usize, &'static str)> {
     const MESSAGE: &str =
         "unexpected typographic quotation mark; replace it with a straight one (\")";
     if word.is_ascii() {
@@ -29,7 +29,7 @@ pub(crate) fn typographic_quote(word: &str) -> Option<(usize, &'static str)> {
 }
 
 /// Returns a specific error message if `text` starts with a common JSON mistake.
-pub(crate) fn common_json_mistake(text: &str) -> Option<&'static str> {
+pub(crate) fn diagnose_json_mistake(text: &str) -> Option<&'static str> {
     const SPELLINGS: [(&str, &str); 9] = [
         ("'", "JSON needs double quotes, not single quotes; in Python, use json.dumps()"),
         ("None", "JSON needs null instead of Python's None; use json.dumps()"),
@@ -41,10 +41,10 @@ pub(crate) fn common_json_mistake(text: &str) -> Option<&'static str> {
         ("//", "JSON does not allow comments"),
         ("#", "JSON does not allow comments"),
     ];
-    if non_ascii_space(text.as_bytes()).is_some() {
+    if non_ascii_space_len(text.as_bytes()).is_some() {
         return Some("JSON does not allow non-ASCII whitespace, such as a no-break space");
     }
-    if let Some((0, message)) = typographic_quote(text.split_ascii_whitespace().next()?) {
+    if let Some((0, message)) = find_typographic_quote(text.split_ascii_whitespace().next()?) {
         return Some(message);
     }
     SPELLINGS.iter().find(|(word, _)| text.starts_with(word)).map(|(_, message)| *message)

@@ -17,10 +17,10 @@ use crate::trace::{Header, Kind, Line, Role, Stamp};
 /// # Errors
 /// Fails on an I/O error or an invalid trace. A parse error names the part and the line.
 pub fn merge(parts: Vec<Box<dyn BufRead>>, out: &mut dyn Write) -> io::Result<u64> {
-    let mut parts: Vec<Part> = parts.into_iter().map(Part::new).collect();
+    let mut parts: Vec<MemberTrace> = parts.into_iter().map(MemberTrace::new).collect();
     let mut header: Option<Header> = None;
     for (at, part) in parts.iter_mut().enumerate() {
-        let found = part.header().map_err(|error| in_part(at, 0, &error))?;
+        let found = part.read_header().map_err(|error| trace_error(at, 0, &error))?;
         match &mut header {
             None => header = Some(found),
             Some(all) => {
@@ -37,16 +37,18 @@ pub fn merge(parts: Vec<Box<dyn BufRead>>, out: &mut dyn Write) -> io::Result<u6
     let (mut written, mut begin) = (0, None);
     // Messages in flight, by sender and timestamp.
     let mut in_flight: BTreeMap<(String, Stamp), u64> = BTreeMap::new();
-    while let Some(at) = earliest(&parts) {
+    while let Some(at) = earliest_trace(&parts) {
         let part = &mut parts[at];
-        let wrong = |error: &dyn ToString| in_part(at, part.numbers.len() + 1, error);
-        let mut line: Line<'_> = serde_json::from_str(&part.text).map_err(|error| wrong(&error))?;
+        let wrong = |error: &dyn ToString| trace_error(at, part.merged_numbers.len() + 1, error);
+        let mut line: Line<'_> =
+            serde_json::from_str(&part.next_line).map_err(|error| wrong(&error))?;
         let stamp = line.hlc.unwrap_or_default();
-        line.t = stamp.since(*begin.get_or_insert(stamp));
+        line.t = stamp.nanos_since(*begin.get_or_insert(stamp));
         line.e = written;
-        part.numbers.push(written);
+        part.merged_numbers.push(written);
         for number in [&mut line.c, &mut line.armed, &mut line.of] {
-            *number = number.and_then(|it| part.numbers.get(usize::try_from(it).ok()?).copied());
+            *number =
+                number.and_then(|it| part.merged_numbers.get(usize::try_from(it).ok()?).copied());
         }
         if let (Some(from), Some(sent)) = (line.from.take(), line.sent.take()) {
             line.of = in_flight.remove(&(from.into_owned(), sent));
@@ -56,14 +58,14 @@ pub fn merge(parts: Vec<Box<dyn BufRead>>, out: &mut dyn Write) -> io::Result<u6
         }
         write_line(out, &line)?;
         written += 1;
-        part.advance().map_err(|error| in_part(at, part.numbers.len() + 1, &error))?;
+        part.advance().map_err(|error| trace_error(at, part.merged_numbers.len() + 1, &error))?;
     }
     Ok(written)
 }
 
 /// Returns the index of the part whose next line is earliest.
-fn earliest(parts: &[Part]) -> Option<usize> {
-    let next = parts.iter().enumerate().filter_map(|(at, part)| Some((part.next?, at)));
+fn earliest_trace(parts: &[MemberTrace]) -> Option<usize> {
+    let next = parts.iter().enumerate().filter_map(|(at, part)| Some((part.next_stamp?, at)));
     next.min().map(|(_, at)| at)
 }
 
@@ -72,53 +74,53 @@ fn write_line(out: &mut dyn Write, line: &impl serde::Serialize) -> io::Result<(
     out.write_all(b"\n")
 }
 
-fn in_part(at: usize, line: usize, error: &dyn ToString) -> io::Error {
+fn trace_error(at: usize, line: usize, error: &dyn ToString) -> io::Error {
     let text = format!("part {}, line {}: {}", at + 1, line + 1, error.to_string());
     io::Error::new(ErrorKind::InvalidData, text)
 }
 
 impl Stamp {
     /// Returns the nanoseconds elapsed since `earlier`.
-    fn since(self, earlier: Self) -> u64 {
+    fn nanos_since(self, earlier: Self) -> u64 {
         let ns = |it: Self| u128::from(it.0) * 1_000_000_000 + u128::from(it.1);
         u64::try_from(ns(self).saturating_sub(ns(earlier))).unwrap_or(u64::MAX)
     }
 }
 
 /// The trace of one incarnation of one member.
-struct Part {
+struct MemberTrace {
     lines: Box<dyn BufRead>,
     /// The next line.
-    text: String,
+    next_line: String,
     /// The timestamp of the next line, or `None` at the end.
-    next: Option<Stamp>,
+    next_stamp: Option<Stamp>,
     /// The number of each line so far in the merged trace.
-    numbers: Vec<u64>,
+    merged_numbers: Vec<u64>,
 }
 
 #[derive(Deserialize)]
-struct Stamped {
+struct StampedLine {
     hlc: Stamp,
 }
 
-impl Part {
+impl MemberTrace {
     fn new(lines: Box<dyn BufRead>) -> Self {
-        Self { lines, text: String::new(), next: None, numbers: Vec::new() }
+        Self { lines, next_line: String::new(), next_stamp: None, merged_numbers: Vec::new() }
     }
 
-    fn header(&mut self) -> io::Result<Header> {
-        self.lines.read_line(&mut self.text)?;
-        let header = serde_json::from_str(&self.text)?;
+    fn read_header(&mut self) -> io::Result<Header> {
+        self.lines.read_line(&mut self.next_line)?;
+        let header = serde_json::from_str(&self.next_line)?;
         self.advance()?;
         Ok(header)
     }
 
     fn advance(&mut self) -> io::Result<()> {
-        self.text.clear();
-        self.lines.read_line(&mut self.text)?;
-        self.next = match serde_json::from_str::<Stamped>(&self.text) {
+        self.next_line.clear();
+        self.lines.read_line(&mut self.next_line)?;
+        self.next_stamp = match serde_json::from_str::<StampedLine>(&self.next_line) {
             Ok(line) => Some(line.hlc),
-            Err(_) if !self.text.ends_with('\n') => None,
+            Err(_) if !self.next_line.ends_with('\n') => None,
             Err(error) => return Err(error.into()),
         };
         Ok(())

@@ -26,7 +26,7 @@ pub struct Number {
 
 /// The result of [`Number::parse`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Parsed {
+pub enum ParsedNumber {
     /// An integer that fits in an `i64`.
     Int(i64),
     /// Any other number.
@@ -37,7 +37,7 @@ impl Number {
     /// Parses `-?digits[.digits][e[+-]digits]`, allowing leading zeros. Returns `None` for any
     /// other text.
     #[must_use]
-    pub fn parse(text: &str) -> Option<Parsed> {
+    pub fn parse(text: &str) -> Option<ParsedNumber> {
         let (negative, rest) = match text.strip_prefix('-') {
             Some(rest) => (true, rest),
             None => (false, text),
@@ -54,14 +54,14 @@ impl Number {
             return None;
         }
         if fraction.is_none() && exponent.is_none() {
-            return Some(integer(negative, whole));
+            return Some(parse_integer(negative, whole));
         }
         let exponent = match exponent {
             Some(text) => parse_exponent(text)?,
             None => 0,
         };
         let text = canonical_fraction(negative, whole, fraction.unwrap_or(""), exponent);
-        Some(Parsed::Number(Self { text: text.into() }))
+        Some(ParsedNumber::Number(Self { text: text.into() }))
     }
 
     /// Returns the canonical text. It is valid JSON, and valid EDN once `N` is appended to an
@@ -79,7 +79,7 @@ impl Number {
 
     /// Compares by numeric value with the canonical text of another number.
     pub(crate) fn cmp_text(&self, other: &str) -> Ordering {
-        Decimal::of(&self.text).cmp(&Decimal::of(other))
+        Decimal::from_canonical(&self.text).cmp(&Decimal::from_canonical(other))
     }
 }
 
@@ -93,15 +93,15 @@ fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit())
 }
 
-fn integer(negative: bool, digits: &str) -> Parsed {
+fn parse_integer(negative: bool, digits: &str) -> ParsedNumber {
     let digits = match digits.trim_start_matches('0') {
         "" => "0",
         digits => digits,
     };
     let text = if negative { format!("-{digits}") } else { digits.to_owned() };
     match text.parse() {
-        Ok(int) => Parsed::Int(int),
-        Err(_) => Parsed::Number(Number { text: text.into() }),
+        Ok(int) => ParsedNumber::Int(int),
+        Err(_) => ParsedNumber::Number(Number { text: text.into() }),
     }
 }
 
@@ -157,7 +157,7 @@ struct Decimal {
 }
 
 impl Decimal {
-    fn of(canonical: &str) -> Self {
+    fn from_canonical(canonical: &str) -> Self {
         let (negative, rest) = match canonical.strip_prefix('-') {
             Some(rest) => (true, rest),
             None => (false, canonical),
@@ -199,10 +199,10 @@ impl PartialOrd for Decimal {
 mod tests {
     use super::*;
 
-    fn canonical(text: &str) -> String {
+    fn canonicalize(text: &str) -> String {
         match Number::parse(text) {
-            Some(Parsed::Int(int)) => format!("int {int}"),
-            Some(Parsed::Number(number)) => number.as_str().to_owned(),
+            Some(ParsedNumber::Int(int)) => format!("int {int}"),
+            Some(ParsedNumber::Number(number)) => number.as_str().to_owned(),
             None => "none".to_owned(),
         }
     }
@@ -232,7 +232,7 @@ mod tests {
             ("1e", "none"),
             ("", "none"),
         ] {
-            assert_eq!(canonical(text), expected, "{text}");
+            assert_eq!(canonicalize(text), expected, "{text}");
         }
     }
 
@@ -242,7 +242,11 @@ mod tests {
             ["-1.0e30", "-10.5", "-2", "-0.1", "0.0", "0.01", "0.5", "3", "10.5", "1.0e30"];
         for (i, a) in sorted.iter().enumerate() {
             for (j, b) in sorted.iter().enumerate() {
-                assert_eq!(Decimal::of(a).cmp(&Decimal::of(b)), i.cmp(&j), "{a} {b}");
+                assert_eq!(
+                    Decimal::from_canonical(a).cmp(&Decimal::from_canonical(b)),
+                    i.cmp(&j),
+                    "{a} {b}"
+                );
             }
         }
     }

@@ -69,16 +69,16 @@ impl<'h> Operation<'h> {
 
     /// Returns a problem (E05) for a value that does not have the shape that a checker needs.
     #[must_use]
-    pub fn misfit(&self, hint: &str) -> Problem {
+    pub fn shape_problem(&self, hint: &str) -> Problem {
         let event = self.last_event();
-        Problem::of_event(ProblemCode::E05, event.index, &event.text(), hint)
+        Problem::for_event(ProblemCode::E05, event.index, &event.summary(), hint)
     }
 
-    /// Like [`Operation::misfit`], for an operation that may have affected others; see
+    /// Like [`Operation::shape_problem`], for an operation that may have affected others; see
     /// [`Problem::hides_operations`].
     #[must_use]
-    pub fn left_out(&self, hint: &str) -> Problem {
-        Problem { hides_operations: true, ..self.misfit(hint) }
+    pub fn omission_problem(&self, hint: &str) -> Problem {
+        Problem { hides_operations: true, ..self.shape_problem(hint) }
     }
 
     /// Returns the completion, or the invocation if there is none.
@@ -107,7 +107,7 @@ pub const PROBLEMS_MAX: usize = 20;
 #[derive(Clone, Debug, Default)]
 pub struct PackedOperations<'h> {
     events: &'h [Event],
-    list: Vec<Packed>,
+    list: Vec<PackedOperation>,
     /// See [`Operations::problems`].
     pub problems: Vec<Problem>,
     /// See [`Operations::problems_count`].
@@ -131,18 +131,18 @@ impl<'h> PackedOperations<'h> {
     #[inline]
     #[must_use]
     pub fn get(&self, number: usize) -> Option<Operation<'h>> {
-        self.list.get(number).map(|packed| packed.of(self.events))
+        self.list.get(number).map(|packed| packed.unpack(self.events))
     }
 
     /// Iterates over the operations in order of invocation.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = Operation<'h>> {
-        self.list.iter().map(|packed| packed.of(self.events))
+        self.list.iter().map(|packed| packed.unpack(self.events))
     }
 }
 
 /// An operation as positions in its history, with [`NONE`] for missing events.
 #[derive(Clone, Copy, Debug)]
-struct Packed {
+struct PackedOperation {
     invocation: u32,
     completion: u32,
     start: u32,
@@ -152,13 +152,13 @@ struct Packed {
 /// The sentinel for a missing position.
 const NONE: u32 = u32::MAX;
 
-fn packed(place: usize) -> u32 {
+fn pack_index(place: usize) -> u32 {
     u32::try_from(place).expect("a history has fewer than 2^32 events")
 }
 
-impl Packed {
+impl PackedOperation {
     #[inline]
-    fn of(self, events: &[Event]) -> Operation<'_> {
+    fn unpack(self, events: &[Event]) -> Operation<'_> {
         let known = |place: u32| (place != NONE).then_some(place as usize);
         Operation {
             invocation: &events[self.invocation as usize],
@@ -193,50 +193,50 @@ impl History {
     #[must_use]
     pub fn packed_operations(&self) -> PackedOperations<'_> {
         let paired = PackedOperations { events: &self.events, ..PackedOperations::default() };
-        let mut pairing = Pairing { paired, unpaired: Vec::new(), begun: None };
+        let mut pairing = PairingState { paired, unpaired: Vec::new(), invoked_functions: None };
         // Most operations have two events. Leave headroom for open ones, which have only one, since
         // growing the list would double its memory.
         pairing.paired.list.reserve(self.events.len() / 2 + self.events.len() / 16 + 1);
         let mut clients =
-            Clients { numbered: Vec::with_capacity(NUMBERED_USUAL), ..Clients::default() };
+            ClientTable { numbered: Vec::with_capacity(NUMBERED_USUAL), ..ClientTable::default() };
         let mut index_last = None;
         for (place, event) in self.events.iter().enumerate() {
             if index_last.is_some_and(|last| event.index <= last) {
                 let hint = "`index` is out of order; the order of the events was used";
-                pairing.paired.problem(ProblemCode::E06, (place, event), hint);
+                pairing.paired.add_problem(ProblemCode::E06, (place, event), hint);
             }
             index_last = Some(event.index);
             if !event.process.is_client() {
                 continue;
             }
-            let client = clients.of(&event.process);
+            let client = clients.get_or_insert(&event.process);
             if event.kind == Kind::Invoke {
-                pairing.begin(client, place, event);
+                pairing.handle_invocation(client, place, event);
             } else {
-                pairing.end(client, place, event);
+                pairing.handle_completion(client, place, event);
             }
         }
-        pairing.place_unpaired();
+        pairing.shift_for_unpaired();
         pairing.paired
     }
 }
 
 /// The state of pairing in progress.
-struct Pairing<'h> {
+struct PairingState<'h> {
     paired: PackedOperations<'h>,
     /// The list indices of operations without an invocation.
     unpaired: Vec<usize>,
     /// All invoked functions. Computed the first time that a completion's function differs from its
     /// invocation's.
-    begun: Option<BTreeSet<&'h str>>,
+    invoked_functions: Option<BTreeSet<&'h str>>,
 }
 
-impl<'h> Pairing<'h> {
-    fn begin(&mut self, client: &mut Client, place: usize, event: &Event) {
+impl<'h> PairingState<'h> {
+    fn handle_invocation(&mut self, client: &mut ClientState, place: usize, event: &Event) {
         let list = &mut self.paired.list;
         let before = std::mem::replace(&mut client.activity, Activity::Open(list.len()));
-        let invocation = packed(place);
-        list.push(Packed { invocation, completion: NONE, start: invocation, end: NONE });
+        let invocation = pack_index(place);
+        list.push(PackedOperation { invocation, completion: NONE, start: invocation, end: NONE });
         match before {
             Activity::Idle => {}
             Activity::Open(at) => {
@@ -248,27 +248,27 @@ impl<'h> Pairing<'h> {
                 } else {
                     "the process already has an open operation"
                 };
-                self.paired.problem(ProblemCode::E04, (place, event), hint);
+                self.paired.add_problem(ProblemCode::E04, (place, event), hint);
             }
             Activity::Retired => {
                 client.may_overlap = true;
                 let hint = "the process continued after `info`";
-                self.paired.problem(ProblemCode::E07, (place, event), hint);
+                self.paired.add_problem(ProblemCode::E07, (place, event), hint);
             }
         }
     }
 
-    fn end(&mut self, client: &mut Client, place: usize, event: &Event) {
+    fn handle_completion(&mut self, client: &mut ClientState, place: usize, event: &Event) {
         let is_over = event.kind != Kind::Info;
-        match self.ended(client, event) {
-            Ended::Last(at) => {
+        match self.match_completion(client, event) {
+            CompletionMatch::Last(at) => {
                 let operation = &mut self.paired.list[at];
-                operation.completion = packed(place);
+                operation.completion = pack_index(place);
                 operation.end = if is_over { operation.completion } else { NONE };
                 client.activity = if is_over { Activity::Idle } else { Activity::Retired };
             }
-            Ended::Stray => self.add_unpaired(client, place, event),
-            Ended::Unclear => {}
+            CompletionMatch::Stray => self.add_unpaired(client, place, event),
+            CompletionMatch::Unclear => {}
         }
         if is_over && client.activity == Activity::Idle {
             client.idle_since = place + 1;
@@ -276,23 +276,25 @@ impl<'h> Pairing<'h> {
     }
 
     /// Determines which of a process's operations a completion ends.
-    fn ended(&mut self, client: &mut Client, event: &Event) -> Ended {
+    fn match_completion(&mut self, client: &mut ClientState, event: &Event) -> CompletionMatch {
         let open = match client.activity {
             Activity::Open(at) => Some(at),
             Activity::Idle | Activity::Retired => None,
         };
         if client.left_open.is_empty() {
             return match open {
-                Some(at) if !self.is_of_another(at, event) => Ended::Last(at),
-                _ => Ended::Stray,
+                Some(at) if !self.belongs_to_other_operation(at, event) => {
+                    CompletionMatch::Last(at)
+                }
+                _ => CompletionMatch::Stray,
             };
         }
         let asked = |at: usize| &self.paired.events[self.paired.list[at].invocation as usize];
-        let fits = |at: &usize| may_answer(asked(*at), event);
+        let fits = |at: &usize| may_complete(asked(*at), event);
         let mut others = (0..client.left_open.len()).filter(|&at| fits(&client.left_open[at]));
         match (open.filter(fits), others.next(), others.next()) {
-            (Some(own), None, _) => return Ended::Last(own),
-            (None, None, _) => return Ended::Stray,
+            (Some(own), None, _) => return CompletionMatch::Last(own),
+            (None, None, _) => return CompletionMatch::Stray,
             (None, Some(other), None) => {
                 client.left_open.remove(other);
             }
@@ -302,35 +304,37 @@ impl<'h> Pairing<'h> {
                 client.activity = Activity::Idle;
             }
         }
-        Ended::Unclear
+        CompletionMatch::Unclear
     }
 
     /// Returns whether a completion's function belongs to a different operation. A function that is
     /// never invoked is treated as an alias, such as `write_ok` for `write`.
-    fn is_of_another(&mut self, at: usize, event: &Event) -> bool {
+    fn belongs_to_other_operation(&mut self, at: usize, event: &Event) -> bool {
         let events = self.paired.events;
         if events[self.paired.list[at].invocation as usize].f == event.f || event.f.is_empty() {
             return false;
         }
         let invoked = || events.iter().filter(|event| event.kind == Kind::Invoke);
-        let begun = self.begun.get_or_insert_with(|| invoked().map(|event| &*event.f).collect());
+        let begun = self
+            .invoked_functions
+            .get_or_insert_with(|| invoked().map(|event| &*event.f).collect());
         begun.contains(&*event.f)
     }
 
-    fn add_unpaired(&mut self, client: &mut Client, place: usize, event: &Event) {
+    fn add_unpaired(&mut self, client: &mut ClientState, place: usize, event: &Event) {
         let hint = "this completion has no invocation";
-        self.paired.problem(ProblemCode::E03, (place, event), hint);
+        self.paired.add_problem(ProblemCode::E03, (place, event), hint);
         if event.kind == Kind::Fail {
             return;
         }
         // If the process overlaps its operations, earlier completions do not bound this one's
         // start. Its operations are still ordered, so this one's result is discarded.
-        let start = if client.may_overlap { 0 } else { packed(client.idle_since) };
-        let invocation = packed(place);
+        let start = if client.may_overlap { 0 } else { pack_index(client.idle_since) };
+        let invocation = pack_index(place);
         let completion = if client.may_overlap { NONE } else { invocation };
         let end = if event.kind == Kind::Ok { completion } else { NONE };
         self.unpaired.push(self.paired.list.len());
-        self.paired.list.push(Packed { invocation, completion, start, end });
+        self.paired.list.push(PackedOperation { invocation, completion, start, end });
         if event.kind == Kind::Info && client.activity == Activity::Idle {
             client.activity = Activity::Retired;
         }
@@ -338,14 +342,15 @@ impl<'h> Pairing<'h> {
 
     /// Shifts positions to make room for the missing invocations. Each is inserted before the event
     /// at its operation's provisional start.
-    fn place_unpaired(&mut self) {
+    fn shift_for_unpaired(&mut self) {
         let list = &mut self.paired.list;
         self.unpaired.sort_by_key(|&at| list[at].start);
         let begins: Vec<u32> = self.unpaired.iter().map(|&at| list[at].start).collect();
         if begins.is_empty() {
             return;
         }
-        let moved = |place: u32| place + packed(begins.partition_point(|&begin| begin <= place));
+        let moved =
+            |place: u32| place + pack_index(begins.partition_point(|&begin| begin <= place));
         for operation in list.iter_mut() {
             operation.start = moved(operation.start);
             if operation.end != NONE {
@@ -361,18 +366,19 @@ impl<'h> Pairing<'h> {
 
 /// Returns whether a completion may belong to an invocation: the function and any echoed argument
 /// must match.
-fn may_answer(asked: &Event, answer: &Event) -> bool {
-    asked.f == answer.f && may_repeat(&asked.value, &answer.value)
+fn may_complete(asked: &Event, answer: &Event) -> bool {
+    asked.f == answer.f && is_compatible_echo(&asked.value, &answer.value)
 }
 
 /// Returns whether `answered` is compatible with `asked`. Values of different kinds always are,
 /// since one is not an echo of the other. That includes nil, which is a placeholder or a missing
 /// result.
-fn may_repeat(asked: &Value, answered: &Value) -> bool {
+fn is_compatible_echo(asked: &Value, answered: &Value) -> bool {
     match (asked, answered) {
-        (Value::List(asked), Value::List(answered)) => {
-            asked.iter().zip(answered.iter()).all(|(asked, answered)| may_repeat(asked, answered))
-        }
+        (Value::List(asked), Value::List(answered)) => asked
+            .iter()
+            .zip(answered.iter())
+            .all(|(asked, answered)| is_compatible_echo(asked, answered)),
         _ => asked == answered || discriminant(asked) != discriminant(answered),
     }
 }
@@ -381,18 +387,19 @@ impl History {
     /// Renames each process that continues after `info` or without a completion, so that `0`
     /// becomes `0/2`. Some harnesses reuse the number, although the earlier operation may still
     /// take effect.
-    pub fn renumber_reused(&mut self) {
+    pub fn rename_reused_processes(&mut self) {
         // Per process: its current suffix, and whether its last operation may still take effect.
-        let mut lives: BTreeMap<Process, (u32, bool)> = BTreeMap::new();
+        let mut incarnations: BTreeMap<Process, (u32, bool)> = BTreeMap::new();
         for event in self.events.iter_mut().filter(|event| event.process.is_client()) {
-            let (lives, is_over) = lives.entry(event.process.clone()).or_insert((1, false));
+            let (incarnations, is_over) =
+                incarnations.entry(event.process.clone()).or_insert((1, false));
             if event.kind == Kind::Invoke && std::mem::replace(is_over, true) {
-                *lives += 1;
+                *incarnations += 1;
             } else if matches!(event.kind, Kind::Ok | Kind::Fail) {
                 *is_over = false;
             }
-            if *lives > 1 {
-                event.process = event.process.life('/', *lives);
+            if *incarnations > 1 {
+                event.process = event.process.with_incarnation('/', *incarnations);
             }
         }
     }
@@ -400,7 +407,7 @@ impl History {
 
 /// The state of a process during pairing.
 #[derive(Clone, Default)]
-struct Client {
+struct ClientState {
     activity: Activity,
     /// The position just after the process's last completion.
     idle_since: usize,
@@ -411,7 +418,7 @@ struct Client {
 }
 
 /// The operation that a completion belongs to.
-enum Ended {
+enum CompletionMatch {
     /// The process's most recent operation, by list index.
     Last(usize),
     /// An operation without an invocation.
@@ -433,11 +440,11 @@ enum Activity {
 
 /// The state of all processes seen so far.
 #[derive(Default)]
-struct Clients<'h> {
+struct ClientTable<'h> {
     /// Processes with small numbers, indexed directly. Almost all are, and every event needs a
     /// lookup.
-    numbered: Vec<Client>,
-    others: BTreeMap<&'h Process, Client>,
+    numbered: Vec<ClientState>,
+    others: BTreeMap<&'h Process, ClientState>,
 }
 
 /// Process numbers below this limit are indexed directly.
@@ -445,8 +452,8 @@ const NUMBERED_MAX: usize = 1 << 16;
 /// The initial capacity, which is enough for most histories.
 const NUMBERED_USUAL: usize = 512;
 
-impl<'h> Clients<'h> {
-    fn of(&mut self, process: &'h Process) -> &mut Client {
+impl<'h> ClientTable<'h> {
+    fn get_or_insert(&mut self, process: &'h Process) -> &mut ClientState {
         let number = match process {
             Process::Client(number) => usize::try_from(*number).ok(),
             Process::Named(_) | Process::Nemesis(_) | Process::Missing => None,
@@ -455,19 +462,19 @@ impl<'h> Clients<'h> {
             return self.others.entry(process).or_default();
         };
         if self.numbered.len() <= number {
-            self.numbered.resize(number + 1, Client::default());
+            self.numbered.resize(number + 1, ClientState::default());
         }
         &mut self.numbered[number]
     }
 }
 
 impl PackedOperations<'_> {
-    fn problem(&mut self, code: ProblemCode, (place, event): (usize, &Event), hint: &str) {
+    fn add_problem(&mut self, code: ProblemCode, (place, event): (usize, &Event), hint: &str) {
         let count = self.problems_count.entry(code).or_default();
         *count += 1;
         if *count <= PROBLEMS_MAX {
-            let problem = Problem::of_event(code, event.index, &event.text(), hint);
-            self.problems.push(Problem { place: Some(place), ..problem });
+            let problem = Problem::for_event(code, event.index, &event.summary(), hint);
+            self.problems.push(Problem { event_position: Some(place), ..problem });
         }
     }
 }

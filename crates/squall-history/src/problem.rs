@@ -23,7 +23,11 @@ pub struct ParseError {
 
 impl ParseError {
     /// Creates an error at byte `offset` of `text`.
-    pub(crate) fn at(text: &[u8], offset: usize, message: impl Into<Cow<'static, str>>) -> Self {
+    pub(crate) fn at_offset(
+        text: &[u8],
+        offset: usize,
+        message: impl Into<Cow<'static, str>>,
+    ) -> Self {
         let offset = offset.min(text.len());
         let before = &text[..offset];
         let line = 1 + before.iter().filter(|&&b| b == b'\n').count();
@@ -65,7 +69,7 @@ pub enum ProblemCode {
 impl ProblemCode {
     /// Returns whether this problem downgrades a verdict of *held* to *unknown*.
     #[must_use]
-    pub fn caps_verdict(self) -> bool {
+    pub fn downgrades_verdict(self) -> bool {
         !matches!(self, Self::E06 | Self::E09)
     }
 }
@@ -76,14 +80,14 @@ pub struct Problem {
     /// The kind of problem.
     pub code: ProblemCode,
     /// The 1-based line number, or 0 if only the event is known; see
-    /// [`Lines::locate`](crate::Lines::locate).
+    /// [`SourceMap::locate`](crate::SourceMap::locate).
     pub line: usize,
     /// The 1-based column in bytes, or 0 if there is none.
     pub column: usize,
     /// The index of the affected event, if any.
     pub event: Option<u64>,
     /// The position of the affected event in the history, if known.
-    pub(crate) place: Option<usize>,
+    pub(crate) event_position: Option<usize>,
     /// Whether the problem suggests that operations are missing from the history, which may explain
     /// an apparent violation.
     pub hides_operations: bool,
@@ -107,30 +111,30 @@ impl Problem {
         // E03 means that the log starts in the middle of a run or has lost lines.
         let hides_operations = code == ProblemCode::E03;
         let hint = hint.to_owned();
-        Self { code, line, column, event: None, place: None, hides_operations, raw, hint }
+        Self { code, line, column, event: None, event_position: None, hides_operations, raw, hint }
     }
 
     /// Creates the problem for a truncated last line that was skipped (E09).
-    pub(crate) fn cut_off(position: Position, raw: &[u8]) -> Self {
+    pub(crate) fn truncated_line(position: Position, raw: &[u8]) -> Self {
         let hint = "the last line is cut off, so it was skipped";
         Self::new(ProblemCode::E09, position, raw, hint)
     }
 
     /// Creates the problem for a last line that was used although it may be truncated (E09).
-    pub(crate) fn without_newline(position: Position, raw: &[u8]) -> Self {
+    pub(crate) fn missing_newline(position: Position, raw: &[u8]) -> Self {
         let hint = "the last line has no newline; it was used as is";
         Self::new(ProblemCode::E09, position, raw, hint)
     }
 
     /// Creates the problem for a duplicate key in the object at `position` (E06).
-    pub(crate) fn name_twice(position: Position, raw: &[u8], name: &str) -> Self {
+    pub(crate) fn duplicate_key(position: Position, raw: &[u8], name: &str) -> Self {
         let hint = format!("`{name}` occurs twice in one object; the last value was used");
         Self::new(ProblemCode::E06, position, raw, &hint)
     }
 
     /// Creates a problem for the event with the given `index` and description `text`.
     #[must_use]
-    pub fn of_event(code: ProblemCode, index: u64, text: &str, hint: &str) -> Self {
+    pub fn for_event(code: ProblemCode, index: u64, text: &str, hint: &str) -> Self {
         Self { event: Some(index), ..Self::new(code, (0, 0), text.as_bytes(), hint) }
     }
 }

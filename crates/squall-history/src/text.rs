@@ -2,21 +2,22 @@
 //! and error, separated by tabs. It has no times, so other formats are preferred as input.
 
 use crate::edn::write_name;
-use crate::event::{Event, History, named_error};
-use crate::json::utf8;
-use crate::jsonl::Read;
-use crate::lines::{RawLine, behind_comments, has_open_end, is_comment, raw_lines, trimmed};
-use crate::printed;
+use crate::event::{Event, History, keywordize_error};
+use crate::event_text;
+use crate::json::decode_utf8;
+use crate::jsonl::ParsedHistory;
+use crate::lines::{
+    RawLine, is_comment, may_be_truncated, raw_lines, skip_comments, trim_with_column,
+};
 use crate::problem::Problem;
 use crate::value::Value;
 
 /// Returns whether the second word of the first line is an event type.
 #[must_use]
-pub fn looks_like(text: &[u8]) -> bool {
-    let first = raw_lines(behind_comments(text))
-        .next()
-        .and_then(|line| std::str::from_utf8(line.text).ok());
-    first.is_some_and(printed::looks_like)
+pub fn matches_format(text: &[u8]) -> bool {
+    let first =
+        raw_lines(skip_comments(text)).next().and_then(|line| std::str::from_utf8(line.text).ok());
+    first.is_some_and(event_text::looks_like_event)
 }
 
 /// Parses a history. An invalid last line without a newline is skipped as truncated (E09). Lines
@@ -24,21 +25,21 @@ pub fn looks_like(text: &[u8]) -> bool {
 ///
 /// # Errors
 /// Fails on a field that is not valid EDN (E01), or a line that is not an event (E02).
-pub fn read(text: &[u8]) -> Result<Read, Problem> {
-    let mut read = Read::default();
+pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
+    let mut read = ParsedHistory::default();
     let mut has_raw_error = false;
     for RawLine { number, text: line, may_be_cut } in raw_lines(text) {
-        let (column, line) = trimmed(line);
+        let (column, line) = trim_with_column(line);
         if is_comment(line) {
             read.lines_skipped += 1;
             continue;
         }
-        let event = utf8(line).map_err(Into::into).and_then(|line| {
+        let event = decode_utf8(line).map_err(Into::into).and_then(|line| {
             let mut last = read.history.events.last_mut().filter(|_| has_raw_error);
             if last.as_mut().is_some_and(|last| append_continuation(last, line)) {
                 return Ok(None);
             }
-            printed::event(line).map(Some)
+            event_text::parse_event(line).map(Some)
         });
         match event {
             Ok(Some(event)) => {
@@ -46,13 +47,13 @@ pub fn read(text: &[u8]) -> Result<Read, Problem> {
                     matches!(event.error, Some(Value::Str(_))) && !line.ends_with(b"\"");
                 read.lines.add(read.history.events.len(), (number, column));
                 read.history.push(event);
-                if may_be_cut && has_open_end(line) {
-                    read.problems.push(Problem::without_newline((number, column), line));
+                if may_be_cut && may_be_truncated(line) {
+                    read.problems.push(Problem::missing_newline((number, column), line));
                 }
             }
             Ok(None) => {}
             Err(_) if may_be_cut => {
-                read.problems.push(Problem::cut_off((number, column), line));
+                read.problems.push(Problem::truncated_line((number, column), line));
             }
             Err(wrong) => {
                 let position = (number, column + wrong.offset);
@@ -97,7 +98,12 @@ pub fn write_event(event: &Event, out: &mut String) {
     event.value.write_edn(out);
     if let Some(error) = &event.error {
         out.push('\t');
-        named_error(error).write_edn(out);
+        keywordize_error(error).write_edn(out);
     }
     out.push('\n');
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::matches_format as looks_like;

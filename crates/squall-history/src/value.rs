@@ -5,7 +5,7 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use crate::number::{Number, Parsed};
+use crate::number::{Number, ParsedNumber};
 
 /// A datum: an argument, a result, an error, or a part of a result map.
 ///
@@ -64,8 +64,8 @@ impl Value {
     #[must_use]
     pub fn number(text: &str) -> Option<Self> {
         Number::parse(text).map(|parsed| match parsed {
-            Parsed::Int(int) => Self::Int(int),
-            Parsed::Number(number) => Self::Number(number),
+            ParsedNumber::Int(int) => Self::Int(int),
+            ParsedNumber::Number(number) => Self::Number(number),
         })
     }
 
@@ -78,10 +78,10 @@ impl Value {
     /// Creates a sorted set without duplicates.
     #[must_use]
     pub fn set(items: impl IntoIterator<Item = Self>) -> Self {
-        Self::sorted(items.into_iter().collect())
+        Self::set_from_vec(items.into_iter().collect())
     }
 
-    fn sorted(mut items: Vec<Self>) -> Self {
+    fn set_from_vec(mut items: Vec<Self>) -> Self {
         items.sort();
         items.dedup();
         Self::Set(items.into())
@@ -90,10 +90,10 @@ impl Value {
     /// Creates a map in the given order. If a key is repeated, the last value wins.
     #[must_use]
     pub fn map(pairs: impl IntoIterator<Item = (Self, Self)>) -> Self {
-        Self::unique(pairs.into_iter().collect())
+        Self::map_from_vec(pairs.into_iter().collect())
     }
 
-    fn unique(pairs: Vec<(Self, Self)>) -> Self {
+    fn map_from_vec(pairs: Vec<(Self, Self)>) -> Self {
         let is_unique = |(i, (key, _)): (usize, &(Self, Self))| {
             pairs[..i].iter().all(|(earlier, _)| earlier != key)
         };
@@ -114,7 +114,7 @@ impl Value {
     pub fn record<'k>(pairs: impl IntoIterator<Item = (&'k str, Self)>) -> Self {
         let pairs = pairs.into_iter().map(|(key, value)| (Self::keyword(key), value));
         let pairs: Arc<[(Self, Self)]> = pairs.collect();
-        debug_assert_eq!(Self::Map(Arc::clone(&pairs)), Self::unique(pairs.to_vec()));
+        debug_assert_eq!(Self::Map(Arc::clone(&pairs)), Self::map_from_vec(pairs.to_vec()));
         Self::Map(pairs)
     }
 
@@ -192,7 +192,7 @@ impl Value {
     }
 
     /// Returns the position of this variant in the total order.
-    fn rank(&self) -> u8 {
+    fn variant_rank(&self) -> u8 {
         match self {
             Self::Nil => 0,
             Self::Bool(_) => 1,
@@ -221,9 +221,9 @@ impl Ord for Value {
             | (Self::Keyword(a), Self::Keyword(b))
             | (Self::Symbol(a), Self::Symbol(b)) => a.cmp(b),
             (Self::List(a), Self::List(b)) => a.cmp(b),
-            (Self::Set(a), Self::Set(b)) => sorted(a).cmp(&sorted(b)),
-            (Self::Map(a), Self::Map(b)) => sorted(a).cmp(&sorted(b)),
-            _ => self.rank().cmp(&other.rank()),
+            (Self::Set(a), Self::Set(b)) => sorted_refs(a).cmp(&sorted_refs(b)),
+            (Self::Map(a), Self::Map(b)) => sorted_refs(a).cmp(&sorted_refs(b)),
+            _ => self.variant_rank().cmp(&other.variant_rank()),
         }
     }
 }
@@ -249,7 +249,7 @@ impl Eq for Value {}
 
 impl Hash for Value {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write_u8(self.rank());
+        state.write_u8(self.variant_rank());
         match self {
             Self::Nil => {}
             Self::Bool(bool) => bool.hash(state),
@@ -257,8 +257,8 @@ impl Hash for Value {
             Self::Number(number) => number.hash(state),
             Self::Str(text) | Self::Keyword(text) | Self::Symbol(text) => text.hash(state),
             Self::List(items) => items.hash(state),
-            Self::Set(items) => sorted(items).hash(state),
-            Self::Map(pairs) => sorted(pairs).hash(state),
+            Self::Set(items) => sorted_refs(items).hash(state),
+            Self::Map(pairs) => sorted_refs(pairs).hash(state),
         }
     }
 }
@@ -268,7 +268,7 @@ fn cmp_int(int: i64, number: &Number) -> Ordering {
     number.cmp_text(&int.to_string()).reverse().then(Ordering::Less)
 }
 
-fn sorted<T: Ord>(items: &[T]) -> Vec<&T> {
+fn sorted_refs<T: Ord>(items: &[T]) -> Vec<&T> {
     let mut items: Vec<&T> = items.iter().collect();
     items.sort();
     items

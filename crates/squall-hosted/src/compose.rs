@@ -18,16 +18,16 @@ const SCRIPTS: &[(&[&str], &str, &str)] = &[
 const BASE_IMAGE: &str = "debian:stable-slim";
 
 /// Formats a string for YAML. `$` is doubled to prevent variable interpolation by Compose.
-fn quoted(text: &str) -> String {
+fn quote_yaml(text: &str) -> String {
     Value::from(text.replace('$', "$$")).to_string()
 }
 
-fn list<'w>(words: impl IntoIterator<Item = &'w str>) -> String {
-    format!("[{}]", words.into_iter().map(quoted).collect::<Vec<_>>().join(", "))
+fn format_list<'w>(words: impl IntoIterator<Item = &'w str>) -> String {
+    format!("[{}]", words.into_iter().map(quote_yaml).collect::<Vec<_>>().join(", "))
 }
 
-fn mount(source: &Path, target: &str) -> String {
-    let source = quoted(&source.to_string_lossy());
+fn format_mount(source: &Path, target: &str) -> String {
+    let source = quote_yaml(&source.to_string_lossy());
     format!("{{ type: bind, source: {source}, target: {target}, read_only: true }}")
 }
 
@@ -48,9 +48,9 @@ pub(crate) fn file(program: &Program, count: u16, port: u16) -> Result<String, F
         Some((_, image, interpreter)) => (image, vec!["--bin", interpreter, "--", &inside]),
         None => (&BASE_IMAGE, vec!["--bin", &inside, "--"]),
     };
-    let start = list(start.into_iter().chain(args.iter().map(String::as_str)));
-    let squall = mount(&env::current_exe()?, "/squall");
-    let app = mount(main.parent().unwrap_or(main), "/app");
+    let start = format_list(start.into_iter().chain(args.iter().map(String::as_str)));
+    let squall = format_mount(&env::current_exe()?, "/squall");
+    let app = format_mount(main.parent().unwrap_or(main), "/app");
     let members: Vec<_> = (1..=count).map(|n| format!("n{n}=n{n}:{PEER_PORT}")).collect();
     let (members, workload) = (members.join(","), program.workload.name);
     let mut text = format!(

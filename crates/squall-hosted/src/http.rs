@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde_json::{Map, Value, json};
 use squall_node::code;
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 use squall_web::{Error, Json};
 use squall_workbench::workloads::Workload;
 
@@ -39,8 +39,8 @@ pub(crate) struct Endpoint {
 
 pub(crate) fn router(endpoint: Endpoint) -> Router {
     Router::new()
-        .route("/", get(about))
-        .route("/{kind}", post(request))
+        .route("/", get(handle_about))
+        .route("/{kind}", post(handle_request))
         .with_state(Arc::new(endpoint))
 }
 
@@ -56,20 +56,20 @@ pub(crate) fn request_types(workload: &Workload) -> Vec<&'static str> {
     names
 }
 
-async fn about(State(endpoint): State<Arc<Endpoint>>) -> Json<Value> {
+async fn handle_about(State(endpoint): State<Arc<Endpoint>>) -> Json<Value> {
     let Endpoint { node, workload, .. } = &*endpoint;
     let requests: Vec<_> = request_types(workload).iter().map(|it| format!("POST /{it}")).collect();
     Json(json!({ "node": node, "workload": workload.name, "requests": requests }))
 }
 
-async fn request(
+async fn handle_request(
     State(endpoint): State<Arc<Endpoint>>,
     Path(kind): Path<String>,
     Json(mut body): Json<Map<String, Value>>,
 ) -> Response {
     let known = request_types(endpoint.workload);
     if !known.contains(&kind.as_str()) {
-        return Error::new(StatusCode::NOT_FOUND, &unknown("request", &kind, &known))
+        return Error::new(StatusCode::NOT_FOUND, &unknown_name_message("request", &kind, &known))
             .into_response();
     }
     body.insert("type".to_owned(), kind.into());

@@ -26,8 +26,8 @@ use std::path::PathBuf;
 use squall_cluster::RunArgs;
 use squall_commands::test::resolve_command;
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
-use squall_terminal::out::say;
+use squall_terminal::out::print_stdout;
+use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::workloads::{self, WORKLOADS, Workload};
 
 pub use self::member::{serve_service, serve_services};
@@ -54,7 +54,7 @@ pub fn run(bin: &str, args: &RunArgs) -> Result<u8, Failure> {
     let name = args.workload.as_deref().unwrap_or_default();
     let workload = workloads::find(name).ok_or_else(|| {
         let known: Vec<_> = WORKLOADS.iter().map(|workload| workload.name).collect();
-        Failure::usage(unknown("workload", name, &known))
+        Failure::usage(unknown_name_message("workload", name, &known))
     })?;
     let (path, words) = resolve_command(bin, &args.args)?;
     let program = Program { path, args: words, workload };
@@ -68,7 +68,7 @@ pub fn run(bin: &str, args: &RunArgs) -> Result<u8, Failure> {
     }
     match &args.me {
         _ if args.print_compose => {
-            say(&compose::file(&program, args.node_count, port)?).map(|()| 0)
+            print_stdout(&compose::file(&program, args.node_count, port)?).map(|()| 0)
         }
         Some(me) => member::run(&program, args, me),
         None => local::run(&program, args, port),

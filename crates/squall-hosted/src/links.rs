@@ -17,7 +17,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
 /// Routes the lines of `input` until it ends.
-fn read(switch: &Switch, input: impl Read, back: Option<&Outbox>) {
+fn route_lines(switch: &Switch, input: impl Read, back: Option<&Outbox>) {
     let mut input = BufReader::new(input);
     loop {
         let mut line = Vec::new();
@@ -30,7 +30,7 @@ fn read(switch: &Switch, input: impl Read, back: Option<&Outbox>) {
     }
 }
 
-fn write(mut output: impl Write, lines: impl IntoIterator<Item = String>) -> io::Result<()> {
+fn write_lines(mut output: impl Write, lines: impl IntoIterator<Item = String>) -> io::Result<()> {
     lines.into_iter().try_for_each(|line| output.write_all((line + "\n").as_bytes()))
 }
 
@@ -41,21 +41,21 @@ pub(crate) fn spawn(switch: &Arc<Switch>, name: &str, command: &mut Command) -> 
     let (stdin, stdout) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
     let ((outbox, lines), switch) = (sync_channel(BACKLOG_MAX), Arc::clone(switch));
     switch.connect(name, outbox);
-    thread::spawn(move || write(stdin, lines));
-    thread::spawn(move || read(&switch, stdout, None));
+    thread::spawn(move || write_lines(stdin, lines));
+    thread::spawn(move || route_lines(&switch, stdout, None));
     Ok(child)
 }
 
 /// Routes the messages of all connections to `listener`, in the background.
-pub(crate) fn accept(switch: &Arc<Switch>, listener: TcpListener) {
+pub(crate) fn spawn_acceptor(switch: &Arc<Switch>, listener: TcpListener) {
     let switch = Arc::clone(switch);
     thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             let Ok(output) = stream.try_clone() else { continue };
             let ((back, lines), switch) = (sync_channel(BACKLOG_MAX), Arc::clone(&switch));
             stream.set_nodelay(true).ok();
-            thread::spawn(move || write(output, lines));
-            thread::spawn(move || read(&switch, stream, Some(&back)));
+            thread::spawn(move || write_lines(output, lines));
+            thread::spawn(move || route_lines(&switch, stream, Some(&back)));
         }
     });
 }
@@ -65,7 +65,7 @@ pub(crate) fn dial(switch: &Arc<Switch>, address: String) -> Outbox {
     let ((outbox, lines), switch) = (sync_channel(BACKLOG_MAX), Arc::clone(switch));
     thread::spawn(move || {
         while let Ok(first) = lines.recv() {
-            if send(&switch, &address, first, &lines).is_err() {
+            if connect_and_send(&switch, &address, first, &lines).is_err() {
                 thread::sleep(RECONNECT_DELAY);
                 lines.try_iter().for_each(drop);
             }
@@ -75,7 +75,7 @@ pub(crate) fn dial(switch: &Arc<Switch>, address: String) -> Outbox {
 }
 
 /// Connects, and sends `first` and all further lines. Fails only if it cannot connect.
-fn send(
+fn connect_and_send(
     switch: &Arc<Switch>,
     address: &str,
     first: String,
@@ -88,10 +88,10 @@ fn send(
     stream.set_nodelay(true)?;
     let (input, switch) = (stream.try_clone()?, Arc::clone(switch));
     thread::spawn(move || {
-        read(&switch, &input, None);
+        route_lines(&switch, &input, None);
         input.shutdown(Shutdown::Both)
     });
-    write(&stream, [first].into_iter().chain(rest)).ok();
+    write_lines(&stream, [first].into_iter().chain(rest)).ok();
     stream.shutdown(Shutdown::Both).ok();
     Ok(())
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use squall_cluster::RunArgs;
 use squall_commands::cli::{Cli, Verb};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{remark, shell_word};
+use squall_terminal::out::{print_stderr, shell_quote};
 
 use crate::http::request_types;
 use crate::{PEER_PORT, Program, member};
@@ -22,7 +22,7 @@ pub(crate) fn run(program: &Program, args: &RunArgs, port: u16) -> Result<u8, Fa
     let _services = member::start_services(listener)?;
 
     // Braces are doubled, so that they do not start placeholders.
-    let quoted = |word: &str| shell_word(word).replace('{', "{{").replace('}', "}}");
+    let quoted = |word: &str| shell_quote(word).replace('{', "{{").replace('}', "}}");
     let data = match &args.data {
         Some(data) => quoted(&std::path::absolute(data)?.to_string_lossy()) + "/{name}",
         None => "{dir}".to_owned(),
@@ -49,7 +49,7 @@ pub(crate) fn run(program: &Program, args: &RunArgs, port: u16) -> Result<u8, Fa
 
     let requests: Vec<_> =
         request_types(program.workload).iter().map(|it| format!("/{it}")).collect();
-    remark(&format!(
+    print_stderr(&format!(
         "POST JSON to {}; squall doc {} lists the fields",
         requests.join(", "),
         program.workload.name

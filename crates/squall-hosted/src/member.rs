@@ -10,11 +10,11 @@ use std::time::Duration;
 use std::{env, fs, thread};
 
 use serde_json::{Value, json};
-use squall_cluster::{RunArgs, address, serve_failure};
+use squall_cluster::{RunArgs, resolve_address, serve_failure};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::say;
+use squall_terminal::out::print_stdout;
 use squall_terminal::stop;
-use squall_web::{Entry, Limits};
+use squall_web::{AccessControl, Limits};
 use squall_workbench::services::STANDALONE;
 use squall_workbench::setup_request;
 
@@ -22,7 +22,7 @@ use crate::http::{self, Endpoint};
 use crate::switch::Switch;
 use crate::{PORT, Program, links};
 
-/// How long a program may take to respond to `init`, and to the workload's setup request.
+/// How long a program may take to respond to `init_message`, and to the workload's setup request.
 const INIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to check whether the program has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -38,9 +38,9 @@ impl Drop for Process {
 
 impl Process {
     /// Fails if the program has exited.
-    fn check(&mut self, name: &str) -> Result<(), Failure> {
+    fn check_running(&mut self, name: &str) -> Result<(), Failure> {
         match self.0.try_wait()? {
-            Some(status) if !stop::is_asked() => {
+            Some(status) if !stop::is_requested() => {
                 Err(Failure::data(format!("the program of {name} ended with {status}")))
             }
             _ => Ok(()),
@@ -48,13 +48,18 @@ impl Process {
     }
 
     /// Sends a request that the program must accept before it serves clients.
-    fn prepare(&mut self, switch: &Arc<Switch>, name: &str, body: Value) -> Result<(), Failure> {
+    fn send_setup_request(
+        &mut self,
+        switch: &Arc<Switch>,
+        name: &str,
+        body: Value,
+    ) -> Result<(), Failure> {
         let kind = body["type"].as_str().unwrap_or_default().to_owned();
         let ((sender, response), call) = (channel(), (Arc::clone(switch), name.to_owned()));
         thread::spawn(move || sender.send(call.0.call(&call.1, body, INIT_TIMEOUT)));
         loop {
             match response.recv_timeout(POLL_INTERVAL) {
-                Err(RecvTimeoutError::Timeout) => self.check(name)?,
+                Err(RecvTimeoutError::Timeout) => self.check_running(name)?,
                 Ok(Some(body)) if body["type"] != "error" => return Ok(()),
                 Ok(Some(body)) => {
                     return Err(Failure::data(format!("{name} rejected {kind}: {body}")));
@@ -65,7 +70,7 @@ impl Process {
     }
 }
 
-fn init(name: &str, all: &[String]) -> Value {
+fn init_message(name: &str, all: &[String]) -> Value {
     json!({ "type": "init", "node_id": name, "node_ids": all })
 }
 
@@ -89,12 +94,13 @@ pub(crate) fn run(program: &Program, args: &RunArgs, me: &str) -> Result<u8, Fai
     let index = index.ok_or_else(|| Failure::usage(format!("--me: {me} is not in --members")))?;
     let clients = args.listen.first().cloned().unwrap_or_else(|| format!("127.0.0.1:{PORT}"));
     let own = args.listen.get(1).map_or(members[index].1, String::as_str);
-    let (clients, peers) = (address(&clients)?, listen(address(own)?, args.insecure)?);
+    let (clients, peers) =
+        (resolve_address(&clients)?, listen(resolve_address(own)?, args.insecure)?);
     let data = args.data.clone().unwrap_or_else(|| PathBuf::from(format!("{me}-data")));
     fs::create_dir_all(&data).map_err(|error| {
         Failure::cannot_create(format!("cannot create {}: {error}", data.display()))
     })?;
-    stop::listen();
+    stop::install_handler();
 
     let switch = Arc::new(Switch::new(names.clone()));
     for (name, address) in members.iter().filter(|(name, _)| *name != me) {
@@ -107,18 +113,23 @@ pub(crate) fn run(program: &Program, args: &RunArgs, me: &str) -> Result<u8, Fai
     let mut command = Command::new(&program.path);
     command.args(&program.args).current_dir(&data).env("SQUALL_DATA", std::path::absolute(&data)?);
     let mut process = spawn(&switch, me, &mut command, &program.path)?;
-    process.prepare(&switch, me, init(me, &names))?;
-    links::accept(&switch, peers);
+    process.send_setup_request(&switch, me, init_message(me, &names))?;
+    links::spawn_acceptor(&switch, peers);
     if let Some(request) = setup_request(program.workload, &names, index) {
-        process.prepare(&switch, me, serde_json::from_str(&request.body(0)).unwrap_or_default())?;
+        process.send_setup_request(
+            &switch,
+            me,
+            serde_json::from_str(&request.body(0)).unwrap_or_default(),
+        )?;
     }
 
     let listener = listen(clients, args.insecure)?;
-    say(&format!("{me} listens on {}", listener.local_addr()?))?;
+    print_stdout(&format!("{me} listens on {}", listener.local_addr()?))?;
     let router = http::router(Endpoint { switch, node: me.to_owned(), workload: program.workload });
-    let _server = squall_web::start_api(listener, router, Limits::default(), Entry::default())?;
-    while !stop::is_asked() {
-        process.check(me)?;
+    let _server =
+        squall_web::start_api(listener, router, Limits::default(), AccessControl::default())?;
+    while !stop::is_requested() {
+        process.check_running(me)?;
         thread::sleep(POLL_INTERVAL);
     }
     Ok(0)
@@ -143,10 +154,10 @@ pub(crate) fn start_services(listener: TcpListener) -> Result<Vec<Process>, Fail
         // In its own process group, a service gets no Ctrl-C.
         command.args(["__service", name]).process_group(0);
         let mut process = spawn(&switch, name, &mut command, &squall)?;
-        process.prepare(&switch, name, init(name, &[(*name).to_owned()]))?;
+        process.send_setup_request(&switch, name, init_message(name, &[(*name).to_owned()]))?;
         processes.push(process);
     }
-    links::accept(&switch, listener);
+    links::spawn_acceptor(&switch, listener);
     Ok(processes)
 }
 
@@ -155,11 +166,11 @@ pub(crate) fn start_services(listener: TcpListener) -> Result<Vec<Process>, Fail
 /// # Errors
 /// Fails if the address is invalid or in use.
 pub fn serve_services(at: &str, is_insecure: bool) -> Result<u8, Failure> {
-    stop::listen();
-    let listener = listen(address(at)?, is_insecure)?;
-    say(&format!("the services listen on {}", listener.local_addr()?))?;
+    stop::install_handler();
+    let listener = listen(resolve_address(at)?, is_insecure)?;
+    print_stdout(&format!("the services listen on {}", listener.local_addr()?))?;
     let _services = start_services(listener)?;
-    while !stop::is_asked() {
+    while !stop::is_requested() {
         thread::sleep(POLL_INTERVAL);
     }
     Ok(0)

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
-use squall_terminal::out::{plain, remark};
+use squall_terminal::out::{escape_for_display, print_stderr};
 
 /// Maximum number of lines waiting for a program or a connection. Further ones are dropped, as on a
 /// congested network.
@@ -42,19 +42,19 @@ impl Switch {
         Self { members, state: Mutex::new(State { last_id, ..State::default() }) }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Sends all future messages for `name` to `outbox`.
     pub(crate) fn connect(&self, name: &str, outbox: Outbox) {
-        self.state().routes.insert(name.to_owned(), outbox);
+        self.lock_state().routes.insert(name.to_owned(), outbox);
     }
 
     /// Forwards a message. If it came over a connection, `back` leads to its sender.
     pub(crate) fn route(&self, line: String, back: Option<&Outbox>) {
         let message: Value = serde_json::from_str(&line).unwrap_or_default();
-        let mut state = self.state();
+        let mut state = self.lock_state();
         let (Some(src), Some(dest)) = (message["src"].as_str(), message["dest"].as_str()) else {
             let shown: String = line.chars().take(SHOWN_CHARS_MAX).collect();
             return state.warn(format!("not a message: {shown}; print logs to standard error"));
@@ -85,7 +85,7 @@ impl Switch {
     /// client has at most one request in flight, as in a test.
     pub(crate) fn call(&self, node: &str, mut body: Value, timeout: Duration) -> Option<Value> {
         let (sender, response) = mpsc::sync_channel(1);
-        let mut state = self.state();
+        let mut state = self.lock_state();
         let first = self.members.iter().position(|name| name == node).unwrap_or(0);
         let mut clients = (first..).step_by(self.members.len().max(1)).map(|it| format!("c{it}"));
         let client = clients.find(|client| !state.pending.contains_key(client))?;
@@ -96,7 +96,7 @@ impl Switch {
         body["msg_id"] = id.into();
         self.route(json!({ "src": client, "dest": node, "body": body }).to_string(), None);
         let response = response.recv_timeout(timeout).ok();
-        self.state().pending.remove(&client);
+        self.lock_state().pending.remove(&client);
         response
     }
 }
@@ -104,7 +104,7 @@ impl Switch {
 impl State {
     fn warn(&mut self, text: String) {
         if self.warnings.len() < WARNINGS_MAX && !self.warnings.contains(&text) {
-            remark(&format!("squall: {}", plain(&text)));
+            print_stderr(&format!("squall: {}", escape_for_display(&text)));
             self.warnings.insert(text);
         }
     }

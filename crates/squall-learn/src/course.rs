@@ -12,9 +12,9 @@ use std::sync::OnceLock;
 
 use serde::Deserialize;
 
-pub(crate) use self::session::{Probe, Run, Session};
+pub(crate) use self::session::{ClusterRun, Probe, Session};
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 
 /// The contents of a lesson's directory.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub(crate) struct Lesson {
     /// The contents of `lesson.md`.
     pub(crate) text: &'static str,
     /// The contents of `lesson.toml`.
-    facts: &'static str,
+    metadata_toml: &'static str,
     /// The starter and solution in each language. Empty if the lesson has no program.
     pub(crate) programs: &'static [Program],
     /// The files directly in the lesson's directory, by name.
@@ -43,33 +43,33 @@ pub(crate) struct Program {
 
 /// A group of related lessons, as a range of lesson numbers.
 #[derive(Debug)]
-pub(crate) struct Part {
+pub(crate) struct CoursePart {
     pub(crate) title: &'static str,
     pub(crate) numbers: RangeInclusive<u32>,
 }
 
 /// The parts of the course, in order.
-pub(crate) const PARTS: &[Part] = &[
-    Part { title: "Messages", numbers: 0..=5 },
-    Part { title: "Gossip and convergence", numbers: 6..=10 },
-    Part { title: "Work queues", numbers: 11..=13 },
-    Part { title: "Key-value stores", numbers: 14..=18 },
-    Part { title: "Chat", numbers: 19..=20 },
-    Part { title: "Consensus", numbers: 21..=26 },
-    Part { title: "Large data", numbers: 27..=29 },
-    Part { title: "Beyond Raft", numbers: 30..=32 },
-    Part { title: "Design problems", numbers: 33..=35 },
+pub(crate) const PARTS: &[CoursePart] = &[
+    CoursePart { title: "Messages", numbers: 0..=5 },
+    CoursePart { title: "Gossip and convergence", numbers: 6..=10 },
+    CoursePart { title: "Work queues", numbers: 11..=13 },
+    CoursePart { title: "Key-value stores", numbers: 14..=18 },
+    CoursePart { title: "Chat", numbers: 19..=20 },
+    CoursePart { title: "Consensus", numbers: 21..=26 },
+    CoursePart { title: "Large data", numbers: 27..=29 },
+    CoursePart { title: "Beyond Raft", numbers: 30..=32 },
+    CoursePart { title: "Design problems", numbers: 33..=35 },
 ];
 
 /// The projects, as ranges of session numbers.
-pub(crate) const PROJECTS: &[Part] = &[
-    Part { title: "Project: a work queue", numbers: 1..=2 },
-    Part { title: "Project: a key-value store", numbers: 3..=5 },
-    Part { title: "Project: a chat server", numbers: 6..=7 },
-    Part { title: "Project: a Raft database", numbers: 8..=10 },
+pub(crate) const PROJECTS: &[CoursePart] = &[
+    CoursePart { title: "Project: a work queue", numbers: 1..=2 },
+    CoursePart { title: "Project: a key-value store", numbers: 3..=5 },
+    CoursePart { title: "Project: a chat server", numbers: 6..=7 },
+    CoursePart { title: "Project: a Raft database", numbers: 8..=10 },
 ];
 
-impl Part {
+impl CoursePart {
     /// Returns the existing lessons in this part.
     pub(crate) fn lessons(&self) -> impl Iterator<Item = &'static Lesson> {
         lessons().filter(|lesson| self.numbers.contains(&lesson.number()))
@@ -133,7 +133,7 @@ pub(crate) struct Star {
     pub(crate) workload: Option<String>,
     /// The runs of a session's star, in place of `flags` and `also`.
     #[serde(default)]
-    pub(crate) run: Vec<Run>,
+    pub(crate) run: Vec<ClusterRun>,
     /// Hints that replace the lesson's for this star.
     #[serde(default)]
     pub(crate) hints: BTreeMap<String, String>,
@@ -155,13 +155,13 @@ pub(crate) struct Question {
 /// Returns all lessons, in order.
 pub(crate) fn lessons() -> impl Iterator<Item = &'static Lesson> + Clone {
     static LESSONS: OnceLock<Vec<Lesson>> = OnceLock::new();
-    LESSONS.get_or_init(files::lessons).iter()
+    LESSONS.get_or_init(files::load_lessons).iter()
 }
 
 /// Returns all sessions, in order.
 pub(crate) fn sessions() -> impl Iterator<Item = &'static Lesson> + Clone {
     static SESSIONS: OnceLock<Vec<Lesson>> = OnceLock::new();
-    SESSIONS.get_or_init(files::sessions).iter()
+    SESSIONS.get_or_init(files::load_sessions).iter()
 }
 
 impl Lesson {
@@ -183,7 +183,7 @@ impl Lesson {
                 Some(_) => ("session", sessions().map(|it| it.name).collect()),
                 None => ("lesson", lessons().map(|it| it.name).collect()),
             };
-            Failure::usage(unknown(what, &word, &known))
+            Failure::usage(unknown_name_message(what, &word, &known))
         })
     }
 
@@ -203,13 +203,13 @@ impl Lesson {
     }
 
     /// Returns `Lesson` or `Session`.
-    pub(crate) fn kind(&self) -> &'static str {
+    pub(crate) fn kind_name(&self) -> &'static str {
         if self.is_session() { "Session" } else { "Lesson" }
     }
 
     /// Returns the name of the learner's directory. A project's own name would collide with the run
     /// directory, or with the data of `squall run`.
-    pub(crate) fn directory(&self) -> String {
+    pub(crate) fn dir_name(&self) -> String {
         self.session.map_or_else(|| self.name.to_owned(), |it| format!("my-{}", it.project))
     }
 
@@ -219,7 +219,7 @@ impl Lesson {
     }
 
     /// Returns the lesson that a relative link such as `../07-partitions/lesson.md` leads to.
-    pub(crate) fn linked(link: &str) -> Option<&str> {
+    pub(crate) fn link_target(link: &str) -> Option<&str> {
         link.strip_prefix("../")?
             .trim_end_matches("lesson.md")
             .trim_end_matches('/')
@@ -232,12 +232,12 @@ impl Lesson {
         self.name.split_once('-').map_or(self.name, |(_, topic)| topic)
     }
 
-    pub(crate) fn facts(&self) -> LessonMetadata {
-        toml::from_str(self.facts).expect("every lesson.toml is tested")
+    pub(crate) fn metadata(&self) -> LessonMetadata {
+        toml::from_str(self.metadata_toml).expect("every lesson.toml is tested")
     }
 
     /// Returns the lesson's image with the given file name.
-    pub(crate) fn picture(&self, file: &str) -> Option<&'static str> {
+    pub(crate) fn image(&self, file: &str) -> Option<&'static str> {
         self.file(file).filter(|_| file.ends_with(".svg"))
     }
 
@@ -259,7 +259,7 @@ mod tests {
     fn every_lesson_has_readable_facts_and_follows_what_it_builds_on() {
         let mut before: Vec<&str> = Vec::new();
         for lesson in lessons() {
-            let facts: LessonMetadata = toml::from_str(lesson.facts)
+            let facts: LessonMetadata = toml::from_str(lesson.metadata_toml)
                 .unwrap_or_else(|error| panic!("{}: {error}", lesson.name));
             let number = lesson.number();
             assert!(lesson.text.starts_with(&format!("# {number}. {}\n", facts.title)));
@@ -270,7 +270,7 @@ mod tests {
             before.push(lesson.name);
         }
         assert!(lessons().map(Lesson::number).eq(0..=35), "the numbers have a gap");
-        assert_eq!(PARTS.iter().flat_map(Part::lessons).count(), lessons().count());
+        assert_eq!(PARTS.iter().flat_map(CoursePart::lessons).count(), lessons().count());
     }
 
     #[test]

@@ -8,7 +8,7 @@
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Diagram {
     /// The participants' labels.
-    pub(crate) names: Vec<String>,
+    pub(crate) participants: Vec<String>,
     pub(crate) steps: Vec<Step>,
 }
 
@@ -34,21 +34,21 @@ impl Diagram {
             Some("sequenceDiagram") => {}
             other => return Err(other.unwrap_or("an empty diagram").to_owned()),
         }
-        let (mut ids, mut names, mut steps) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut ids, mut participants, mut steps) = (Vec::new(), Vec::new(), Vec::new());
         for line in lines {
             if let Some(rest) = line.strip_prefix("participant ") {
                 let (id, name) = rest.split_once(" as ").unwrap_or((rest, rest));
                 ids.push(id);
-                names.push(name.to_owned());
+                participants.push(name.to_owned());
                 continue;
             }
-            steps.push(step(line, &ids).ok_or_else(|| line.to_owned())?);
+            steps.push(parse_step(line, &ids).ok_or_else(|| line.to_owned())?);
         }
-        Ok(Self { names, steps })
+        Ok(Self { participants, steps })
     }
 }
 
-fn step(line: &str, ids: &[&str]) -> Option<Step> {
+fn parse_step(line: &str, ids: &[&str]) -> Option<Step> {
     let place = |id: &str| ids.iter().position(|known| *known == id.trim());
     if let Some(rest) = line.strip_prefix("Note over ") {
         let (over, text) = rest.split_once(':')?;
@@ -72,25 +72,27 @@ const ARROW: usize = 7;
 
 impl Diagram {
     /// Draws the diagram as text. If it does not fit in `columns`, lists one step per line instead.
-    pub(crate) fn drawn(&self, columns: usize) -> Vec<String> {
-        let places = self.places();
-        let width = places.last().map_or(0, |last| last + self.names.last().map_or(0, width) / 2);
-        if width >= columns { self.listed() } else { self.pictured(&places) }
+    pub(crate) fn render_text(&self, columns: usize) -> Vec<String> {
+        let places = self.lifeline_columns();
+        let width = places
+            .last()
+            .map_or(0, |last| last + self.participants.last().map_or(0, text_width) / 2);
+        if width >= columns { self.render_list() } else { self.render_lifelines(&places) }
     }
 
     /// Returns the column of each lifeline, spaced so that all labels fit.
-    fn places(&self) -> Vec<usize> {
-        let half = |at: usize| self.names.get(at).map_or(0, width).div_ceil(2);
+    fn lifeline_columns(&self) -> Vec<usize> {
+        let half = |at: usize| self.participants.get(at).map_or(0, text_width).div_ceil(2);
         let mut places = vec![half(0)];
-        for at in 1..self.names.len() {
+        for at in 1..self.participants.len() {
             let mut place = places[at - 1] + GAP_MIN.max(half(at - 1) + half(at) + 2);
             for step in &self.steps {
                 let (first, last, needed) = match step {
                     Step::Message { from, to, text, .. } => {
-                        (*from.min(to), *from.max(to), width(text) + ARROW)
+                        (*from.min(to), *from.max(to), text_width(text) + ARROW)
                     }
                     Step::Note { first, last, lines } => {
-                        (*first, *last, lines.iter().map(width).max().unwrap_or(0) + 4)
+                        (*first, *last, lines.iter().map(text_width).max().unwrap_or(0) + 4)
                     }
                 };
                 if last == at && first < at {
@@ -102,46 +104,46 @@ impl Diagram {
         places
     }
 
-    fn pictured(&self, places: &[usize]) -> Vec<String> {
-        let bare = Canvas::bare(places);
-        let mut head = Canvas::default();
-        for (name, place) in self.names.iter().zip(places) {
-            head.put(place.saturating_sub(width(name) / 2), name);
+    fn render_lifelines(&self, places: &[usize]) -> Vec<String> {
+        let bare = CanvasRow::with_lifelines(places);
+        let mut head = CanvasRow::default();
+        for (name, place) in self.participants.iter().zip(places) {
+            head.write_at(place.saturating_sub(text_width(name) / 2), name);
         }
         let mut lines = vec![head, bare.clone()];
         for step in &self.steps {
             match step {
                 Step::Message { from, to, text, is_lost } => {
                     let mut line = bare.clone();
-                    line.arrow((places[*from], places[*to]), text, *is_lost);
+                    line.draw_arrow((places[*from], places[*to]), text, *is_lost);
                     lines.push(line);
                 }
                 Step::Note { first, last, lines: texts } => {
                     let middle = usize::midpoint(places[*first], places[*last]);
                     for text in texts {
                         let mut line = bare.clone();
-                        let from = middle.saturating_sub(width(text) / 2 + 1);
-                        line.put(from, &format!(" {text} "));
+                        let from = middle.saturating_sub(text_width(text) / 2 + 1);
+                        line.write_at(from, &format!(" {text} "));
                         lines.push(line);
                     }
                 }
             }
         }
         lines.push(bare);
-        lines.into_iter().map(Canvas::into_line).collect()
+        lines.into_iter().map(CanvasRow::into_line).collect()
     }
 
-    fn listed(&self) -> Vec<String> {
+    fn render_list(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for step in &self.steps {
             match step {
                 Step::Message { from, to, text, is_lost } => {
                     let arrow = if *is_lost { "─✗" } else { "→" };
-                    let (from, to) = (&self.names[*from], &self.names[*to]);
+                    let (from, to) = (&self.participants[*from], &self.participants[*to]);
                     lines.push(format!("{from} {arrow} {to}: {text}"));
                 }
                 Step::Note { first, last, lines: texts } => {
-                    let who = self.names[*first..=*last].join(", ");
+                    let who = self.participants[*first..=*last].join(", ");
                     lines.push(format!("({who}: {})", texts.join(" ")));
                 }
             }
@@ -150,23 +152,23 @@ impl Diagram {
     }
 }
 
-fn width(text: impl AsRef<str>) -> usize {
+fn text_width(text: impl AsRef<str>) -> usize {
     textwrap::core::display_width(text.as_ref())
 }
 
 /// A line of characters that can be overwritten.
 #[derive(Clone, Debug, Default)]
-struct Canvas(Vec<char>);
+struct CanvasRow(Vec<char>);
 
-impl Canvas {
+impl CanvasRow {
     /// Returns a row that contains only the lifelines.
-    fn bare(places: &[usize]) -> Self {
+    fn with_lifelines(places: &[usize]) -> Self {
         let mut canvas = Self::default();
-        places.iter().for_each(|place| canvas.put(*place, "│"));
+        places.iter().for_each(|place| canvas.write_at(*place, "│"));
         canvas
     }
 
-    fn put(&mut self, from: usize, text: &str) {
+    fn write_at(&mut self, from: usize, text: &str) {
         for (at, letter) in (from..).zip(text.chars()) {
             if self.0.len() <= at {
                 self.0.resize(at + 1, ' ');
@@ -176,7 +178,7 @@ impl Canvas {
     }
 
     /// Draws a labeled arrow between two columns. A lost message ends in a cross.
-    fn arrow(&mut self, (from, to): (usize, usize), text: &str, is_lost: bool) {
+    fn draw_arrow(&mut self, (from, to): (usize, usize), text: &str, is_lost: bool) {
         let (left, right) = (from.min(to), from.max(to));
         let between = right - left - 1;
         let mut line: Vec<char> = "─".repeat(between).chars().collect();
@@ -187,7 +189,7 @@ impl Canvas {
         }
         let (head, end) = if from < to { ('▶', between - 1) } else { ('◀', 0) };
         line[end] = if is_lost { '✗' } else { head };
-        self.put(left + 1, &line.into_iter().collect::<String>());
+        self.write_at(left + 1, &line.into_iter().collect::<String>());
     }
 
     fn into_line(self) -> String {
@@ -210,7 +212,7 @@ mod tests {
 
     #[test]
     fn a_diagram_is_drawn_with_letters() {
-        let drawn = Diagram::parse(SOURCE).unwrap().drawn(80);
+        let drawn = Diagram::parse(SOURCE).unwrap().render_text(80);
         assert_eq!(
             drawn.join("\n"),
             "client              n1                    n5\n   \
@@ -225,7 +227,7 @@ mod tests {
 
     #[test]
     fn what_is_too_wide_is_told_in_lines() {
-        let told = Diagram::parse(SOURCE).unwrap().drawn(20);
+        let told = Diagram::parse(SOURCE).unwrap().render_text(20);
         assert_eq!(told[0], "(n1, n5: the network is cut)");
         assert_eq!(told[2], "n1 ─✗ n5: 0 (lost)");
     }

@@ -39,7 +39,7 @@ impl Guide {
     }
 
     /// Returns the guide that a relative link such as `../../docs/files.md` leads to.
-    pub(crate) fn linked(link: &str) -> Option<&'static Self> {
+    pub(crate) fn from_link(link: &str) -> Option<&'static Self> {
         let path = link.split('#').next()?.trim_start_matches("../").trim_start_matches("docs/");
         GUIDES.iter().find(|guide| guide.file == path)
     }

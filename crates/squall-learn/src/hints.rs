@@ -1,7 +1,7 @@
 //! Chooses the hint for a run that did not hold.
 
 use squall_check::Verdict;
-use squall_workbench::{Judged, Word};
+use squall_workbench::{CheckedRun, RunVerdict};
 
 use crate::course::LessonMetadata;
 
@@ -10,7 +10,7 @@ const FAILED: &str = "A function in your program failed with an error. The lines
      why, and the node's log in store/latest/node-logs shows where.";
 
 /// Returns a hint's key and text. The hints of the star at index `star` take precedence.
-pub(crate) fn get<'f>(
+pub(crate) fn lookup_hint<'f>(
     facts: &'f LessonMetadata,
     star: Option<usize>,
     key: &str,
@@ -21,23 +21,23 @@ pub(crate) fn get<'f>(
 
 /// Returns the key and text of the lesson's hint for the first problem that has one, preferring a
 /// hint specific to a fault that occurred. The verdict itself is the last resort.
-pub(crate) fn hint<'f>(
+pub(crate) fn select_hint<'f>(
     facts: &'f LessonMetadata,
     star: Option<usize>,
-    judged: &Judged,
+    judged: &CheckedRun,
 ) -> Option<(&'f str, &'f str)> {
-    let get = |key: &str| get(facts, star, key);
+    let get = |key: &str| lookup_hint(facts, star, key);
     let of = |name: &String| {
         let after = judged.faults.keys().find_map(|it| get(&format!("{name} after {it}")));
         after.or_else(|| get(name)).or_else(|| (name == "SQ12").then_some(("SQ12", FAILED)))
     };
-    let verdict = (judged.word != Word::Held).then(|| judged.word.as_str().to_owned());
-    signs(judged).iter().chain(&verdict).find_map(of)
+    let verdict = (judged.word != RunVerdict::Held).then(|| judged.word.as_str().to_owned());
+    problem_names(judged).iter().chain(&verdict).find_map(of)
 }
 
 /// Returns the names of a run's problems, with node findings before the anomalies that clients
 /// observed.
-pub(crate) fn signs(judged: &Judged) -> Vec<String> {
+pub(crate) fn problem_names(judged: &CheckedRun) -> Vec<String> {
     let codes = judged.findings.iter().map(|(finding, _)| finding.code.to_owned());
     let outcomes = judged.promises.iter().filter(|(_, it)| it.verdict == Verdict::Broken);
     let anomalies = outcomes.flat_map(|(_, outcome)| &outcome.anomalies);

@@ -1,6 +1,6 @@
 //! Lays out styled text for the terminal, with word wrapping.
 
-use squall_terminal::out::{COLUMNS, Paint};
+use squall_terminal::out::{COLUMNS, Painter};
 
 /// A text style.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ struct Word {
     text: String,
     width: usize,
     /// Whether the word is preceded by a space.
-    is_apart: bool,
+    has_leading_space: bool,
 }
 
 /// The contents of a table cell.
@@ -35,11 +35,11 @@ pub(crate) struct Cell(Vec<Word>);
 /// The output so far, and the words of the current line.
 #[derive(Debug)]
 pub(crate) struct TextLayout {
-    paint: Paint,
+    paint: Painter,
     out: String,
     words: Vec<Word>,
     /// Whether a space follows the last word.
-    has_gap: bool,
+    has_trailing_space: bool,
     styles: Vec<Style>,
     /// The open lists, each with its next item number if it is ordered.
     lists: Vec<Option<u64>>,
@@ -48,12 +48,12 @@ pub(crate) struct TextLayout {
 }
 
 impl TextLayout {
-    pub(crate) fn new(paint: Paint) -> Self {
+    pub(crate) fn new(paint: Painter) -> Self {
         Self {
             paint,
             out: String::new(),
             words: Vec::new(),
-            has_gap: false,
+            has_trailing_space: false,
             styles: Vec::new(),
             lists: Vec::new(),
             bullet: None,
@@ -67,40 +67,40 @@ impl TextLayout {
         if text.is_empty() { String::new() } else { format!("{text}\n") }
     }
 
-    pub(crate) fn begin(&mut self, style: Style) {
+    pub(crate) fn push_style(&mut self, style: Style) {
         self.styles.push(style);
     }
 
-    pub(crate) fn end(&mut self) {
+    pub(crate) fn pop_style(&mut self) {
         self.styles.pop();
     }
 
     pub(crate) fn write(&mut self, text: &str) {
         let style = self.styles.last().copied().unwrap_or(Style::Plain);
-        self.write_in(style, text);
+        self.write_styled(style, text);
     }
 
     /// Appends text. If it does not start with a space, it continues the previous word.
-    pub(crate) fn write_in(&mut self, style: Style, text: &str) {
+    pub(crate) fn write_styled(&mut self, style: Style, text: &str) {
         // Without color, mark code with backticks.
         let text = match style {
-            Style::Code if !self.paint.is_on() => format!("`{text}`"),
+            Style::Code if !self.paint.is_enabled() => format!("`{text}`"),
             _ => text.to_owned(),
         };
-        self.has_gap |= text.starts_with(char::is_whitespace);
+        self.has_trailing_space |= text.starts_with(char::is_whitespace);
         for part in text.split_whitespace() {
             let word = Word {
-                text: self.painted(style, part),
+                text: self.apply_style(style, part),
                 width: part.chars().count(),
-                is_apart: self.has_gap,
+                has_leading_space: self.has_trailing_space,
             };
             self.words.push(word);
-            self.has_gap = true;
+            self.has_trailing_space = true;
         }
-        self.has_gap = text.ends_with(char::is_whitespace);
+        self.has_trailing_space = text.ends_with(char::is_whitespace);
     }
 
-    fn painted(&self, style: Style, text: &str) -> String {
+    fn apply_style(&self, style: Style, text: &str) -> String {
         match style {
             Style::Plain => text.to_owned(),
             Style::Bold => self.paint.bold(text),
@@ -117,41 +117,41 @@ impl TextLayout {
     /// Flushes the pending words, wrapping them as needed.
     pub(crate) fn end_line(&mut self) {
         let words = std::mem::take(&mut self.words);
-        self.has_gap = false;
+        self.has_trailing_space = false;
         if words.is_empty() {
             return;
         }
         let margin = self.margin();
-        for (at, line) in lines(&words, COLUMNS - margin).into_iter().enumerate() {
+        for (at, line) in wrap_words(&words, COLUMNS - margin).into_iter().enumerate() {
             let bullet = if at == 0 { self.bullet.take() } else { None };
             let start = bullet.unwrap_or_default();
             self.out.push_str(&format!("{start:>margin$}{line}\n"));
         }
     }
 
-    pub(crate) fn paragraph(&mut self) {
+    pub(crate) fn break_paragraph(&mut self) {
         self.end_line();
-        self.blank();
+        self.ensure_blank_line();
     }
 
     /// Adds a blank line, unless there already is one.
-    fn blank(&mut self) {
+    fn ensure_blank_line(&mut self) {
         if !self.out.is_empty() && !self.out.ends_with("\n\n") {
             self.out.push('\n');
         }
     }
 
-    pub(crate) fn rule(&mut self) {
+    pub(crate) fn write_rule(&mut self) {
         self.out.push_str(&"─".repeat(COLUMNS));
         self.out.push_str("\n\n");
     }
 
-    pub(crate) fn list(&mut self, first: Option<u64>) {
+    pub(crate) fn begin_list(&mut self, first: Option<u64>) {
         self.end_line();
         self.lists.push(first);
     }
 
-    pub(crate) fn item(&mut self) {
+    pub(crate) fn begin_item(&mut self) {
         let bullet = match self.lists.last_mut() {
             Some(Some(number)) => {
                 *number += 1;
@@ -168,7 +168,7 @@ impl TextLayout {
 
     pub(crate) fn end_list(&mut self) {
         self.lists.pop();
-        self.blank();
+        self.ensure_blank_line();
     }
 
     /// Returns the width available for a line of code.
@@ -177,19 +177,19 @@ impl TextLayout {
     }
 
     /// Writes lines without wrapping them.
-    pub(crate) fn verbatim<'l>(&mut self, lines: impl Iterator<Item = (Style, &'l str)>) {
+    pub(crate) fn write_verbatim<'l>(&mut self, lines: impl Iterator<Item = (Style, &'l str)>) {
         self.end_line();
-        self.blank();
+        self.ensure_blank_line();
         for (style, line) in lines {
-            let line = if line.is_empty() { String::new() } else { self.painted(style, line) };
+            let line = if line.is_empty() { String::new() } else { self.apply_style(style, line) };
             self.out.push_str(format!("{CODE_MARGIN}{line}").trim_end());
             self.out.push('\n');
         }
-        self.blank();
+        self.ensure_blank_line();
     }
 
     /// Writes the title of a collapsed section and the command that shows it.
-    pub(crate) fn folded(&mut self, title: &str, command: &str) {
+    pub(crate) fn write_collapsed_section(&mut self, title: &str, command: &str) {
         self.end_line();
         let command = self.paint.code(command);
         // Omit the blank line between consecutive collapsed sections.
@@ -201,13 +201,13 @@ impl TextLayout {
     }
 
     /// Takes the pending words as a table cell.
-    pub(crate) fn cell(&mut self) -> Cell {
-        self.has_gap = false;
+    pub(crate) fn take_cell(&mut self) -> Cell {
+        self.has_trailing_space = false;
         Cell(std::mem::take(&mut self.words))
     }
 
     /// Writes a table whose first row is the header.
-    pub(crate) fn table(&mut self, rows: &[Vec<Cell>]) {
+    pub(crate) fn write_table(&mut self, rows: &[Vec<Cell>]) {
         let count = rows.iter().map(Vec::len).max().unwrap_or(0);
         let width = |cell: &Cell| cell.0.iter().map(|word| word.width + 1).sum::<usize>();
         let mut widths: Vec<usize> = (0..count)
@@ -222,18 +222,18 @@ impl TextLayout {
             }
         }
         for (at, row) in rows.iter().enumerate() {
-            self.row(row, &widths);
+            self.write_row(row, &widths);
             if at == 0 {
                 let rules = widths.iter().map(|width| "─".repeat(*width)).collect::<Vec<_>>();
                 self.out.push_str(&format!("{CODE_MARGIN}{}\n", rules.join(TABLE_GAP)));
             }
         }
-        self.blank();
+        self.ensure_blank_line();
     }
 
-    fn row(&mut self, row: &[Cell], widths: &[usize]) {
+    fn write_row(&mut self, row: &[Cell], widths: &[usize]) {
         let cells: Vec<Vec<(String, usize)>> =
-            row.iter().zip(widths).map(|(cell, width)| measured(&cell.0, *width)).collect();
+            row.iter().zip(widths).map(|(cell, width)| wrap_with_widths(&cell.0, *width)).collect();
         for at in 0..cells.iter().map(Vec::len).max().unwrap_or(0).max(1) {
             let mut line = CODE_MARGIN.to_owned();
             for (cell, room) in cells.iter().zip(widths) {
@@ -247,22 +247,22 @@ impl TextLayout {
     }
 }
 
-fn lines(words: &[Word], columns: usize) -> Vec<String> {
-    measured(words, columns).into_iter().map(|(line, _)| line).collect()
+fn wrap_words(words: &[Word], columns: usize) -> Vec<String> {
+    wrap_with_widths(words, columns).into_iter().map(|(line, _)| line).collect()
 }
 
 /// Wraps words to `columns`, and returns each line with its width. Parts of a word stay together.
-fn measured(words: &[Word], columns: usize) -> Vec<(String, usize)> {
+fn wrap_with_widths(words: &[Word], columns: usize) -> Vec<(String, usize)> {
     let mut lines: Vec<(String, usize)> = Vec::new();
     let mut rest = words;
     while let Some(first) = rest.first() {
-        let joined = rest[1..].iter().take_while(|word| !word.is_apart).count();
+        let joined = rest[1..].iter().take_while(|word| !word.has_leading_space).count();
         let (together, after) = rest.split_at(1 + joined);
         rest = after;
         let width: usize = together.iter().map(|word| word.width).sum();
         let text: String = together.iter().map(|word| word.text.as_str()).collect();
         match lines.last_mut() {
-            Some((line, used)) if first.is_apart && *used + 1 + width <= columns => {
+            Some((line, used)) if first.has_leading_space && *used + 1 + width <= columns => {
                 line.push(' ');
                 line.push_str(&text);
                 *used += 1 + width;

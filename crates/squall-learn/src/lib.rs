@@ -23,23 +23,23 @@ mod check;
 mod course;
 mod diagram;
 mod fixture;
+mod from_scratch;
 mod grade;
 mod guides;
 mod hints;
 mod layout;
-mod map;
-mod paths;
-mod place;
+mod learning_paths;
+mod location;
+mod overview;
 mod progress;
 mod project;
 mod questions;
 mod rules;
-mod scratch;
+mod saved_faults;
 mod solution;
 mod start;
-mod storm;
-mod text;
-mod ticker;
+mod status_line;
+mod terminal;
 mod tools;
 mod watch;
 mod web;
@@ -48,24 +48,24 @@ use std::env;
 use std::path::PathBuf;
 
 use self::course::Lesson;
-use self::text::{Part, in_terminal};
-use crate::cli::{LearnArgs, LearnVerb};
+use self::terminal::{LessonPart, render_markdown};
+use crate::cli::{LearnArgs, LearnCommand};
 use squall_page::Port;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{Paint, say};
+use squall_terminal::out::{Painter, print_stdout};
 
 /// Dispatches the subcommand.
 pub fn run(args: &LearnArgs) -> Result<u8, Failure> {
-    args.path.as_deref().map_or(Ok(()), map::choose)?;
+    args.path.as_deref().map_or(Ok(()), overview::select_path)?;
     match &args.verb {
-        Some(LearnVerb::Start(args)) => start::run(args),
-        Some(LearnVerb::Check(args)) => check::run(args),
-        Some(LearnVerb::Watch(args)) => watch::run(args),
-        Some(LearnVerb::Storm(args)) => storm::run(args),
-        Some(LearnVerb::Solution(args)) => solution::run(args),
-        Some(LearnVerb::Grade(args)) => grade::run(args),
-        Some(LearnVerb::Play(args)) => project::play(args),
-        Some(LearnVerb::Fixture(which)) => fixture::run(which),
+        Some(LearnCommand::Start(args)) => start::run(args),
+        Some(LearnCommand::Check(args)) => check::run(args),
+        Some(LearnCommand::Watch(args)) => watch::run(args),
+        Some(LearnCommand::Storm(args)) => saved_faults::run(args),
+        Some(LearnCommand::Solution(args)) => solution::run(args),
+        Some(LearnCommand::Grade(args)) => grade::run(args),
+        Some(LearnCommand::Play(args)) => project::play(args),
+        Some(LearnCommand::Fixture(which)) => fixture::run(which),
         None if args.web => {
             let page = |word: &str| match guides::Guide::find(word) {
                 Some(guide) => Ok(guide.name),
@@ -73,38 +73,45 @@ pub fn run(args: &LearnArgs) -> Result<u8, Failure> {
             };
             let lesson = args.lesson.as_deref().map(page).transpose()?;
             let port = args.page.map_or(Port::Usual, Port::Exactly);
-            web::run(port, place::home_of(&here()?), lesson)
+            web::run(port, location::find_course_dir(&working_dir()?), lesson)
         }
         None => match &args.lesson {
-            Some(word) => read(word, args.open),
-            None => map::run(),
+            Some(word) => print_lesson(word, args.open),
+            None => overview::run(),
         },
     }
 }
 
 /// Prints a lesson, or its collapsed section number `open`.
-fn read(word: &str, open: Option<usize>) -> Result<u8, Failure> {
+fn print_lesson(word: &str, open: Option<usize>) -> Result<u8, Failure> {
     if let Some(guide) = guides::Guide::find(word) {
-        return say(&in_terminal(guide.text, guide.name, Part::Open, Paint::stdout())).map(|()| 0);
+        return print_stdout(&render_markdown(
+            guide.text,
+            guide.name,
+            LessonPart::Open,
+            Painter::stdout(),
+        ))
+        .map(|()| 0);
     }
     let lesson = Lesson::find(word)?;
     let number = lesson.label();
-    let part = open.map_or(Part::Open, Part::Folded);
-    let text = in_terminal(lesson.text, &number, part, Paint::stdout());
+    let part = open.map_or(LessonPart::Open, LessonPart::Folded);
+    let text = render_markdown(lesson.text, &number, part, Painter::stdout());
     if text.is_empty() {
         let folds = lesson.text.matches("<details>").count();
         return Err(Failure::usage(format!("--open: lesson {number} has sections 1 to {folds}")));
     }
-    say(&text)?;
-    if part == Part::Open && lesson.has_exercise() {
-        let is_chosen = lesson.is_session() && project::has_started(&place::home_of(&here()?));
+    print_stdout(&text)?;
+    if part == LessonPart::Open && lesson.has_exercise() {
+        let is_chosen = lesson.is_session()
+            && project::has_started_project(&location::find_course_dir(&working_dir()?));
         let language = if is_chosen { "" } else { " --lang python" };
-        say(&format!("\nTo start: squall learn start {number}{language}"))?;
+        print_stdout(&format!("\nTo start: squall learn start {number}{language}"))?;
     }
     Ok(0)
 }
 
 /// Returns the current directory.
-fn here() -> Result<PathBuf, Failure> {
+fn working_dir() -> Result<PathBuf, Failure> {
     Ok(env::current_dir()?)
 }

@@ -7,7 +7,7 @@
 //! `LANGUAGES` describes how each language is built and run.
 
 mod clusters;
-mod own;
+mod node_project;
 mod programs;
 
 use std::fs::{self, OpenOptions};
@@ -15,50 +15,51 @@ use std::io::{ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-pub(crate) use self::own::{
-    build, create, language_in, language_name, library, main_file, main_in,
+pub(crate) use self::node_project::{
+    build, create_files, detect_language, find_main_file, language_name, main_file, support_files,
 };
 use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
-use squall_terminal::out::{paragraph, say, shell_word};
+use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
+use squall_terminal::suggestions::unknown_name_message;
 
 /// A workload's starter.
 struct Starter {
     workload: &'static str,
-    does: &'static str,
+    description: &'static str,
     to_do: Option<&'static str>,
     programs: &'static [(&'static str, &'static str)],
 }
 
 fn starters() -> impl Iterator<Item = Starter> {
     squall_workbench::workloads::DESCRIPTORS.iter().filter_map(|descriptor| {
-        let squall_workbench::workloads::Starter { does, to_do, programs } = descriptor.starter?;
-        Some(Starter { workload: descriptor.workload.name, does, to_do, programs })
+        let squall_workbench::workloads::Starter { does: description, to_do, programs } =
+            descriptor.starter?;
+        Some(Starter { workload: descriptor.workload.name, description, to_do, programs })
     })
 }
 
 /// How nodes are written, built and run in a language.
 struct Language {
     name: &'static str,
-    short: &'static str,
+    short_name: &'static str,
     /// Path of the starter's main source file.
-    main: &'static str,
-    is_program: bool,
+    main_file: &'static str,
+    is_executable: bool,
     adapt: fn(&str) -> String,
     /// The extension of the starter that is adapted.
     extension: &'static str,
     /// Returns the supporting files, such as the library.
-    files: fn() -> Vec<(&'static str, String)>,
+    support_files: fn() -> Vec<(&'static str, String)>,
     /// Example code that sends a request to the other nodes.
-    call: &'static str,
+    call_example: &'static str,
     /// Where to find the library's documentation.
-    manual: &'static str,
+    docs_location: &'static str,
     /// The build command, or an empty string if none is needed.
-    build: &'static str,
+    build_command: &'static str,
     program: &'static str,
     /// A hint about another way to run the program, if any.
-    or: &'static str,
+    alternative_hint: &'static str,
 }
 
 const PYTHON: &str = include_str!("../../../nodes/python/squall.py");
@@ -69,89 +70,90 @@ const GO: &str = include_str!("../../../nodes/go/squall.go");
 const LANGUAGES: &[Language] = &[
     Language {
         name: "python",
-        short: "py",
-        main: "node.py",
-        is_program: true,
+        short_name: "py",
+        main_file: "node.py",
+        is_executable: true,
         adapt: str::to_owned,
         extension: "py",
-        files: || vec![("squall.py", PYTHON.to_owned())],
-        call: "```python\n\
+        support_files: || vec![("squall.py", PYTHON.to_owned())],
+        call_example: "```python\n\
                from squall import FOREVER\n\n\
                for peer in node.peers:\n    \
                node.rpc(peer, {\"type\": \"gossip\", \"value\": 7}, tries=FOREVER)\n\
                ```",
-        manual: "`squall.py`",
-        build: "",
+        docs_location: "`squall.py`",
+        build_command: "",
         program: "./node.py",
-        or: "",
+        alternative_hint: "",
     },
     Language {
         name: "javascript",
-        short: "js",
-        main: "node.js",
-        is_program: true,
+        short_name: "js",
+        main_file: "node.js",
+        is_executable: true,
         adapt: str::to_owned,
         extension: "js",
-        files: || vec![("squall.js", JAVASCRIPT.to_owned())],
-        call: ASK_IN_JAVASCRIPT,
-        manual: "`squall.js`",
-        build: "",
+        support_files: || vec![("squall.js", JAVASCRIPT.to_owned())],
+        call_example: ASK_IN_JAVASCRIPT,
+        docs_location: "`squall.js`",
+        build_command: "",
         program: "./node.js",
-        or: "",
+        alternative_hint: "",
     },
     Language {
         name: "typescript",
-        short: "ts",
-        main: "node.ts",
-        is_program: true,
-        adapt: typed,
+        short_name: "ts",
+        main_file: "node.ts",
+        is_executable: true,
+        adapt: to_typescript,
         extension: "js",
-        files: || {
+        support_files: || {
             vec![
-                ("squall.js", module(JAVASCRIPT)),
+                ("squall.js", to_es_module(JAVASCRIPT)),
                 ("squall.d.ts", JAVASCRIPT_TYPES.to_owned()),
                 ("package.json", PACKAGE.to_owned()),
                 ("tsconfig.json", TSCONFIG.to_owned()),
             ]
         },
-        call: ASK_IN_JAVASCRIPT,
-        manual: "`squall.js`",
-        build: "npm install && npm run build",
+        call_example: ASK_IN_JAVASCRIPT,
+        docs_location: "`squall.js`",
+        build_command: "npm install && npm run build",
         program: "./node.js",
-        or: "Node 22.18 and newer can run node.ts without compiling it: --bin ./node.ts",
+        alternative_hint: "Node 22.18 and newer can run node.ts without compiling it: --bin \
+            ./node.ts",
     },
     Language {
         name: "go",
-        short: "golang",
-        main: "main.go",
-        is_program: false,
+        short_name: "golang",
+        main_file: "main.go",
+        is_executable: false,
         adapt: str::to_owned,
         extension: "go",
-        files: || vec![("squall/squall.go", GO.to_owned()), ("go.mod", GO_MOD.to_owned())],
-        call: "```go\n\
+        support_files: || vec![("squall/squall.go", GO.to_owned()), ("go.mod", GO_MOD.to_owned())],
+        call_example: "```go\n\
                for _, peer := range node.Peers {\n\t\
                node.RPC(peer, squall.Body{\"type\": \"gossip\", \"value\": 7}, 1, \
                func(answer *squall.Message, err error) {})\n\
                }\n\
                ```",
-        manual: "`squall/squall.go`",
-        build: "go build -o node .",
+        docs_location: "`squall/squall.go`",
+        build_command: "go build -o node .",
         program: "./node",
-        or: "",
+        alternative_hint: "",
     },
     Language {
         name: "rust",
-        short: "rs",
-        main: "src/main.rs",
-        is_program: false,
+        short_name: "rs",
+        main_file: "src/main.rs",
+        is_executable: false,
         adapt: str::to_owned,
         extension: "rs",
-        files: || vec![("Cargo.toml", manifest())],
-        call: "",
-        manual: "`squall-node` (`cargo doc --open`)",
-        build: "cargo build --release",
+        support_files: || vec![("Cargo.toml", cargo_manifest())],
+        call_example: "",
+        docs_location: "`squall-node` (`cargo doc --open`)",
+        build_command: "cargo build --release",
         program: "target/release/node",
-        or: "",
+        alternative_hint: "",
     },
 ];
 
@@ -200,7 +202,7 @@ serde_json = "1"
 "#;
 
 /// Converts a JavaScript starter to TypeScript. Only the import differs.
-fn typed(program: &str) -> String {
+fn to_typescript(program: &str) -> String {
     program
         .replace("const {", "import {")
         .replace("} = require(\"./squall\")", "} from \"./squall.js\"")
@@ -208,7 +210,7 @@ fn typed(program: &str) -> String {
 
 /// Converts the JavaScript library to an ECMAScript module, because Node treats TypeScript files
 /// with imports as modules.
-fn module(library: &str) -> String {
+fn to_es_module(library: &str) -> String {
     library
         .replace("const { Node } = require(\"./squall\")", "import { Node } from \"./squall.js\"")
         .replace("module.exports = {", "export {")
@@ -216,10 +218,10 @@ fn module(library: &str) -> String {
 
 /// Returns a Cargo manifest that takes squall's crates from the source tree of this binary or, if
 /// that no longer exists, from the Git repository.
-fn manifest() -> String {
+fn cargo_manifest() -> String {
     let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let source = |name: &str| match here.join(name).canonicalize() {
-        Ok(folder) => format!("{name} = {{ path = {folder:?} }}\n"),
+        Ok(dir) => format!("{name} = {{ path = {dir:?} }}\n"),
         Err(_) => format!("{name} = {{ git = {:?} }}\n", env!("CARGO_PKG_REPOSITORY")),
     };
     MANIFEST.to_owned() + &source("squall-node") + &source("squall-stdio")
@@ -232,40 +234,42 @@ pub fn run(args: &NewArgs) -> Result<u8, Failure> {
     }
     let language = LANGUAGES
         .iter()
-        .find(|it| [it.name, it.short].contains(&&*args.language))
-        .ok_or_else(|| not_known("language", &args.language, LANGUAGES.iter().map(|it| it.name)))?;
+        .find(|it| [it.name, it.short_name].contains(&&*args.language))
+        .ok_or_else(|| {
+            unknown_name_error("language", &args.language, LANGUAGES.iter().map(|it| it.name))
+        })?;
     let starter = starters().find(|it| it.workload == args.workload).ok_or_else(|| {
-        not_known(
+        unknown_name_error(
             "workload",
             &args.workload,
             starters().map(|it| it.workload).chain(programs::names()).chain([clusters::ADAPTER]),
         )
     })?;
     let starter = &starter;
-    let folder = args.dir.clone().unwrap_or_else(|| default_folder(starter.workload));
-    let mut files = vec![(language.main, program(language, starter)?)];
-    files.extend((language.files)());
-    files.push(("README.md", readme(language, starter)));
+    let dir = args.dir.clone().unwrap_or_else(|| default_dir(starter.workload));
+    let mut files = vec![(language.main_file, starter_source(language, starter)?)];
+    files.extend((language.support_files)());
+    files.push(("README.md", render_readme(language, starter)));
     let names: Vec<_> = files.iter().map(|(name, _)| *name).collect();
-    check_free(&folder, &names)?;
+    ensure_files_absent(&dir, &names)?;
     for (name, text) in &files {
-        write(&folder.join(name), text, language.is_program && *name == language.main)?;
+        create_file(&dir.join(name), text, language.is_executable && *name == language.main_file)?;
     }
-    say(&next(language, starter, &folder, &names))?;
+    print_stdout(&format_next_steps(language, starter, &dir, &names))?;
     Ok(0)
 }
 
 /// Returns a summary of the generated files, and the commands to run next.
-fn next(language: &Language, starter: &Starter, folder: &Path, names: &[&str]) -> String {
-    let folder = folder.to_string_lossy();
-    let folder = shell_word(&folder);
+fn format_next_steps(language: &Language, starter: &Starter, dir: &Path, names: &[&str]) -> String {
+    let dir = dir.to_string_lossy();
+    let dir = shell_quote(&dir);
     let mut text = String::new();
     let names = names
         .split_last()
         .map_or_else(String::new, |(last, names)| format!("{} and {last}", names.join(", ")));
-    let is_here = folder == ".";
-    let place = if is_here { "the current directory" } else { &folder };
-    paragraph(0, &format!("Created {names} in {place}."), &mut text);
+    let is_here = dir == ".";
+    let place = if is_here { "the current directory" } else { &dir };
+    write_paragraph(0, &format!("Created {names} in {place}."), &mut text);
     text.push('\n');
     let expected = match starter.to_do {
         None => "This node is complete. Test it:",
@@ -274,23 +278,23 @@ fn next(language: &Language, starter: &Starter, folder: &Path, names: &[&str]) -
              and the report will show what goes wrong:"
         }
     };
-    paragraph(0, expected, &mut text);
+    write_paragraph(0, expected, &mut text);
     text.push('\n');
     if !is_here {
-        text.push_str(&format!("  cd {folder}\n"));
+        text.push_str(&format!("  cd {dir}\n"));
     }
-    for line in commands(language, starter, 3).lines() {
+    for line in format_commands(language, starter, 3).lines() {
         text.push_str(&format!("  {line}\n"));
     }
-    if !language.or.is_empty() {
-        text.push_str(&format!("\n{}\n", language.or));
+    if !language.alternative_hint.is_empty() {
+        text.push_str(&format!("\n{}\n", language.alternative_hint));
     }
     text
 }
 
 /// Fails if any of the files already exists, so that nothing is overwritten.
-fn check_free(folder: &Path, names: &[&str]) -> Result<(), Failure> {
-    let mut paths = names.iter().map(|name| folder.join(name));
+fn ensure_files_absent(dir: &Path, names: &[&str]) -> Result<(), Failure> {
+    let mut paths = names.iter().map(|name| dir.join(name));
     match paths.find(|path| path.symlink_metadata().is_ok()) {
         None => Ok(()),
         Some(path) => Err(Failure::cannot_create(format!(
@@ -301,12 +305,16 @@ fn check_free(folder: &Path, names: &[&str]) -> Result<(), Failure> {
     }
 }
 
-fn not_known(what: &str, name: &str, known: impl Iterator<Item = &'static str>) -> Failure {
-    Failure::usage(unknown(what, name, &known.collect::<Vec<_>>()))
+fn unknown_name_error(
+    what: &str,
+    name: &str,
+    known: impl Iterator<Item = &'static str>,
+) -> Failure {
+    Failure::usage(unknown_name_message(what, name, &known.collect::<Vec<_>>()))
 }
 
 /// Returns the starter's source, with its description inserted as the opening comment.
-fn program(language: &Language, starter: &Starter) -> Result<String, Failure> {
+fn starter_source(language: &Language, starter: &Starter) -> Result<String, Failure> {
     let found = starter.programs.iter().find(|(extension, _)| *extension == language.extension);
     let missing =
         || Failure::usage(format!("{} has no starter in {}", starter.workload, language.name));
@@ -315,12 +323,14 @@ fn program(language: &Language, starter: &Starter) -> Result<String, Failure> {
     // In Python, the opening comment is a docstring, whose lines need no prefix.
     let start = line.split("ABOUT").next().unwrap_or_default();
     let (start, end) = if start == "\"\"\"" { ("", "\n") } else { (start, "") };
-    let Starter { does, to_do, .. } = starter;
+    let Starter { description, to_do, .. } = starter;
     let blank = start.trim_end();
     let about = match to_do {
-        None => (*does).to_owned(),
+        None => (*description).to_owned(),
         Some(to_do) => {
-            format!("{does}\n{blank}\n{start}{INCOMPLETE_NOTICE}\n{start}To do: {to_do}{end}")
+            format!(
+                "{description}\n{blank}\n{start}{INCOMPLETE_NOTICE}\n{start}To do: {to_do}{end}"
+            )
         }
     };
     Ok(text.replacen("ABOUT", &about, 1))
@@ -329,12 +339,14 @@ fn program(language: &Language, starter: &Starter) -> Result<String, Failure> {
 /// The notice in every incomplete starter.
 const INCOMPLETE_NOTICE: &str = "This starter works only as a single node, without faults.";
 
-fn readme(language: &Language, starter: &Starter) -> String {
-    let Starter { workload, does, to_do, .. } = starter;
-    let Language { main, call, manual, or, .. } = language;
-    let (alone, three) = (commands(language, starter, 1), commands(language, starter, 3));
+fn render_readme(language: &Language, starter: &Starter) -> String {
+    let Starter { workload, description, to_do, .. } = starter;
+    let Language { main_file, call_example, docs_location, alternative_hint, .. } = language;
+    let (alone, three) =
+        (format_commands(language, starter, 1), format_commands(language, starter, 3));
     let mut text = format!(
-        "# {workload}\n\n{does}\n`{main}` is the node; {manual} is the library that it uses.\n"
+        "# {workload}\n\n{description}\n`{main_file}` is the node; {docs_location} is the library \
+         that it uses.\n"
     );
     match to_do {
         None => text.push_str(&format!("\n```sh\n{three}\n```\n")),
@@ -343,14 +355,14 @@ fn readme(language: &Language, starter: &Starter) -> String {
              shows what goes wrong:\n\n```sh\n{three}\n```\n\nTo do: {to_do}\n"
         )),
     }
-    if to_do.is_some() && !call.is_empty() {
+    if to_do.is_some() && !call_example.is_empty() {
         text.push_str(&format!(
             "\nA handler can send a request to all other nodes as shown below. Each of them needs \
-             a handler that replies to that message type.\n\n{call}\n"
+             a handler that replies to that message type.\n\n{call_example}\n"
         ));
     }
-    if !or.is_empty() {
-        text.push_str(&format!("\n{or}\n"));
+    if !alternative_hint.is_empty() {
+        text.push_str(&format!("\n{alternative_hint}\n"));
     }
     text.push_str(
         "\nOnce that test passes, inject network and node faults by adding `--nemesis \
@@ -367,17 +379,18 @@ fn readme(language: &Language, starter: &Starter) -> String {
 }
 
 /// Returns the commands that build the node and test a cluster of the given size.
-fn commands(language: &Language, starter: &Starter, nodes: u8) -> String {
-    let Language { build, program, .. } = language;
-    let build = if build.is_empty() { String::new() } else { format!("{build}\n") };
+fn format_commands(language: &Language, starter: &Starter, nodes: u8) -> String {
+    let Language { build_command, program, .. } = language;
+    let build_command =
+        if build_command.is_empty() { String::new() } else { format!("{build_command}\n") };
     let workload = starter.workload;
     // The recovery time is long enough for the faults that the user will add next.
     let load = format!("--node-count {nodes} --time-limit 5 --recovery 5");
-    format!("{build}squall test -w {workload} --bin {program} \\\n  {load}")
+    format!("{build_command}squall test -w {workload} --bin {program} \\\n  {load}")
 }
 
 /// Creates a new file and its parent directories. Fails if the file exists.
-pub(crate) fn write(path: &Path, text: &str, is_program: bool) -> Result<(), Failure> {
+pub(crate) fn create_file(path: &Path, text: &str, is_program: bool) -> Result<(), Failure> {
     let failed = |error: std::io::Error| {
         let what = format!("cannot write {}: {error}", path.display());
         match error.kind() {
@@ -385,8 +398,8 @@ pub(crate) fn write(path: &Path, text: &str, is_program: bool) -> Result<(), Fai
             _ => Failure::cannot_create(what),
         }
     };
-    if let Some(folder) = path.parent() {
-        fs::create_dir_all(folder).map_err(failed)?;
+    if let Some(dir) = path.parent() {
+        fs::create_dir_all(dir).map_err(failed)?;
     }
     let mode = if is_program { 0o777 } else { 0o666 };
     let mut file =
@@ -396,7 +409,7 @@ pub(crate) fn write(path: &Path, text: &str, is_program: bool) -> Result<(), Fai
 
 /// Returns a directory named after the workload, adding `-node` if that name is already a run
 /// directory, as `store` usually is.
-fn default_folder(workload: &str) -> PathBuf {
+fn default_dir(workload: &str) -> PathBuf {
     let has_runs = Path::new(workload).join("latest").symlink_metadata().is_ok();
     if has_runs { format!("{workload}-node").into() } else { workload.into() }
 }

@@ -26,13 +26,13 @@ pub(crate) struct Progress {
     path: PathBuf,
     stars: BTreeMap<&'static str, u8>,
     /// The name of the chosen learning path.
-    pub(crate) chosen: Option<String>,
+    pub(crate) learning_path: Option<String>,
 }
 
 impl Progress {
     /// Reads the progress file in `folder`. A missing file means no progress.
-    pub(crate) fn read(folder: &Path) -> Result<Self, Failure> {
-        let path = folder.join(FILE);
+    pub(crate) fn read(dir: &Path) -> Result<Self, Failure> {
+        let path = dir.join(FILE);
         let text = match fs::read(&path) {
             Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
             Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
@@ -41,17 +41,17 @@ impl Progress {
                 return Err(Failure::input_output(text));
             }
         };
-        let mut progress = Self { path, stars: BTreeMap::new(), chosen: None };
+        let mut progress = Self { path, stars: BTreeMap::new(), learning_path: None };
         for line in text.trim_start_matches('\u{feff}').lines() {
             let mut words = line.split_whitespace();
             let (Some(name), Some(stars)) = (words.next(), words.next()) else { continue };
             if name == "path" {
-                progress.chosen = Some(stars.to_lowercase());
+                progress.learning_path = Some(stars.to_lowercase());
             }
             let lesson =
                 lessons().chain(sessions()).find(|lesson| lesson.name.eq_ignore_ascii_case(name));
             if let (Some(lesson), Ok(stars)) = (lesson, stars.parse()) {
-                progress.reach(lesson, stars);
+                progress.record_stars(lesson, stars);
             }
         }
         Ok(progress)
@@ -66,7 +66,7 @@ impl Progress {
     }
 
     /// Records `stars` if it beats the previous best. Returns whether it did.
-    pub(crate) fn reach(&mut self, lesson: &Lesson, stars: u8) -> bool {
+    pub(crate) fn record_stars(&mut self, lesson: &Lesson, stars: u8) -> bool {
         let is_new = stars.min(STARS_MAX) > self.stars(lesson);
         if is_new {
             self.stars.insert(lesson.name, stars.min(STARS_MAX));
@@ -76,7 +76,7 @@ impl Progress {
 
     pub(crate) fn write(&self) -> Result<(), Failure> {
         let mut text = format!("{ABOUT}\n");
-        text.extend(self.chosen.iter().map(|name| format!("path {name}\n")));
+        text.extend(self.learning_path.iter().map(|name| format!("path {name}\n")));
         for (name, stars) in &self.stars {
             text.push_str(&format!("{name} {stars}\n"));
         }
@@ -93,17 +93,17 @@ mod tests {
     #[test]
     fn the_best_line_of_a_merged_file_counts() {
         let scratch = tempfile::tempdir().expect("a temporary directory");
-        let folder = scratch.path().join("files");
-        fs::create_dir_all(&folder).unwrap();
+        let dir = scratch.path().join("files");
+        fs::create_dir_all(&dir).unwrap();
         let merged = "\u{feff}# note\r\n<<<<<<< ours\r\n01-echo 3\r\n=======\r\n01-Echo 1\r\n\
                       07-partitions 9\r\n99-gone 2\r\n>>>>>>> theirs 2";
-        fs::write(folder.join(FILE), merged).unwrap();
-        let mut progress = Progress::read(&folder).unwrap();
+        fs::write(dir.join(FILE), merged).unwrap();
+        let mut progress = Progress::read(&dir).unwrap();
         let [echo, partitions] = ["1", "7"].map(|word| Lesson::find(word).unwrap());
         assert_eq!([echo, partitions].map(|lesson| progress.stars(lesson)), [3, 3]);
-        assert!(!progress.reach(echo, 2));
+        assert!(!progress.record_stars(echo, 2));
         progress.write().unwrap();
-        let written = fs::read_to_string(folder.join(FILE)).unwrap();
+        let written = fs::read_to_string(dir.join(FILE)).unwrap();
         assert_eq!(written, format!("{ABOUT}\n01-echo 3\n07-partitions 3\n"));
     }
 }

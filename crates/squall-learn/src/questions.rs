@@ -3,55 +3,59 @@
 use std::io::{self, BufRead};
 
 use crate::course::{LessonMetadata, Question};
-use crate::place::Place;
+use crate::location::LessonLocation;
 use crate::progress::{Progress, STARS_MAX};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{Paint, paragraph, say};
+use squall_terminal::out::{Painter, print_stdout, write_paragraph};
 
 /// Asks the questions in order, repeating each until it is answered correctly.
-pub(crate) fn ask(place: &Place, facts: &LessonMetadata) -> Result<u8, Failure> {
+pub(crate) fn run_quiz(place: &LessonLocation, facts: &LessonMetadata) -> Result<u8, Failure> {
     let mut answers = io::stdin().lock().lines();
     for (at, question) in facts.question.iter().enumerate() {
         let mut text = String::new();
         let (number, count) = (at + 1, facts.question.len());
-        paragraph(0, &format!("{number} of {count}. {}", question.ask), &mut text);
-        say(&text)?;
+        write_paragraph(0, &format!("{number} of {count}. {}", question.ask), &mut text);
+        print_stdout(&text)?;
         loop {
             let Some(answer) = answers.next().transpose()? else {
-                say("Answer all questions to complete the lesson.")?;
+                print_stdout("Answer all questions to complete the lesson.")?;
                 return Ok(1);
             };
-            if question.is_answered_by(&answer) {
+            if question.is_correct_answer(&answer) {
                 break;
             }
-            say(&question.after_wrong(&answer))?;
+            print_stdout(&question.wrong_answer_feedback(&answer))?;
         }
-        let paint = Paint::stdout();
+        let paint = Painter::stdout();
         let proof = paint.code(&question.command);
-        say(&format!("{} Correct. See for yourself: {proof}\n", paint.good("✓")))?;
+        print_stdout(&format!("{} Correct. See for yourself: {proof}\n", paint.success("✓")))?;
     }
-    let mut progress = Progress::read(&place.home)?;
-    if progress.reach(place.lesson, STARS_MAX) {
+    let mut progress = Progress::read(&place.course_dir)?;
+    if progress.record_stars(place.lesson, STARS_MAX) {
         progress.write()?;
     }
-    say("Lesson complete. Next: squall learn")?;
+    print_stdout("Lesson complete. Next: squall learn")?;
     Ok(0)
 }
 
 impl Question {
-    fn is_answered_by(&self, answer: &str) -> bool {
+    fn is_correct_answer(&self, answer: &str) -> bool {
         let answer = answer.trim().trim_end_matches('.').to_lowercase();
         // Also accept the answer's first letter.
         answer == self.answer || (answer.len() == 1 && self.answer.starts_with(&answer))
     }
 
-    fn after_wrong(&self, answer: &str) -> String {
+    fn wrong_answer_feedback(&self, answer: &str) -> String {
         let mut text = String::new();
         if answer.trim().is_empty() {
             return "Type your answer.".to_owned();
         }
-        let mark = Paint::stdout().bad("✗");
-        paragraph(2, &format!("No. {} To check, run: {}", self.wrong, self.command), &mut text);
+        let mark = Painter::stdout().failure("✗");
+        write_paragraph(
+            2,
+            &format!("No. {} To check, run: {}", self.wrong, self.command),
+            &mut text,
+        );
         format!("{mark}{}", &text[1..])
     }
 }

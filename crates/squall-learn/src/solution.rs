@@ -1,35 +1,35 @@
 //! `squall learn solution`: shows the sample solution of a completed lesson.
 
 use crate::cli::SolutionArgs;
-use crate::place::Place;
+use crate::location::LessonLocation;
 use crate::progress::Progress;
-use crate::start::in_language;
+use crate::start::program_in_language;
 use crate::{new, project};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::say;
+use squall_terminal::out::print_stdout;
 
 /// Prints the sample solution.
 pub(crate) fn run(args: &SolutionArgs) -> Result<u8, Failure> {
-    let place = Place::find(args.lesson.as_deref())?;
+    let place = LessonLocation::find(args.lesson.as_deref())?;
     let (lesson, number) = (place.lesson, place.lesson.number());
-    let kind = lesson.kind().to_lowercase();
+    let kind = lesson.kind_name().to_lowercase();
     if !lesson.has_exercise() {
         let text = format!("lesson {number} has no program; its answers are in the text");
         return Err(Failure::usage(text));
     }
-    if !args.anyway && !Progress::read(&place.home)?.is_done(lesson) {
+    if !args.anyway && !Progress::read(&place.course_dir)?.is_done(lesson) {
         return Err(Failure::usage(format!(
             "{kind} {number} is not complete yet: squall learn check gives a hint for your \
              program; to see the solution now, add --anyway"
         )));
     }
     if let Some(session) = lesson.session {
-        return project::show_solution(session, &place.folder, args.language.as_deref());
+        return project::show_solution(session, &place.dir, args.language.as_deref());
     }
-    let own = new::language_in(&place.folder).and_then(|language| lesson.program(language));
+    let own = new::detect_language(&place.dir).and_then(|language| lesson.program(language));
     let program = match &args.language {
-        Some(language) => in_language(lesson, language)?,
+        Some(language) => program_in_language(lesson, language)?,
         None => own.unwrap_or(&lesson.programs[0]),
     };
-    say(program.solution).map(|()| 0)
+    print_stdout(program.solution).map(|()| 0)
 }

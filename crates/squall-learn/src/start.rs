@@ -4,24 +4,24 @@ use std::path::Path;
 
 use crate::cli::StartArgs;
 use crate::course::{Lesson, Program, lessons};
-use crate::here;
-use crate::place::home_of;
-use crate::{new, project, scratch};
+use crate::location::find_course_dir;
+use crate::working_dir;
+use crate::{from_scratch, new, project};
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
-use squall_terminal::out::{paragraph, say, shell_word};
+use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
+use squall_terminal::suggestions::unknown_name_message;
 
 /// Creates the directory and prints the next steps.
 pub(crate) fn run(args: &StartArgs) -> Result<u8, Failure> {
     let lesson = Lesson::find(&args.lesson)?;
-    if let Some(folder) = scratch::folder(lesson, args)? {
-        return scratch::start(lesson, &folder, args);
+    if let Some(dir) = from_scratch::exercise_dir(lesson, args)? {
+        return from_scratch::start(lesson, &dir, args);
     }
     if let Some(session) = lesson.session {
         return project::start(lesson, session, args);
     }
     let number = lesson.number();
-    let home = home_of(&here()?);
+    let home = find_course_dir(&working_dir()?);
     if lesson.programs.is_empty() {
         return Err(Failure::usage(format!(
             "lesson {number} needs no program: read it with squall learn {number}, and answer its \
@@ -29,19 +29,19 @@ pub(crate) fn run(args: &StartArgs) -> Result<u8, Failure> {
         )));
     }
     let program = match &args.language {
-        Some(language) => in_language(lesson, language)?,
-        None => usual(lesson, &home),
+        Some(language) => program_in_language(lesson, language)?,
+        None => default_program(lesson, &home),
     };
-    let folder = args.dir.clone().unwrap_or_else(|| home.join(lesson.name));
-    let mut files = new::library(program.language)?;
+    let dir = args.dir.clone().unwrap_or_else(|| home.join(lesson.name));
+    let mut files = new::support_files(program.language)?;
     files.push((new::main_file(program.language)?, program.starter.to_owned()));
-    files.push(("README.md", readme(lesson)));
-    let names = new::create(&folder, &files, program.language)?;
-    let here = here()?;
-    let shown = folder.strip_prefix(&here).unwrap_or(&folder).to_string_lossy().into_owned();
-    let shown = shell_word(&shown).into_owned();
+    files.push(("README.md", render_readme(lesson)));
+    let names = new::create_files(&dir, &files, program.language)?;
+    let here = working_dir()?;
+    let shown = dir.strip_prefix(&here).unwrap_or(&dir).to_string_lossy().into_owned();
+    let shown = shell_quote(&shown).into_owned();
     let mut text = String::new();
-    paragraph(0, &format!("Created {names} in {shown}."), &mut text);
+    write_paragraph(0, &format!("Created {names} in {shown}."), &mut text);
     text.push_str(&format!(
         "\n  cd {shown}\n  squall learn check     check your program once\n  squall learn \
          watch     check it each time you save\n"
@@ -56,31 +56,31 @@ pub(crate) fn run(args: &StartArgs) -> Result<u8, Failure> {
         );
         text.push_str(&format!("\n{or}\n"));
     }
-    say(&text).map(|()| 0)
+    print_stdout(&text).map(|()| 0)
 }
 
 /// Returns the lesson's program in the named language.
-pub(crate) fn in_language(
+pub(crate) fn program_in_language(
     lesson: &'static Lesson,
     name: &str,
 ) -> Result<&'static Program, Failure> {
     let full = new::language_name(name).unwrap_or(name);
     lesson.program(full).ok_or_else(|| {
         let known: Vec<_> = lesson.programs.iter().map(|program| program.language).collect();
-        Failure::usage(unknown("lesson language", name, &known))
+        Failure::usage(unknown_name_message("lesson language", name, &known))
     })
 }
 
 /// Returns the program in the language of the nearest earlier lesson that was started, or else in
 /// the first language.
-fn usual(lesson: &'static Lesson, home: &Path) -> &'static Program {
+fn default_program(lesson: &'static Lesson, home: &Path) -> &'static Program {
     let before = lessons().take_while(|it| it.name != lesson.name).collect::<Vec<_>>();
-    let begun = before.into_iter().rev().find_map(|it| new::language_in(&home.join(it.name)));
+    let begun = before.into_iter().rev().find_map(|it| new::detect_language(&home.join(it.name)));
     begun.and_then(|language| lesson.program(language)).unwrap_or(&lesson.programs[0])
 }
 
 /// Builds the README from the lesson's *Build it* section.
-fn readme(lesson: &Lesson) -> String {
+fn render_readme(lesson: &Lesson) -> String {
     let number = lesson.number();
     let title = lesson.text.lines().next().unwrap_or_default();
     let task = lesson.text.split("\n## Build it\n").nth(1).unwrap_or_default();

@@ -7,9 +7,9 @@ use std::time::{Duration, SystemTime};
 
 use crate::check::Grader;
 use crate::cli::LessonArgs;
-use crate::place::Place;
+use crate::location::LessonLocation;
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{is_interactive, remark, say};
+use squall_terminal::out::{is_interactive, print_stderr, print_stdout};
 use squall_terminal::stop;
 
 /// How often to poll the files for changes.
@@ -22,29 +22,29 @@ const EXTENSIONS: &[&str] = &["py", "ts", "js", "go", "rs", "toml", "json"];
 
 /// Checks the program after every change, until interrupted.
 pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
-    let place = Place::find(args.lesson.as_deref())?;
-    let facts = place.lesson.facts();
+    let place = LessonLocation::find(args.lesson.as_deref())?;
+    let facts = place.lesson.metadata();
     if facts.star.is_empty() {
         return Err(Failure::usage("this lesson has no program: use squall learn check"));
     }
     if args.containers {
         return Err(Failure::usage("--containers applies only to squall learn check"));
     }
-    let (examiner, mut suspect) = (Grader { place: &place, facts: &facts, args }, None);
-    stop::listen();
-    while !stop::is_asked() {
-        let seen = newest(&place.folder);
+    let (examiner, mut suspect) = (Grader { location: &place, metadata: &facts, args }, None);
+    stop::install_handler();
+    while !stop::is_requested() {
+        let seen = latest_modified_time(&place.dir);
         if is_interactive(&std::io::stdout()) {
-            say("\x1b[2J\x1b[H")?;
+            print_stdout("\x1b[2J\x1b[H")?;
         }
         // Report the error and keep watching, since the next save may fix it.
-        if let Err(failure) = examiner.judge(&mut suspect, true) {
-            remark(&format!("squall: {}", failure.into_text()));
+        if let Err(failure) = examiner.grade(&mut suspect, true) {
+            print_stderr(&format!("squall: {}", failure.into_text()));
         }
-        if newest(&place.folder) == seen {
-            say("\nSave a file to check again, or press Ctrl-C to stop.")?;
+        if latest_modified_time(&place.dir) == seen {
+            print_stdout("\nSave a file to check again, or press Ctrl-C to stop.")?;
         }
-        while newest(&place.folder) == seen && !stop::is_asked() {
+        while latest_modified_time(&place.dir) == seen && !stop::is_requested() {
             thread::sleep(POLL_INTERVAL);
         }
     }
@@ -52,14 +52,14 @@ pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
 }
 
 /// Returns the latest modification time of the learner's source files.
-pub(crate) fn newest(folder: &Path) -> Option<SystemTime> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+pub(crate) fn latest_modified_time(dir: &Path) -> Option<SystemTime> {
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let written = entries.filter_map(|entry| {
         let name = entry.file_name();
         let is_own = !IGNORED_DIRS.iter().any(|left| name == *left);
         let kind = entry.file_type().ok().filter(|_| is_own)?;
         if kind.is_dir() {
-            return newest(&entry.path());
+            return latest_modified_time(&entry.path());
         }
         let path = entry.path();
         let end = path.extension()?.to_str()?;

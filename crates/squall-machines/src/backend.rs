@@ -49,10 +49,9 @@ impl Backend {
     /// Fails if it does not work on this computer.
     pub fn check(self) -> Result<(), Unavailable> {
         match self {
-            Self::Namespaces => {
-                try_namespaces(false).map_err(|why| Unavailable { why, remedy: remedy() })
-            }
-            Self::Compose => compose::find().map(drop).map_err(|why| Unavailable {
+            Self::Namespaces => try_namespaces(false)
+                .map_err(|why| Unavailable { why, remedy: namespace_setup_hint() }),
+            Self::Compose => compose::find_compose_command().map(drop).map_err(|why| Unavailable {
                 why,
                 remedy: "install Docker with Compose, start it, and check that docker ps works",
             }),
@@ -67,7 +66,7 @@ impl Backend {
     ///
     /// # Errors
     /// Fails if this back end or this computer has none.
-    pub fn check_power(self) -> Result<(), Unavailable> {
+    pub fn check_power_loss(self) -> Result<(), Unavailable> {
         if self != Self::Namespaces {
             let why = format!("the {} back end cannot discard unsynced writes", self.name());
             return Err(Unavailable {
@@ -81,7 +80,7 @@ impl Backend {
 }
 
 /// Returns how to enable unprivileged namespaces on this computer.
-fn remedy() -> &'static str {
+fn namespace_setup_hint() -> &'static str {
     let is = |setting: &str, value: &str| {
         std::fs::read_to_string(format!("/proc/sys/{setting}")).is_ok_and(|it| it.trim() == value)
     };
@@ -100,9 +99,9 @@ fn remedy() -> &'static str {
 
 /// Starts a holder that exits as soon as it has set up its machine.
 fn try_namespaces(can_lose_power: bool) -> Result<(), String> {
-    let (name, hosts, dir) = ("probe".to_owned(), String::new(), new_directory_name());
-    let (addresses, guest) = (vec![switch::address(0)], switch::address(1).ip);
-    let identity = Identity { name, addresses, guest, hosts, dir, can_lose_power };
+    let (name, hosts, dir) = ("probe".to_owned(), String::new(), unused_dir_path());
+    let (addresses, connection) = (vec![switch::machine_address(0)], switch::machine_address(1).ip);
+    let identity = Identity { name, addresses, guest: connection, hosts, dir, can_lose_power };
     let command = Role::Isolate(identity).command();
     let output = command.and_then(|mut it| it.stdin(Stdio::null()).output());
     let stderr = output.map_err(|error| error.to_string())?.stderr;
@@ -113,7 +112,7 @@ fn try_namespaces(can_lose_power: bool) -> Result<(), String> {
 }
 
 /// Returns an unused path for a machine's directory. It never needs quoting in a shell command.
-pub(crate) fn new_directory_name() -> PathBuf {
+pub(crate) fn unused_dir_path() -> PathBuf {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
     let parent = Some(std::env::temp_dir())
         .filter(|it| it.is_absolute() && it.to_str().is_some_and(|it| it.chars().all(is_plain)));

@@ -28,13 +28,14 @@
 mod backend;
 mod clock;
 mod compose;
+mod deprecated;
 mod holder;
+mod holder_connection;
+mod http_messages;
 mod links;
 mod machines;
 mod protocol;
 mod proxies;
-mod remote;
-mod requests;
 mod sockets;
 mod switch;
 
@@ -48,17 +49,17 @@ pub use self::backend::{Backend, Unavailable};
 pub use self::clock::Clock;
 pub use self::compose::{ComposeFile, ComposeStep, Service, docker_version, published_address};
 pub use self::holder::{Damage, main as holder_main};
+pub use self::http_messages::HttpMessage;
 pub use self::links::{Links, Traffic};
 pub use self::machines::Machines;
-pub use self::protocol::{Launch, Status};
-pub use self::requests::HttpMessage;
+pub use self::protocol::{LaunchSpec, Status};
 
 /// Maximum number of nodes. Their addresses must fit in one small network.
 pub const NODES_MAX: u16 = 100;
 
 /// The machines to create.
 #[derive(Debug)]
-pub struct Blueprint {
+pub struct MachinesConfig {
     /// The back end.
     pub backend: Backend,
     /// The nodes. With Compose, these are the file's services, in order.
@@ -88,7 +89,7 @@ pub struct Machine {
 
 /// A machine that exists. With proxies, its ports differ from those in the blueprint.
 #[derive(Clone, Debug)]
-pub struct Placed {
+pub struct ProvisionedMachine {
     /// Its name and actual ports.
     pub machine: Machine,
     /// Its address.
@@ -107,7 +108,7 @@ pub enum Change {
         /// A number that identifies this start in an [`Exit`].
         incarnation: u32,
         /// The servers' commands. A container has its own.
-        launches: Vec<Launch>,
+        launches: Vec<LaunchSpec>,
     },
     /// Kills all processes.
     Kill {
@@ -145,3 +146,8 @@ pub type Stream = Box<dyn Duplex>;
 fn nonce() -> u64 {
     RandomState::new().hash_one(std::process::id())
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{LaunchSpec as Launch, MachinesConfig as Blueprint, ProvisionedMachine as Placed};

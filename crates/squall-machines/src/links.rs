@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use squall_node::{ActorId, Random};
-use squall_world::faults::{Act, Trouble};
+use squall_world::faults::{FaultAction, NetworkFaultEffect};
 
-use crate::requests::{self, HttpMessage};
+use crate::http_messages::{self, HttpMessage};
 
 /// Maximum number of HTTP messages that wait to be displayed. Further ones are not.
 const HTTP_MESSAGES_MAX: usize = 1_000;
@@ -20,7 +20,7 @@ pub struct Links(Arc<Mutex<State>>);
 struct State {
     latency: Duration,
     /// The active faults by id, and whether each has affected any traffic.
-    faults: BTreeMap<u64, (Act, bool)>,
+    faults: BTreeMap<u64, (FaultAction, bool)>,
     traffic: Vec<Traffic>,
     random: Random,
     /// The HTTP messages since they were last taken, or `None` if nobody has ever asked.
@@ -38,14 +38,14 @@ pub struct Traffic {
 
 /// The effect of the active faults and the latency on one packet.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Fate {
+pub(crate) struct PacketOutcome {
     pub(crate) is_lost: bool,
     pub(crate) delay: Duration,
     /// The delay of a duplicate, if there is one.
-    pub(crate) copy: Option<Duration>,
+    pub(crate) duplicate_delay: Option<Duration>,
 }
 
-fn id(node: usize) -> ActorId {
+fn actor_id(node: usize) -> ActorId {
     ActorId(u32::try_from(node).unwrap_or(u32::MAX))
 }
 
@@ -58,51 +58,54 @@ impl Links {
         Self(Arc::new(Mutex::new(state)))
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Starts a network fault.
-    pub fn begin(&self, fault: u64, act: &Act) {
-        self.state().faults.insert(fault, (act.clone(), false));
+    pub fn begin_fault(&self, fault: u64, act: &FaultAction) {
+        self.lock_state().faults.insert(fault, (act.clone(), false));
     }
 
     /// Ends a network fault, and returns whether it affected any traffic.
     #[must_use]
-    pub fn end(&self, fault: u64) -> bool {
-        self.state().faults.remove(&fault).is_some_and(|(_, has_struck)| has_struck)
+    pub fn end_fault(&self, fault: u64) -> bool {
+        self.lock_state().faults.remove(&fault).is_some_and(|(_, has_struck)| has_struck)
     }
 
     /// Returns the traffic of each node so far.
     #[must_use]
     pub fn traffic(&self) -> Vec<Traffic> {
-        self.state().traffic.clone()
+        self.lock_state().traffic.clone()
     }
 
     /// Returns the HTTP messages that have entered the proxies since the previous call.
     #[must_use]
     pub fn take_http_messages(&self) -> Vec<HttpMessage> {
-        self.state().http.replace(Vec::new()).unwrap_or_default()
+        self.lock_state().http.replace(Vec::new()).unwrap_or_default()
     }
 
     /// Records the HTTP message with which `bytes` start, if they do.
-    pub(crate) fn observe(&self, src: usize, dest: usize, bytes: &[u8]) {
-        let is_blocked = self.blocks(src, dest);
-        let State { http, traffic, .. } = &mut *self.state();
+    pub(crate) fn record_http_message(&self, src: usize, dest: usize, bytes: &[u8]) {
+        let is_blocked = self.check_blocked(src, dest);
+        let State { http, traffic, .. } = &mut *self.lock_state();
         if let Some(messages) = http
             && src.max(dest) < traffic.len()
             && messages.len() < HTTP_MESSAGES_MAX
-            && let Some((name, body)) = requests::parse(bytes)
+            && let Some((name, body)) = http_messages::parse(bytes)
         {
             messages.push(HttpMessage { src, dest, name, body, is_blocked });
         }
     }
 
     /// Returns whether traffic from `src` to `dest` is blocked, and records that it was.
-    pub(crate) fn blocks(&self, src: usize, dest: usize) -> bool {
+    pub(crate) fn check_blocked(&self, src: usize, dest: usize) -> bool {
         let mut is_blocked = false;
-        for (act, has_struck) in self.state().faults.values_mut() {
-            if matches!(act, Act::Cut(links) if links.contains(&(id(src), id(dest)))) {
+        for (act, has_struck) in self.lock_state().faults.values_mut() {
+            if matches!(
+                act,
+                FaultAction::Cut(links) if links.contains(&(actor_id(src), actor_id(dest)))
+            ) {
                 (is_blocked, *has_struck) = (true, true);
             }
         }
@@ -110,25 +113,32 @@ impl Links {
     }
 
     /// Decides the fate of a packet. Traffic to and from clients is never affected.
-    pub(crate) fn fate(&self, src: usize, dest: usize, can_duplicate: bool) -> Fate {
-        let is_lost = self.blocks(src, dest);
-        let State { latency, faults, traffic, random, .. } = &mut *self.state();
+    pub(crate) fn decide_outcome(
+        &self,
+        src: usize,
+        dest: usize,
+        can_duplicate: bool,
+    ) -> PacketOutcome {
+        let is_lost = self.check_blocked(src, dest);
+        let State { latency, faults, traffic, random, .. } = &mut *self.lock_state();
         if src.max(dest) >= traffic.len() {
-            return Fate::default();
+            return PacketOutcome::default();
         }
-        let (mut fate, mut is_affected) = (Fate { is_lost, delay: *latency, copy: None }, is_lost);
+        let (mut fate, mut is_affected) =
+            (PacketOutcome { is_lost, delay: *latency, duplicate_delay: None }, is_lost);
         for (act, has_struck) in faults.values_mut().filter(|_| !is_lost) {
-            let Act::Disturb(it) = act else { continue };
-            let is_on_link = it.nodes.contains(&id(src)) || it.nodes.contains(&id(dest));
+            let FaultAction::Disturb(it) = act else { continue };
+            let is_on_link =
+                it.nodes.contains(&actor_id(src)) || it.nodes.contains(&actor_id(dest));
             if !is_on_link || !random.chance_ppm(it.ppm) {
                 continue;
             }
             let delay = Duration::from_nanos(random.range(it.by_ns[0]..it.by_ns[1] + 1));
             match it.trouble {
-                Trouble::Loss => fate.is_lost = true,
-                Trouble::Delay => fate.delay += delay,
-                Trouble::Copy if can_duplicate => fate.copy = Some(delay),
-                Trouble::Copy => continue,
+                NetworkFaultEffect::Loss => fate.is_lost = true,
+                NetworkFaultEffect::Delay => fate.delay += delay,
+                NetworkFaultEffect::Copy if can_duplicate => fate.duplicate_delay = Some(delay),
+                NetworkFaultEffect::Copy => continue,
             }
             (is_affected, *has_struck) = (true, true);
         }

@@ -10,29 +10,32 @@ use std::rc::Rc;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::{spawn_blocking, spawn_local};
 
-use crate::backend::new_directory_name;
+use crate::backend::unused_dir_path;
 use crate::compose::{ComposeStep, Project};
-use crate::protocol::{Control, Identity, Port, Role};
+use crate::holder_connection::HolderConnection;
+use crate::protocol::{ControlMessage, Identity, Port, Role};
 use crate::proxies::{self, Proxies};
-use crate::remote::Remote;
 use crate::switch::{self, Address, Switch};
-use crate::{Backend, Blueprint, Change, Damage, Exit, Launch, Placed, Status, Stream, sockets};
+use crate::{
+    Backend, Change, Damage, Exit, LaunchSpec, MachinesConfig, ProvisionedMachine, Status, Stream,
+    sockets,
+};
 
 /// The machines of a run. Dropping them kills their processes and removes their data.
 #[derive(Debug)]
 pub struct Machines {
-    nodes: Vec<Placed>,
+    nodes: Vec<ProvisionedMachine>,
     /// The holders of the nodes, followed by that of the guest.
-    holders: Vec<Rc<Remote>>,
+    holders: Vec<Rc<HolderConnection>>,
     /// The addresses of the nodes and of the guest. Host names refer to the first.
     addresses: Vec<Vec<Address>>,
     /// The host names, each with a node that it refers to.
     hosts: BTreeSet<(String, usize)>,
     proxies: Option<Rc<Proxies>>,
     project: Option<Project>,
-    is_guest_on_switch: bool,
+    is_client_machine_on_switch: bool,
     /// The guest's directory.
-    scratch: PathBuf,
+    scratch_dir: PathBuf,
     /// The loopback port that leads from a machine to a node's port.
     routes: RefCell<BTreeMap<(usize, usize, u16), u16>>,
 }
@@ -43,28 +46,30 @@ impl Machines {
     /// # Errors
     /// Fails if the back end does not work on this computer.
     pub async fn create(
-        blueprint: Blueprint,
+        blueprint: MachinesConfig,
         exits: UnboundedSender<Exit>,
     ) -> io::Result<Rc<Self>> {
-        let Blueprint { backend, compose, links, .. } = &blueprint;
+        let MachinesConfig { backend, compose, links, .. } = &blueprint;
         let proxies =
             (*backend == Backend::Proxies).then(|| Proxies::new(links.clone(), crate::nonce()));
         let addresses = match compose {
-            Some(file) => file.addresses().map_err(io::Error::other)?,
-            None => (0..=blueprint.nodes.len()).map(|it| vec![switch::address(it)]).collect(),
+            Some(file) => file.assign_addresses().map_err(io::Error::other)?,
+            None => {
+                (0..=blueprint.nodes.len()).map(|it| vec![switch::machine_address(it)]).collect()
+            }
         };
         let mut machines = Self {
-            nodes: place(&blueprint, &addresses, proxies.as_deref())?,
+            nodes: provision_nodes(&blueprint, &addresses, proxies.as_deref())?,
             holders: Vec::new(),
             addresses,
             hosts: BTreeSet::new(),
             proxies,
             project: None,
-            is_guest_on_switch: match backend {
+            is_client_machine_on_switch: match backend {
                 Backend::Compose => Backend::Namespaces.check().is_ok(),
                 other => *other == Backend::Namespaces,
             },
-            scratch: new_directory_name(),
+            scratch_dir: unused_dir_path(),
             routes: RefCell::default(),
         };
         machines.hosts.extend(blueprint.nodes.iter().map(|node| node.name.clone()).zip(0..));
@@ -79,33 +84,34 @@ impl Machines {
         for index in 0..=machines.nodes.len() {
             let command = match &machines.project {
                 Some(project) if index < machines.nodes.len() => {
-                    project.holder(index, &machines.addresses)
+                    project.holder_command(index, &machines.addresses)
                 }
-                _ => machines.role(index, blueprint.can_lose_power).command()?,
+                _ => machines.holder_role(index, blueprint.can_lose_power).command()?,
             };
-            machines.holders.push(Remote::spawn(command, &switch, exits.clone())?);
+            machines.holders.push(HolderConnection::spawn(command, &switch, exits.clone())?);
         }
         for holder in &machines.holders {
-            holder.ready().await.map_err(io::Error::other)?;
+            holder.wait_ready().await.map_err(io::Error::other)?;
         }
         Ok(Rc::new(machines))
     }
 
-    fn role(&self, index: usize, can_lose_power: bool) -> Role {
+    fn holder_role(&self, index: usize, can_lose_power: bool) -> Role {
         let node = self.nodes.get(index);
-        let dir = node.map_or(&self.scratch, |node| &node.dir).clone();
-        if !self.is_guest_on_switch {
+        let dir = node.map_or(&self.scratch_dir, |node| &node.dir).clone();
+        if !self.is_client_machine_on_switch {
             return Role::Plain(dir);
         }
         let hosts =
             self.hosts.iter().map(|(name, node)| format!("{} {name}\n", self.nodes[*node].ip));
-        let guest = self.addresses[self.guest()][0].ip;
-        let hosts = format!("127.0.0.1 localhost\n{}{guest} squall\n", hosts.collect::<String>());
+        let connection = self.addresses[self.client_machine()][0].ip;
+        let hosts =
+            format!("127.0.0.1 localhost\n{}{connection} squall\n", hosts.collect::<String>());
         let name = node.map_or("squall", |node| &node.machine.name).to_owned();
         Role::Isolate(Identity {
             name,
             addresses: self.addresses[index].clone(),
-            guest,
+            guest: connection,
             hosts,
             dir,
             can_lose_power: can_lose_power && node.is_some(),
@@ -114,18 +120,18 @@ impl Machines {
 
     /// Returns the nodes.
     #[must_use]
-    pub fn nodes(&self) -> &[Placed] {
+    pub fn nodes(&self) -> &[ProvisionedMachine] {
         &self.nodes
     }
 
     /// Returns a directory that all nodes can read, and that is removed with the machines.
-    pub(crate) fn scratch(&self) -> &Path {
-        &self.scratch
+    pub(crate) fn scratch_dir(&self) -> &Path {
+        &self.scratch_dir
     }
 
     /// Returns the index of the guest, the machine for adapters and setup commands.
     #[must_use]
-    pub const fn guest(&self) -> usize {
+    pub const fn client_machine(&self) -> usize {
         self.nodes.len()
     }
 
@@ -134,22 +140,22 @@ impl Machines {
     /// # Errors
     /// Fails if a proxy is needed and cannot listen.
     pub fn address(self: &Rc<Self>, src: usize, dest: usize, port: u16) -> io::Result<String> {
-        if self.is_guest_on_switch {
+        if self.is_client_machine_on_switch {
             return Ok(format!("{}:{port}", self.nodes[dest].ip));
         }
         let known = self.routes.borrow().get(&(src, dest, port)).copied();
         let route = match (known, &self.proxies) {
             (Some(route), _) => route,
             (None, _) if src == dest => port,
-            (None, Some(proxies)) => proxies.open(src, dest, port)?,
-            (None, None) => self.forward(dest, port)?,
+            (None, Some(proxies)) => proxies.start_proxy(src, dest, port)?,
+            (None, None) => self.forward_port(dest, port)?,
         };
         self.routes.borrow_mut().insert((src, dest, port), route);
         Ok(format!("{}:{route}", Ipv4Addr::LOCALHOST))
     }
 
     /// Forwards a new loopback port to a container's port.
-    fn forward(self: &Rc<Self>, node: usize, port: u16) -> io::Result<u16> {
+    fn forward_port(self: &Rc<Self>, node: usize, port: u16) -> io::Result<u16> {
         let (listener, machines) = (proxies::listen()?, Rc::downgrade(self));
         let own = listener.local_addr()?.port();
         spawn_local(async move {
@@ -168,12 +174,14 @@ impl Machines {
 
     /// Returns the node and port behind an address that a server has advertised.
     #[must_use]
-    pub fn locate(&self, host: &str, port: u16) -> Option<(usize, u16)> {
+    pub fn resolve_address(&self, host: &str, port: u16) -> Option<(usize, u16)> {
         if let Some(proxies) = &self.proxies {
-            return proxies.locate(port).filter(|_| ["127.0.0.1", "localhost"].contains(&host));
+            return proxies
+                .resolve_port(port)
+                .filter(|_| ["127.0.0.1", "localhost"].contains(&host));
         }
         let has_ip = |all: &Vec<Address>| all.iter().any(|it| host.parse() == Ok(it.ip));
-        let by_ip = || self.addresses[..self.guest()].iter().position(has_ip);
+        let by_ip = || self.addresses[..self.client_machine()].iter().position(has_ip);
         let by_name = self.hosts.iter().find(|(name, _)| name.eq_ignore_ascii_case(host));
         by_name.map(|(_, node)| *node).or_else(by_ip).map(|node| (node, port))
     }
@@ -199,51 +207,57 @@ impl Machines {
         if let Some(proxies) = &self.proxies {
             return Ok(Box::new(proxies.connect(port).await?));
         }
-        let request = |id| Control::Connect { id, address: (ip, port).into() };
-        Ok(Box::new(self.holders[node].open(request).await?))
+        let request = |id| ControlMessage::Connect { id, address: (ip, port).into() };
+        Ok(Box::new(self.holders[node].open_stream(request).await?))
     }
 
     /// Starts a process on the guest, and returns its stdin and stdout.
     ///
     /// # Errors
     /// Fails if the guest is gone. If the command fails, the stream ends.
-    pub async fn attach(&self, launch: Launch) -> io::Result<Stream> {
-        Ok(Box::new(self.holders[self.guest()].open(|id| Control::Attach { id, launch }).await?))
+    pub async fn spawn_attached(&self, launch: LaunchSpec) -> io::Result<Stream> {
+        Ok(Box::new(
+            self.holders[self.client_machine()]
+                .open_stream(|id| ControlMessage::Attach { id, launch })
+                .await?,
+        ))
     }
 
     /// Runs a command on a machine to completion.
     ///
     /// # Errors
     /// Returns how the command failed.
-    pub async fn run(&self, machine: usize, launch: Launch) -> Result<(), Status> {
-        self.holders[machine].ask(|id| Control::Run { id, launch }).await.map(drop)
+    pub async fn run(&self, machine: usize, launch: LaunchSpec) -> Result<(), Status> {
+        self.holders[machine].call(|id| ControlMessage::Run { id, launch }).await.map(drop)
     }
 
     /// Runs a step of Compose, if the machines are containers. Its output goes to `log`.
     ///
     /// # Errors
     /// Fails if Compose does.
-    pub async fn compose(&self, step: ComposeStep, log: &Path) -> io::Result<()> {
+    pub async fn run_compose_step(&self, step: ComposeStep, log: &Path) -> io::Result<()> {
         match &self.project {
-            Some(project) => project.up(step, log).await,
+            Some(project) => project.run_step(step, log).await,
             None => Ok(()),
         }
     }
 
     /// Starts, kills, pauses or resumes a node's servers.
-    pub async fn change(&self, node: usize, change: Change) {
+    pub async fn apply_change(&self, node: usize, change: Change) {
         if let Some(project) = &self.project {
-            return project.change(node, change);
+            return project.queue_change(node, change);
         }
         let control = match change {
-            Change::Start { incarnation, launches } => Control::Start { incarnation, launches },
+            Change::Start { incarnation, launches } => {
+                ControlMessage::Start { incarnation, launches }
+            }
             Change::Kill { loses_power: true } => {
                 self.cut_power(node, None).await;
                 return;
             }
-            Change::Kill { .. } => Control::Kill,
-            Change::Pause => Control::Pause,
-            Change::Resume => Control::Resume,
+            Change::Kill { .. } => ControlMessage::Kill,
+            Change::Pause => ControlMessage::Pause,
+            Change::Resume => ControlMessage::Resume,
         };
         self.holders[node].send(control).await;
     }
@@ -252,29 +266,33 @@ impl Machines {
     /// part of it. Returns `false` if there was no such write, or if the servers have not written
     /// to their disk since [`Machines::sync`].
     pub async fn cut_power(&self, node: usize, tear: Option<u64>) -> bool {
-        self.holders[node].ask(|id| Control::CutPower { id, tear }).await.is_ok_and(|it| it == true)
+        self.holders[node]
+            .call(|id| ControlMessage::CutPower { id, tear })
+            .await
+            .is_ok_and(|it| it == true)
     }
 
     /// Corrupts a file in the data directory of a node that is down. Returns a description of the
     /// damage, or `None` if there is no data.
-    pub async fn damage(&self, node: usize, damage: Damage, seed: u64) -> Option<String> {
+    pub async fn corrupt_file(&self, node: usize, damage: Damage, seed: u64) -> Option<String> {
         let dir = self.nodes[node].dir.clone();
-        let reply = self.holders[node].ask(|id| Control::Damage { id, dir, damage, seed }).await;
+        let reply =
+            self.holders[node].call(|id| ControlMessage::Damage { id, dir, damage, seed }).await;
         reply.ok()?.as_str().map(str::to_owned)
     }
 
     /// Waits until all earlier changes to a node have taken effect.
-    pub async fn settle(&self, node: usize) {
+    pub async fn wait_for_changes(&self, node: usize) {
         match &self.project {
-            Some(project) => project.settle(node).await,
-            None => drop(self.holders[node].ask(|id| Control::Barrier { id }).await),
+            Some(project) => project.wait_for_changes(node).await,
+            None => drop(self.holders[node].call(|id| ControlMessage::Barrier { id }).await),
         }
     }
 
     /// Makes everything on all disks durable.
     pub async fn sync(&self) {
         for holder in &self.holders {
-            holder.ask(|id| Control::Sync { id }).await.ok();
+            holder.call(|id| ControlMessage::Sync { id }).await.ok();
         }
     }
 
@@ -282,13 +300,16 @@ impl Machines {
     /// Connections leave traces for about 30 s, so call it more often than that.
     pub async fn find_bypass(&self) -> Option<(usize, String)> {
         let (proxies, mut ports) = (self.proxies.as_ref()?, Vec::new());
-        for (node, holder) in self.holders[..self.guest()].iter().enumerate() {
-            let found = holder.ask(|id| Control::Ports { id }).await.unwrap_or_default();
+        for (node, holder) in self.holders[..self.client_machine()].iter().enumerate() {
+            let found = holder.call(|id| ControlMessage::Ports { id }).await.unwrap_or_default();
             let found: Vec<Port> = serde_json::from_value(found).unwrap_or_default();
             ports.extend(found.into_iter().map(|port| (port, node)));
         }
-        proxies.inspect(ports, &spawn_blocking(sockets::connections).await.unwrap_or_default());
-        proxies.bypass().map(|(node, port)| match port {
+        proxies.detect_bypass(
+            ports,
+            &spawn_blocking(sockets::tcp_connections).await.unwrap_or_default(),
+        );
+        proxies.first_bypass().map(|(node, port)| match port {
             Port::Tcp(port) => {
                 (node, format!("a process that connected to port {port} bypassed the proxies"))
             }
@@ -309,17 +330,17 @@ impl Machines {
 impl Drop for Machines {
     fn drop(&mut self) {
         (0..self.nodes.len()).for_each(|node| self.save_log(node));
-        self.holders.iter().for_each(|holder| holder.hang_up());
+        self.holders.iter().for_each(|holder| holder.shutdown());
         self.holders.iter().for_each(|holder| holder.wait());
     }
 }
 
 /// Assigns each node its address, ports and files.
-fn place(
-    blueprint: &Blueprint,
+fn provision_nodes(
+    blueprint: &MachinesConfig,
     addresses: &[Vec<Address>],
     proxies: Option<&Proxies>,
-) -> io::Result<Vec<Placed>> {
+) -> io::Result<Vec<ProvisionedMachine>> {
     let mut nodes = Vec::new();
     for (node, machine) in blueprint.nodes.iter().enumerate() {
         let (mut machine, mut ip) = (machine.clone(), addresses[node][0].ip);
@@ -329,11 +350,11 @@ fn place(
             for (port, preferred) in
                 [&mut machine.port, &mut machine.peer_port].into_iter().zip(preferred)
             {
-                *port = port.map(|_| proxies.reserve(node, preferred)).transpose()?;
+                *port = port.map(|_| proxies.reserve_port(node, preferred)).transpose()?;
             }
         }
         let log = blueprint.logs.join(format!("{}.log", machine.name));
-        nodes.push(Placed { machine, ip, dir: new_directory_name(), log });
+        nodes.push(ProvisionedMachine { machine, ip, dir: unused_dir_path(), log });
     }
     Ok(nodes)
 }

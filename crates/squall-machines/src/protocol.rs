@@ -52,7 +52,7 @@ pub(crate) struct Identity {
 
 /// A shell command and its environment.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Launch {
+pub struct LaunchSpec {
     /// The command, for `sh -c`.
     pub command: String,
     /// Variables to add to the environment.
@@ -65,7 +65,7 @@ pub struct Launch {
 
 /// A message that is neither a packet nor stream data. Requests with an `id` get a `Done`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Control {
+pub(crate) enum ControlMessage {
     /// Opens stream `id` as a TCP connection from the machine to itself.
     Connect {
         id: u32,
@@ -74,7 +74,7 @@ pub(crate) enum Control {
     /// Opens stream `id` to the stdin and stdout of a new process.
     Attach {
         id: u32,
-        launch: Launch,
+        launch: LaunchSpec,
     },
     /// Ends a stream. Either side may send it.
     Close {
@@ -83,7 +83,7 @@ pub(crate) enum Control {
     /// Runs a command to completion.
     Run {
         id: u32,
-        launch: Launch,
+        launch: LaunchSpec,
     },
     /// Makes everything on the disk durable.
     Sync {
@@ -100,7 +100,7 @@ pub(crate) enum Control {
     /// Starts the servers.
     Start {
         incarnation: u32,
-        launches: Vec<Launch>,
+        launches: Vec<LaunchSpec>,
     },
     Kill,
     /// Kills all processes and discards unsynced writes. With a seed, it first waits for a write.
@@ -166,7 +166,7 @@ pub(crate) enum Frame {
     Packet(Vec<u8>),
     /// Bytes of the stream with this id.
     Data(u32, Vec<u8>),
-    Control(Control),
+    Control(ControlMessage),
 }
 
 impl Frame {
@@ -182,7 +182,7 @@ impl Frame {
     }
 
     /// Returns a buffer for the body of the frame that has this header.
-    pub(crate) fn buffer(header: [u8; 4]) -> io::Result<Vec<u8>> {
+    pub(crate) fn allocate_body(header: [u8; 4]) -> io::Result<Vec<u8>> {
         let length = u32::from_be_bytes(header) as usize;
         if length > FRAME_BYTES_MAX {
             return Err(io::ErrorKind::InvalidData.into());

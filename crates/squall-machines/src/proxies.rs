@@ -43,7 +43,7 @@ pub(crate) struct Proxies {
     /// The node and real port behind each proxy's port.
     targets: RefCell<BTreeMap<u16, (usize, u16)>>,
     /// The local and remote port of every connection that is not a bypass.
-    known: RefCell<BTreeSet<(u16, u16)>>,
+    proxied_connections: RefCell<BTreeSet<(u16, u16)>>,
     /// The node and port of the first bypass.
     bypass: RefCell<Option<(usize, Port)>>,
 }
@@ -51,13 +51,13 @@ pub(crate) struct Proxies {
 impl Proxies {
     pub(crate) fn new(links: Links, seed: u64) -> Rc<Self> {
         let (listeners, targets, bypass) = Default::default();
-        let (random, known) =
-            (RefCell::new(Random::new(seed)), RefCell::new(sockets::connections()));
-        Rc::new(Self { links, random, listeners, targets, known, bypass })
+        let (random, proxied_connections) =
+            (RefCell::new(Random::new(seed)), RefCell::new(sockets::tcp_connections()));
+        Rc::new(Self { links, random, listeners, targets, proxied_connections, bypass })
     }
 
     /// Picks a free port for a node.
-    pub(crate) fn reserve(&self, node: usize, preferred: Option<u16>) -> io::Result<u16> {
+    pub(crate) fn reserve_port(&self, node: usize, preferred: Option<u16>) -> io::Result<u16> {
         let mut listeners = self.listeners.borrow_mut();
         let draw = || u16::try_from(self.random.borrow_mut().range(PORTS)).ok();
         let is_free = |port: &u16| {
@@ -72,7 +72,12 @@ impl Proxies {
     }
 
     /// Starts a proxy from machine `src` to a port of node `dest`, and returns its port.
-    pub(crate) fn open(self: &Rc<Self>, src: usize, dest: usize, port: u16) -> io::Result<u16> {
+    pub(crate) fn start_proxy(
+        self: &Rc<Self>,
+        src: usize,
+        dest: usize,
+        port: u16,
+    ) -> io::Result<u16> {
         let listener = listen()?;
         let own = listener.local_addr()?.port();
         self.targets.borrow_mut().insert(own, (dest, port));
@@ -86,7 +91,7 @@ impl Proxies {
     }
 
     /// Returns the node and real port that a loopback port leads to.
-    pub(crate) fn locate(&self, port: u16) -> Option<(usize, u16)> {
+    pub(crate) fn resolve_port(&self, port: u16) -> Option<(usize, u16)> {
         let real = self.listeners.borrow().get(&Port::Tcp(port)).map(|node| (*node, port));
         real.or_else(|| self.targets.borrow().get(&port).copied())
     }
@@ -96,7 +101,7 @@ impl Proxies {
         let socket = TcpSocket::new_v4()?;
         socket.bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))?;
         let local = socket.local_addr()?.port();
-        self.known.borrow_mut().extend([(local, port), (port, local)]);
+        self.proxied_connections.borrow_mut().extend([(local, port), (port, local)]);
         let stream = socket.connect((Ipv4Addr::LOCALHOST, port).into()).await?;
         stream.set_nodelay(true)?;
         Ok(stream)
@@ -109,10 +114,10 @@ impl Proxies {
         port: u16,
     ) -> io::Result<()> {
         // A handshake needs both directions.
-        if self.links.blocks(src, dest) {
-            self.links.fate(src, dest, false);
+        if self.links.check_blocked(src, dest) {
+            self.links.decide_outcome(src, dest, false);
         }
-        while self.links.blocks(src, dest) || self.links.blocks(dest, src) {
+        while self.links.check_blocked(src, dest) || self.links.check_blocked(dest, src) {
             sleep(HEAL_POLL).await;
         }
         client.set_nodelay(true)?;
@@ -124,8 +129,13 @@ impl Proxies {
 
     /// Looks for connections to the nodes that squall did not make. `ports` lists the ports on
     /// which each node is known to listen.
-    pub(crate) fn inspect(&self, ports: Vec<(Port, usize)>, connections: &BTreeSet<(u16, u16)>) {
-        let (mut listeners, known) = (self.listeners.borrow_mut(), self.known.borrow());
+    pub(crate) fn detect_bypass(
+        &self,
+        ports: Vec<(Port, usize)>,
+        connections: &BTreeSet<(u16, u16)>,
+    ) {
+        let (mut listeners, known) =
+            (self.listeners.borrow_mut(), self.proxied_connections.borrow());
         listeners.extend(ports);
         let foreign = connections.difference(&known).flat_map(|(a, b)| [*a, *b]).map(Port::Tcp);
         // Datagrams cannot be traced, so any UDP port counts.
@@ -135,7 +145,7 @@ impl Proxies {
         *bypass = bypass.or(found);
     }
 
-    pub(crate) fn bypass(&self) -> Option<(usize, Port)> {
+    pub(crate) fn first_bypass(&self) -> Option<(usize, Port)> {
         *self.bypass.borrow()
     }
 }
@@ -166,7 +176,7 @@ async fn forward(
             if due > Instant::now() {
                 sleep_until(due).await;
             }
-            while gate.blocks(src, dest) {
+            while gate.check_blocked(src, dest) {
                 sleep(HEAL_POLL).await;
             }
             to.write_all(&chunk).await?;
@@ -177,8 +187,8 @@ async fn forward(
     loop {
         // The empty chunk at the end makes the close wait for the link, too.
         let count = from.read(&mut buffer).await.unwrap_or(0);
-        links.observe(src, dest, &buffer[..count]);
-        let fate = links.fate(src, dest, false);
+        links.record_http_message(src, dest, &buffer[..count]);
+        let fate = links.decide_outcome(src, dest, false);
         let due = Instant::now() + fate.delay + RETRANSMISSION * u32::from(fate.is_lost);
         if sender.send((due, buffer[..count].to_vec())).await.is_err() || count == 0 {
             return;

@@ -21,7 +21,7 @@ struct Socket {
 
 /// Returns the sockets of a protocol whose rows contain `needle`. A busy computer has tens of
 /// thousands, so the others are not parsed.
-fn table(protocol: &str, needle: &str) -> Vec<Socket> {
+fn read_socket_table(protocol: &str, needle: &str) -> Vec<Socket> {
     let read = |version| fs::read_to_string(format!("/proc/net/{protocol}{version}"));
     let text = read("").unwrap_or_default() + &read("6").unwrap_or_default();
     let port = |address: &str| u16::from_str_radix(address.rsplit_once(':')?.1, 16).ok();
@@ -36,13 +36,13 @@ fn table(protocol: &str, needle: &str) -> Vec<Socket> {
 }
 
 /// Returns the ports on which these processes accept connections or datagrams.
-pub(crate) fn listening(pids: &[Pid]) -> Vec<Port> {
+pub(crate) fn listening_ports(pids: &[Pid]) -> Vec<Port> {
     let files = pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")));
     let links = files.flatten().flatten().flat_map(|file| fs::read_link(file.path()));
     let links: BTreeSet<String> = links.map(|link| link.to_string_lossy().into()).collect();
     let is_owned =
         |it: &Socket| it.is_listening && links.contains(&format!("socket:[{}]", it.inode));
-    let owned = |protocol| table(protocol, NO_REMOTE_PORT).into_iter().filter(is_owned);
+    let owned = |protocol| read_socket_table(protocol, NO_REMOTE_PORT).into_iter().filter(is_owned);
     let tcp = owned("tcp").map(|it| Port::Tcp(it.ports.0));
     let udp = owned("udp").map(|it| Port::Udp(it.ports.0));
     tcp.chain(udp).collect()
@@ -50,9 +50,9 @@ pub(crate) fn listening(pids: &[Pid]) -> Vec<Port> {
 
 /// Returns the local and remote port of every TCP connection. Closed connections remain listed for
 /// up to a minute, in the state `TIME_WAIT`.
-pub(crate) fn connections() -> BTreeSet<(u16, u16)> {
+pub(crate) fn tcp_connections() -> BTreeSet<(u16, u16)> {
     if cfg!(target_os = "linux") {
-        return table("tcp", "")
+        return read_socket_table("tcp", "")
             .into_iter()
             .filter(|it| !it.is_listening)
             .map(|it| it.ports)

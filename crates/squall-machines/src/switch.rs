@@ -43,7 +43,7 @@ pub(crate) struct Address {
 }
 
 /// Returns the address that the machine with this index has on squall's own network.
-pub(crate) fn address(machine: usize) -> Address {
+pub(crate) fn machine_address(machine: usize) -> Address {
     let ([a, b, c], host) = (NETWORK, u8::try_from(machine).unwrap_or(u8::MAX));
     Address { ip: Ipv4Addr::new(a, b, c, host.saturating_add(FIRST_HOST)), prefix: 24 }
 }
@@ -67,7 +67,7 @@ impl Switch {
     }
 
     /// Adds the next machine, and returns its index.
-    pub(crate) fn plug_in(&self, port: Sender<Frame>) -> usize {
+    pub(crate) fn add_port(&self, port: Sender<Frame>) -> usize {
         let mut ports = self.ports.borrow_mut();
         ports.push(port);
         ports.len() - 1
@@ -79,11 +79,11 @@ impl Switch {
         let ip = packet.get(16..20).and_then(|bytes| <[u8; 4]>::try_from(bytes).ok());
         let owner = ip.filter(|_| is_ipv4).and_then(|ip| self.owners.get(&ip.into()));
         let Some(&dest) = owner else { return };
-        let fate = self.links.fate(src, dest, true);
+        let fate = self.links.decide_outcome(src, dest, true);
         if fate.is_lost {
             return;
         }
-        if let Some(later) = fate.copy {
+        if let Some(later) = fate.duplicate_delay {
             self.deliver(dest, packet.clone(), fate.delay + later);
         }
         self.deliver(dest, packet, fate.delay);

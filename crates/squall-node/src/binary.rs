@@ -49,7 +49,7 @@ impl<'b> Reader<'b> {
     /// Fails if no bytes remain.
     #[inline]
     pub fn u8(&mut self) -> Result<u8, WireError> {
-        Ok(self.take::<1>()?[0])
+        Ok(self.take_array::<1>()?[0])
     }
 
     /// Reads a 4-byte integer.
@@ -58,7 +58,7 @@ impl<'b> Reader<'b> {
     /// Fails if fewer than 4 bytes remain.
     #[inline]
     pub fn u32(&mut self) -> Result<u32, WireError> {
-        self.take().map(u32::from_le_bytes)
+        self.take_array().map(u32::from_le_bytes)
     }
 
     /// Reads an 8-byte integer.
@@ -67,7 +67,7 @@ impl<'b> Reader<'b> {
     /// Fails if fewer than 8 bytes remain.
     #[inline]
     pub fn u64(&mut self) -> Result<u64, WireError> {
-        self.take().map(u64::from_le_bytes)
+        self.take_array().map(u64::from_le_bytes)
     }
 
     /// Reads a length-prefixed byte string.
@@ -77,7 +77,7 @@ impl<'b> Reader<'b> {
     #[inline]
     pub fn bytes(&mut self) -> Result<&'b [u8], WireError> {
         let length = usize::try_from(self.u32()?).unwrap_or(usize::MAX);
-        let (bytes, rest) = self.0.split_at_checked(length).ok_or_else(ends_early)?;
+        let (bytes, rest) = self.0.split_at_checked(length).ok_or_else(truncated_error)?;
         self.0 = rest;
         Ok(bytes)
     }
@@ -109,14 +109,14 @@ impl<'b> Reader<'b> {
         }
     }
 
-    fn take<const N: usize>(&mut self) -> Result<[u8; N], WireError> {
-        let (taken, rest) = self.0.split_first_chunk::<N>().ok_or_else(ends_early)?;
+    fn take_array<const N: usize>(&mut self) -> Result<[u8; N], WireError> {
+        let (taken, rest) = self.0.split_first_chunk::<N>().ok_or_else(truncated_error)?;
         self.0 = rest;
         Ok(*taken)
     }
 }
 
 #[cold]
-fn ends_early() -> WireError {
+fn truncated_error() -> WireError {
     WireError::Malformed("the bytes end too early".into())
 }

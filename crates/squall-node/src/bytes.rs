@@ -7,9 +7,9 @@ use core::ops::Deref;
 
 /// Immutable bytes, either owned or a range of a shared buffer. Cloning a shared range copies only
 /// a pointer; cloning owned bytes copies them into a shareable buffer.
-pub struct Bytes(Place);
+pub struct Bytes(Repr);
 
-enum Place {
+enum Repr {
     Owned(Vec<u8>),
     Shared { buffer: Arc<[u8]>, start: u32, end: u32 },
 }
@@ -18,7 +18,7 @@ impl Bytes {
     /// Creates an empty byte string.
     #[must_use]
     pub const fn new() -> Self {
-        Self(Place::Owned(Vec::new()))
+        Self(Repr::Owned(Vec::new()))
     }
 
     /// Returns the range `start..end`, without copying if the buffer is shared.
@@ -30,11 +30,11 @@ impl Bytes {
     pub fn slice(&self, start: usize, end: usize) -> Self {
         assert!(start <= end && end <= self.len(), "range out of bounds");
         match &self.0 {
-            Place::Owned(bytes) => Self::from(&bytes[start..end]),
-            Place::Shared { buffer, start: first, .. } => {
+            Repr::Owned(bytes) => Self::from(&bytes[start..end]),
+            Repr::Shared { buffer, start: first, .. } => {
                 let at = |n: usize| first + u32::try_from(n).expect("checked against the length");
                 let buffer = Arc::clone(buffer);
-                Self(Place::Shared { buffer, start: at(start), end: at(end) })
+                Self(Repr::Shared { buffer, start: at(start), end: at(end) })
             }
         }
     }
@@ -43,8 +43,8 @@ impl Bytes {
     #[inline]
     pub(crate) fn buffer_mut(&mut self) -> Option<&mut Vec<u8>> {
         match &mut self.0 {
-            Place::Owned(bytes) => Some(bytes),
-            Place::Shared { .. } => None,
+            Repr::Owned(bytes) => Some(bytes),
+            Repr::Shared { .. } => None,
         }
     }
 }
@@ -52,7 +52,7 @@ impl Bytes {
 impl From<Vec<u8>> for Bytes {
     #[inline]
     fn from(bytes: Vec<u8>) -> Self {
-        Self(Place::Owned(bytes))
+        Self(Repr::Owned(bytes))
     }
 }
 
@@ -62,7 +62,7 @@ impl From<&[u8]> for Bytes {
     #[inline]
     fn from(bytes: &[u8]) -> Self {
         let end = u32::try_from(bytes.len()).expect("messages are smaller than 4 GiB");
-        Self(Place::Shared { buffer: Arc::from(bytes), start: 0, end })
+        Self(Repr::Shared { buffer: Arc::from(bytes), start: 0, end })
     }
 }
 
@@ -70,9 +70,9 @@ impl Clone for Bytes {
     #[inline]
     fn clone(&self) -> Self {
         match &self.0 {
-            Place::Owned(bytes) => Self::from(&bytes[..]),
-            Place::Shared { buffer, start, end } => {
-                Self(Place::Shared { buffer: Arc::clone(buffer), start: *start, end: *end })
+            Repr::Owned(bytes) => Self::from(&bytes[..]),
+            Repr::Shared { buffer, start, end } => {
+                Self(Repr::Shared { buffer: Arc::clone(buffer), start: *start, end: *end })
             }
         }
     }
@@ -90,8 +90,8 @@ impl Deref for Bytes {
     #[inline]
     fn deref(&self) -> &[u8] {
         match &self.0 {
-            Place::Owned(bytes) => bytes,
-            Place::Shared { buffer, start, end } => &buffer[*start as usize..*end as usize],
+            Repr::Owned(bytes) => bytes,
+            Repr::Shared { buffer, start, end } => &buffer[*start as usize..*end as usize],
         }
     }
 }

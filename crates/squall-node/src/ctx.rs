@@ -5,10 +5,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::driver::{Base, Core, SendCondition};
+use crate::driver::{Core, DriverBase, SendCondition};
 use crate::{
-    ActorId, Bounds, Check, Disk, DiskError, Duration, Effect, Effects, Instant, Need, Node,
-    Policy, Position, Random, Record, Refusal, Sender, View, Wire,
+    ActorId, Bounds, Check, Disk, DiskError, Duration, Effect, Effects, Instant, Node, Policy,
+    Position, QuorumRequirement, Random, Record, Refusal, Sender, View, Wire,
 };
 
 /// A node's interface to its runtime while it handles one input.
@@ -78,14 +78,14 @@ impl<N: Node> Ctx<'_, N> {
     /// backwards.
     #[must_use]
     pub fn now(&self) -> Instant {
-        self.core.at.now
+        self.core.moment.now
     }
 
     /// Returns the node's wall-clock time in nanoseconds since 1970. The clock may jump in either
     /// direction, so no guarantee may depend on it.
     #[must_use]
     pub fn wall(&self) -> u64 {
-        self.core.at.wall
+        self.core.moment.wall
     }
 
     /// Returns a new random number generator on each call, keyed by the cause of this step. It does
@@ -115,10 +115,10 @@ impl<N: Node> Ctx<'_, N> {
     }
 
     /// Sends `message` at the end of this step without waiting for writes to become durable. Also
-    /// requests a notification, like [`Ctx::tell_when_durable`].
+    /// requests a notification, like [`Ctx::notify_when_durable`].
     pub fn send_early(&mut self, to: ActorId, message: &N::Message) {
         self.core.send_message(to, None, message, Some(SendCondition::Now), self.fx);
-        self.core.tell_when_durable();
+        self.core.notify_when_durable();
     }
 
     /// Sends `message` once the writes up to `position` are durable, without waiting for later
@@ -181,24 +181,28 @@ impl<N: Node> Ctx<'_, N> {
     /// first.
     ///
     /// The caller never sends the request to itself. If it is a member of `need` (or, with
-    /// [`Need::Count`], one of the peers), it counts toward the quorum as soon as the writes of
-    /// this step are durable.
+    /// [`QuorumRequirement::Count`], one of the peers), it counts toward the quorum as soon as the
+    /// writes of this step are durable.
     pub fn call_quorum(
         &mut self,
         peers: &[ActorId],
         message: &N::Message,
-        need: Need,
+        need: QuorumRequirement,
         policy: Policy,
         pending: N::Pending,
     ) {
-        self.call_quorum_where(Ask { peers, need, policy, counts: None }, message, pending);
+        self.call_quorum_where(
+            QuorumRequest { peers, need, policy, counts: None },
+            message,
+            pending,
+        );
     }
 
     /// Like [`Ctx::call_quorum`], but with a predicate that selects which replies count. Any other
     /// reply is treated as a refusal by that peer.
     pub fn call_quorum_where(
         &mut self,
-        ask: Ask<'_, N>,
+        ask: QuorumRequest<'_, N>,
         message: &N::Message,
         pending: N::Pending,
     ) {
@@ -210,8 +214,8 @@ impl<N: Node> Ctx<'_, N> {
 impl<N: Node> Ctx<'_, N> {
     /// Returns a handle to the node's files.
     pub fn disk(&mut self) -> Files<'_> {
-        let Base { written, halting, .. } = &mut self.core.base;
-        Files { written, halting, disk: self.disk, fx: self.fx }
+        let DriverBase { written, halt_reason, .. } = &mut self.core.base;
+        Files { written, halt_reason, disk: self.disk, fx: self.fx }
     }
 
     /// Returns the position of this node's latest write.
@@ -229,8 +233,8 @@ impl<N: Node> Ctx<'_, N> {
     /// Requests an [`Input::Synced`](crate::Input::Synced) once all writes up to the end of this
     /// step are durable. None is delivered if they are already durable; check with
     /// [`Ctx::durable`].
-    pub fn tell_when_durable(&mut self) {
-        self.core.tell_when_durable();
+    pub fn notify_when_durable(&mut self) {
+        self.core.notify_when_durable();
     }
 
     /// Halts this incarnation at the end of the step. Messages from this step and messages that are
@@ -238,7 +242,7 @@ impl<N: Node> Ctx<'_, N> {
     /// guarantees, for example because its disk is corrupt. A write that fails with
     /// [`DiskError::Failed`] halts the node automatically.
     pub fn halt(&mut self, reason: impl Into<String>) {
-        self.core.halting.get_or_insert_with(|| reason.into());
+        self.core.halt_reason.get_or_insert_with(|| reason.into());
     }
 }
 
@@ -294,16 +298,16 @@ impl<N: Node> Ctx<'_, N> {
 
 impl<N: Node> fmt::Debug for Ctx<'_, N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Ctx of {:?} at {:?}", self.core.me, self.core.at.now)
+        write!(f, "Ctx of {:?} at {:?}", self.core.me, self.core.moment.now)
     }
 }
 
 /// The full parameters of a quorum call.
-pub struct Ask<'p, N: Node> {
+pub struct QuorumRequest<'p, N: Node> {
     /// The peers to send the request to.
     pub peers: &'p [ActorId],
     /// The required quorum.
-    pub need: Need,
+    pub need: QuorumRequirement,
     /// The timeout, and how often to retry peers that have not replied.
     pub policy: Policy,
     /// A predicate that selects the replies that count. With `None`, all replies except errors
@@ -311,7 +315,7 @@ pub struct Ask<'p, N: Node> {
     pub counts: Option<fn(&N::Message) -> bool>,
 }
 
-impl<N: Node> fmt::Debug for Ask<'_, N> {
+impl<N: Node> fmt::Debug for QuorumRequest<'_, N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Ask {:?} of {:?}", self.need, self.peers)
     }
@@ -321,7 +325,7 @@ impl<N: Node> fmt::Debug for Ask<'_, N> {
 /// operation.
 pub struct Files<'a> {
     written: &'a mut Position,
-    halting: &'a mut Option<String>,
+    halt_reason: &'a mut Option<String>,
     disk: &'a mut dyn Disk,
     fx: &'a mut Effects,
 }
@@ -333,8 +337,8 @@ impl Files<'_> {
     /// See [`Disk::put`].
     pub fn put(&mut self, cell: &str, value: &[u8]) -> Result<Position, DiskError> {
         let done = self.disk.put(cell, value);
-        self.judge(done)?;
-        Ok(self.wrote(cell, value.len()))
+        self.halt_on_device_error(done)?;
+        Ok(self.record_write(cell, value.len()))
     }
 
     /// Reads the value of a cell.
@@ -344,7 +348,7 @@ impl Files<'_> {
     pub fn get(&mut self, cell: &str) -> Result<Option<Vec<u8>>, DiskError> {
         let value = self.disk.get(cell);
         let bytes = value.as_ref().map_or(0, |value| value.as_ref().map_or(0, Vec::len));
-        self.was_read(bytes);
+        self.record_read(bytes);
         value
     }
 
@@ -361,8 +365,8 @@ impl Files<'_> {
         payload: &[u8],
     ) -> Result<u64, DiskError> {
         let done = self.disk.append(log, term, kind, payload);
-        let index = self.judge(done)?;
-        self.wrote(log, payload.len());
+        let index = self.halt_on_device_error(done)?;
+        self.record_write(log, payload.len());
         Ok(index)
     }
 
@@ -372,8 +376,8 @@ impl Files<'_> {
     /// See [`Disk::truncate_from`].
     pub fn truncate_from(&mut self, log: &str, index: u64) -> Result<Position, DiskError> {
         let done = self.disk.truncate_from(log, index);
-        self.judge(done)?;
-        Ok(self.wrote(log, 0))
+        self.halt_on_device_error(done)?;
+        Ok(self.record_write(log, 0))
     }
 
     /// Discards all records up to and including `index`.
@@ -382,8 +386,8 @@ impl Files<'_> {
     /// See [`Disk::compact`].
     pub fn compact(&mut self, log: &str, index: u64) -> Result<Position, DiskError> {
         let done = self.disk.compact(log, index);
-        self.judge(done)?;
-        Ok(self.wrote(log, 0))
+        self.halt_on_device_error(done)?;
+        Ok(self.record_write(log, 0))
     }
 
     /// Returns the index range of a log.
@@ -410,7 +414,7 @@ impl Files<'_> {
             bytes += record.payload.len();
             sink(record);
         });
-        self.was_read(bytes);
+        self.record_read(bytes);
         next
     }
 
@@ -443,20 +447,20 @@ impl Files<'_> {
     }
 
     /// Halts the node if the device failed the write, because the disk's contents are then unknown.
-    fn judge<T>(&mut self, done: Result<T, DiskError>) -> Result<T, DiskError> {
+    fn halt_on_device_error<T>(&mut self, done: Result<T, DiskError>) -> Result<T, DiskError> {
         if let Err(error @ DiskError::Failed(_)) = &done {
-            self.halting.get_or_insert_with(|| alloc::format!("a write to the disk: {error}"));
+            self.halt_reason.get_or_insert_with(|| alloc::format!("a write to the disk: {error}"));
         }
         done
     }
 
-    fn was_read(&mut self, bytes: usize) {
+    fn record_read(&mut self, bytes: usize) {
         self.fx.reads.calls = self.fx.reads.calls.saturating_add(1);
         self.fx.reads.bytes += bytes as u64;
     }
 
     #[inline]
-    fn wrote(&mut self, file: &str, bytes: usize) -> Position {
+    fn record_write(&mut self, file: &str, bytes: usize) -> Position {
         self.written.0 += 1;
         let position = *self.written;
         if self.fx.observing {
@@ -473,6 +477,6 @@ impl fmt::Debug for Files<'_> {
 }
 
 /// Returns the name of a message, for use in tables.
-pub(crate) fn name_of<M: Wire>(message: &M) -> Cow<'static, str> {
+pub(crate) fn message_name<M: Wire>(message: &M) -> Cow<'static, str> {
     message.name()
 }

@@ -133,14 +133,14 @@ pub trait Disk {
 pub struct NoDisk;
 
 impl NoDisk {
-    fn refuse<T>() -> Result<T, DiskError> {
+    fn no_disk_error<T>() -> Result<T, DiskError> {
         Err(DiskError::Failed(String::from("this node was given no disk")))
     }
 }
 
 impl Disk for NoDisk {
     fn put(&mut self, _cell: &str, _value: &[u8]) -> Result<(), DiskError> {
-        Self::refuse()
+        Self::no_disk_error()
     }
 
     fn get(&mut self, _cell: &str) -> Result<Option<Vec<u8>>, DiskError> {
@@ -148,15 +148,15 @@ impl Disk for NoDisk {
     }
 
     fn append(&mut self, _: &str, _: u64, _: u8, _: &[u8]) -> Result<u64, DiskError> {
-        Self::refuse()
+        Self::no_disk_error()
     }
 
     fn truncate_from(&mut self, _log: &str, _index: u64) -> Result<(), DiskError> {
-        Self::refuse()
+        Self::no_disk_error()
     }
 
     fn compact(&mut self, _log: &str, _index: u64) -> Result<(), DiskError> {
-        Self::refuse()
+        Self::no_disk_error()
     }
 
     fn bounds(&mut self, _log: &str) -> Result<Bounds, DiskError> {

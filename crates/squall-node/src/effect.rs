@@ -135,13 +135,13 @@ pub struct Effects {
     /// The effects.
     pub list: Vec<Effect>,
     /// The disk reads that the step performed.
-    pub reads: Reads,
+    pub reads: ReadStats,
     /// Whether the run is being recorded. If not, text that is meant only for humans is not
     /// generated.
     pub observing: bool,
     /// Whether the runtime compares the nodes' claims.
     pub agreeing: bool,
-    /// Recycled buffers of delivered messages; see [`Effects::reuse`].
+    /// Recycled buffers of delivered messages; see [`Effects::recycle_buffer`].
     pub spare: Vec<Vec<u8>>,
 }
 
@@ -165,7 +165,7 @@ pub(crate) const SPARE_BYTES_MAX: usize = 1_024;
 /// The amount of data read from a disk. A runtime with a simulated disk uses it to compute the
 /// duration of the step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Reads {
+pub struct ReadStats {
     /// The number of read operations.
     pub calls: u32,
     /// The total size in bytes of the values and records read.
@@ -180,7 +180,7 @@ impl Effects {
         if !self.list.is_empty() {
             self.list.clear();
         }
-        self.reads = Reads::default();
+        self.reads = ReadStats::default();
     }
 
     /// Adds an effect. It is constructed in place, because it is too large to move cheaply.
@@ -202,7 +202,7 @@ impl Effects {
     /// Recycles the buffer of a message that is no longer needed. This is optional for runtimes,
     /// but saves one allocation per message.
     #[inline]
-    pub fn reuse(&mut self, body: &mut Bytes) {
+    pub fn recycle_buffer(&mut self, body: &mut Bytes) {
         if let Some(buffer) = body.buffer_mut()
             && buffer.capacity() <= SPARE_BYTES_MAX
             && self.spare.len() < SPARE_MAX
@@ -214,7 +214,7 @@ impl Effects {
 
     /// Returns an empty buffer for a message. Its capacity may be zero.
     #[inline]
-    pub(crate) fn buffer(&mut self) -> Vec<u8> {
+    pub(crate) fn take_buffer(&mut self) -> Vec<u8> {
         self.spare.pop().unwrap_or_default()
     }
 }

@@ -90,7 +90,7 @@ pub enum QuorumResult {
 
 /// The quorum that a call requires.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Need {
+pub enum QuorumRequirement {
     /// This number of the peers that were called. The caller counts if it is one of them.
     Count(usize),
     /// More than half of these members.

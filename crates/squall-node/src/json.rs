@@ -18,13 +18,13 @@ pub fn splice_ids(body: &[u8], msg_id: Option<u64>, in_reply_to: Option<u64>, ou
         out.extend_from_slice(body);
         return;
     };
-    let mut text = Digits::default();
+    let mut text = DigitBuffer::default();
     out.push(b'{');
     let before = out.len();
     for (key, id) in [(&b"\"msg_id\":"[..], msg_id), (&b"\"in_reply_to\":"[..], in_reply_to)] {
         let Some(id) = id else { continue };
         out.extend_from_slice(key);
-        out.extend_from_slice(text.of(id));
+        out.extend_from_slice(text.format(id));
         out.push(b',');
     }
     if rest.trim_ascii_start().first() == Some(&b'}') && out.len() > before {
@@ -35,10 +35,10 @@ pub fn splice_ids(body: &[u8], msg_id: Option<u64>, in_reply_to: Option<u64>, ou
 
 /// A buffer for formatting a decimal number without allocating.
 #[derive(Default)]
-struct Digits([u8; 20]);
+struct DigitBuffer([u8; 20]);
 
-impl Digits {
-    fn of(&mut self, mut n: u64) -> &[u8] {
+impl DigitBuffer {
+    fn format(&mut self, mut n: u64) -> &[u8] {
         let mut at = self.0.len();
         loop {
             at -= 1;
@@ -52,7 +52,7 @@ impl Digits {
 }
 
 /// Appends the body of an error reply, without ids.
-pub fn error_body(refusal: &Refusal, out: &mut Vec<u8>) {
+pub fn write_error_body(refusal: &Refusal, out: &mut Vec<u8>) {
     let mut text = String::with_capacity(refusal.text.len() + 48);
     text.push_str("{\"type\":\"error\",\"code\":");
     text.push_str(&refusal.code.to_string());
@@ -64,7 +64,7 @@ pub fn error_body(refusal: &Refusal, out: &mut Vec<u8>) {
 
 /// Returns `text` as a JSON string, including the quotes.
 #[must_use]
-pub fn quoted(text: &str) -> String {
+pub fn to_json_string(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     escape_into(text, &mut out);
     out
@@ -104,7 +104,7 @@ pub fn scan_error(body: &[u8]) -> Refusal {
             b'}' | b']' => depth = depth.saturating_sub(1),
             b',' => key = None,
             b'"' => {
-                let end = string_end(body, at + 1);
+                let end = find_string_end(body, at + 1);
                 let content = body.get(at + 1..end).unwrap_or_default();
                 match key {
                     None if depth == 1 => key = Some(content),
@@ -135,7 +135,7 @@ pub fn scan_error(body: &[u8]) -> Refusal {
 
 /// Returns the end of the string whose content starts at `from`: the index of its closing quote, or
 /// the end of the input.
-fn string_end(body: &[u8], from: usize) -> usize {
+fn find_string_end(body: &[u8], from: usize) -> usize {
     let mut at = from;
     while at < body.len() {
         match body[at] {

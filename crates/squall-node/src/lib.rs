@@ -48,6 +48,7 @@
 extern crate alloc;
 
 mod actor;
+mod deprecated;
 mod time;
 
 mod ctx;
@@ -76,22 +77,32 @@ pub mod task;
 pub use actor::{ActorId, EventNo, Lineage, Roster, Sender};
 pub use bytes::Bytes;
 pub use cluster::{Cluster, FEATURE_LEVEL};
-pub use ctx::{Ask, Ctx, Files};
+pub use ctx::{Ctx, Files, QuorumRequest};
 pub use disk::{Bounds, Disk, DiskError, NoDisk, Position, READ_BYTES_MAX, Record};
 pub use driver::{
-    Arrival, Drive, Driver, DriverInput, Identity, Launcher, Moment, Nested, Nests, Rules, Stepped,
-    Token,
+    Driver, DriverInput, DynDriver, Identity, IncomingMessage, Launcher, Moment, Nested,
+    NestingHost, Rules, StepOutcome, Token,
 };
-pub use effect::{Check, Effect, Effects, Outgoing, Reads};
+pub use effect::{Check, Effect, Effects, Outgoing, ReadStats};
 pub use input::{
-    CallError, DiskEvent, Input, Need, Outcome, PeerHint, Policy, QuorumOutcome, QuorumResult,
+    CallError, DiskEvent, Input, Outcome, PeerHint, Policy, QuorumOutcome, QuorumRequirement,
+    QuorumResult,
 };
-pub use json::{error_body, escape_into, quoted, scan_error, splice_ids};
+pub use json::{escape_into, scan_error, splice_ids, to_json_string, write_error_body};
 pub use node::{Never, Node};
 pub use quorum::Quorum;
-pub use random::{Random, draw_key, hash_bytes, hash_text, mix, scale, word};
+pub use random::{Random, draw_key, hash_bytes, hash_text, mix, random_word, scale};
 pub use refusal::{Refusal, code};
 pub use time::{Duration, Instant};
 pub use timers::Timers;
 pub use view::{Field, View};
 pub use wire::{Form, Wire, WireError};
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    DynDriver as Drive, IncomingMessage as Arrival, NestingHost as Nests, QuorumRequest as Ask,
+    QuorumRequirement as Need, ReadStats as Reads, StepOutcome as Stepped, random_word as word,
+    to_json_string as quoted, write_error_body as error_body,
+};

@@ -34,9 +34,9 @@ pub trait Node: Sized {
         messages: Drain<'_, (Sender, Self::Message)>,
     ) {
         for (from, body) in messages {
-            if ctx.core.halting.is_none() {
+            if ctx.core.halt_reason.is_none() {
                 self.handle(ctx, Input::Message { from, body });
-                ctx.core.settle();
+                ctx.core.process_new_calls();
             }
         }
     }

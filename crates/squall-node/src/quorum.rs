@@ -3,49 +3,50 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use crate::{ActorId, Need};
+use crate::{ActorId, QuorumRequirement};
 
-/// A tally of yes and no votes against a [`Need`].
+/// A tally of yes and no votes against a [`QuorumRequirement`].
 ///
 /// - Only a member's first vote counts.
-/// - Only members of the [`Need`] count; with [`Need::Count`], every voter does.
+/// - Only members of the [`QuorumRequirement`] count; with [`QuorumRequirement::Count`], every
+///   voter does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Quorum {
-    need: Need,
-    asked: usize,
+    need: QuorumRequirement,
+    voter_count: usize,
     yes: BTreeSet<ActorId>,
     no: BTreeSet<ActorId>,
 }
 
 impl Quorum {
-    /// Creates an empty tally. `asked` is the number of possible voters, which [`Need::Count`] uses
-    /// to detect that the quorum is out of reach.
+    /// Creates an empty tally. `asked` is the number of possible voters, which
+    /// [`QuorumRequirement::Count`] uses to detect that the quorum is out of reach.
     #[must_use]
-    pub fn new(mut need: Need, asked: usize) -> Self {
+    pub fn new(mut need: QuorumRequirement, voter_count: usize) -> Self {
         let distinct = |members: &mut Vec<ActorId>| {
             members.sort_unstable();
             members.dedup();
         };
         match &mut need {
-            Need::Count(_) => {}
-            Need::Majority(members) => distinct(members),
-            Need::Joint(old, new) => {
+            QuorumRequirement::Count(_) => {}
+            QuorumRequirement::Majority(members) => distinct(members),
+            QuorumRequirement::Joint(old, new) => {
                 distinct(old);
                 distinct(new);
             }
         }
-        Self { need, asked, yes: BTreeSet::new(), no: BTreeSet::new() }
+        Self { need, voter_count, yes: BTreeSet::new(), no: BTreeSet::new() }
     }
 
     /// Records a yes vote from `member`.
-    pub fn yes(&mut self, member: ActorId) {
+    pub fn record_yes(&mut self, member: ActorId) {
         if !self.no.contains(&member) {
             self.yes.insert(member);
         }
     }
 
     /// Records a no vote from `member`.
-    pub fn no(&mut self, member: ActorId) {
+    pub fn record_no(&mut self, member: ActorId) {
         if !self.yes.contains(&member) {
             self.no.insert(member);
         }
@@ -53,7 +54,7 @@ impl Quorum {
 
     /// Returns `true` if `member` has voted.
     #[must_use]
-    pub fn has_heard(&self, member: ActorId) -> bool {
+    pub fn has_voted(&self, member: ActorId) -> bool {
         self.yes.contains(&member) || self.no.contains(&member)
     }
 
@@ -61,10 +62,12 @@ impl Quorum {
     #[must_use]
     pub fn is_reached(&self) -> bool {
         match &self.need {
-            Need::Count(n) => self.yes.len() >= *n,
-            Need::Majority(members) => count(members, &self.yes) > members.len() / 2,
-            Need::Joint(old, new) => {
-                [old, new].iter().all(|members| count(members, &self.yes) > members.len() / 2)
+            QuorumRequirement::Count(n) => self.yes.len() >= *n,
+            QuorumRequirement::Majority(members) => {
+                count_votes(members, &self.yes) > members.len() / 2
+            }
+            QuorumRequirement::Joint(old, new) => {
+                [old, new].iter().all(|members| count_votes(members, &self.yes) > members.len() / 2)
             }
         }
     }
@@ -72,23 +75,24 @@ impl Quorum {
     /// Returns `true` if so many members have voted no that the quorum can no longer be reached.
     #[must_use]
     pub fn is_impossible(&self) -> bool {
-        let out_of_reach =
-            |members: &Vec<ActorId>| members.len() - count(members, &self.no) <= members.len() / 2;
+        let out_of_reach = |members: &Vec<ActorId>| {
+            members.len() - count_votes(members, &self.no) <= members.len() / 2
+        };
         match &self.need {
-            Need::Count(n) => self.asked.saturating_sub(self.no.len()) < *n,
-            Need::Majority(members) => out_of_reach(members),
-            Need::Joint(old, new) => out_of_reach(old) || out_of_reach(new),
+            QuorumRequirement::Count(n) => self.voter_count.saturating_sub(self.no.len()) < *n,
+            QuorumRequirement::Majority(members) => out_of_reach(members),
+            QuorumRequirement::Joint(old, new) => out_of_reach(old) || out_of_reach(new),
         }
     }
 }
 
-fn count(members: &[ActorId], heard: &BTreeSet<ActorId>) -> usize {
+fn count_votes(members: &[ActorId], heard: &BTreeSet<ActorId>) -> usize {
     members.iter().filter(|member| heard.contains(member)).count()
 }
 
-impl Need {
-    /// Returns `true` if `actor` is a member. Always `false` for [`Need::Count`], where the list of
-    /// peers determines membership.
+impl QuorumRequirement {
+    /// Returns `true` if `actor` is a member. Always `false` for [`QuorumRequirement::Count`],
+    /// where the list of peers determines membership.
     #[must_use]
     pub fn has_member(&self, actor: ActorId) -> bool {
         match self {

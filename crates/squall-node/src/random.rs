@@ -25,7 +25,7 @@ pub const fn draw_key(seed: u64, domain: u64, a: u64, b: u64) -> u64 {
 
 /// Returns the `n`th word of a key on the given lane: `mix(mix(key + n * PHI) + lane)`.
 #[must_use]
-pub const fn word(key: u64, n: u64, lane: u64) -> u64 {
+pub const fn random_word(key: u64, n: u64, lane: u64) -> u64 {
     mix(mix(key.wrapping_add(n.wrapping_mul(PHI))).wrapping_add(lane))
 }
 
@@ -61,20 +61,20 @@ pub const fn hash_bytes(bytes: &[u8]) -> u64 {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Random {
     key: u64,
-    drawn: u64,
+    draw_count: u64,
 }
 
 impl Random {
-    /// Creates a generator for a key returned by [`draw_key`] or [`word`].
+    /// Creates a generator for a key returned by [`draw_key`] or [`random_word`].
     #[must_use]
     pub const fn new(key: u64) -> Self {
-        Self { key, drawn: 0 }
+        Self { key, draw_count: 0 }
     }
 
     /// Returns the next 64 random bits.
     pub const fn next_u64(&mut self) -> u64 {
-        let bits = word(self.key, self.drawn, 0);
-        self.drawn += 1;
+        let bits = random_word(self.key, self.draw_count, 0);
+        self.draw_count += 1;
         bits
     }
 

@@ -52,7 +52,7 @@ impl Refusal {
     /// value. Such an error is the final result, however often the request was retried. Other
     /// errors apply to a single attempt only.
     #[must_use]
-    pub const fn is_of_the_state(&self) -> bool {
+    pub const fn is_state_error(&self) -> bool {
         matches!(self.code, 20 | 21 | 22 | 30)
     }
 }

@@ -63,7 +63,7 @@ impl Duration {
 
     /// Multiplies by `n`, saturating at [`Duration::MAX`].
     #[must_use]
-    pub const fn times(self, n: u64) -> Self {
+    pub const fn saturating_mul(self, n: u64) -> Self {
         Self(self.0.saturating_mul(n))
     }
 }

@@ -10,7 +10,7 @@ use crate::{Duration, Instant, Token};
 #[derive(Debug, Default)]
 pub struct Timers {
     heap: BinaryHeap<Reverse<(Instant, u64, Token)>>,
-    armed: u64,
+    armed_count: u64,
 }
 
 impl Timers {
@@ -18,8 +18,8 @@ impl Timers {
     pub fn arm(&mut self, now: Instant, after: Duration, token: Token) {
         // A timer whose deadline overflows never fires.
         if let Some(due) = now.checked_add(after) {
-            self.armed += 1;
-            self.heap.push(Reverse((due, self.armed, token)));
+            self.armed_count += 1;
+            self.heap.push(Reverse((due, self.armed_count, token)));
         }
     }
 

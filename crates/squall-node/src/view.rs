@@ -80,13 +80,13 @@ impl View {
     }
 
     /// Sets a value to the formatted text of `value`.
-    pub fn show(&mut self, name: impl Into<Cow<'static, str>>, value: impl Display) {
+    pub fn set_display(&mut self, name: impl Into<Cow<'static, str>>, value: impl Display) {
         use alloc::string::ToString;
         self.fields.push((name.into(), Field::Text(value.to_string())));
     }
 
     /// Reports the digest of a part of the state on which all replicas must eventually agree.
-    pub fn replicated(&mut self, name: &'static str, digest: u64) {
+    pub fn set_replica_digest(&mut self, name: &'static str, digest: u64) {
         self.replicated.push((name, digest));
     }
 

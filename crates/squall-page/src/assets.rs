@@ -61,38 +61,38 @@ const STYLE_TAG: &str = "<link rel=\"stylesheet\" href=\"/ui/page.css\">";
 const SCRIPT_TAG: &str = "<script type=\"module\" src=\"/ui/page.js\"></script>";
 
 /// Returns the contents of an asset, preferring the override directory.
-fn text_of((name, text): (&str, &'static str)) -> Cow<'static, str> {
-    let folder = env::var_os(FOLDER_VARIABLE);
-    let own = folder.and_then(|folder| fs::read_to_string(FilePath::new(&folder).join(name)).ok());
+fn asset_text((name, text): (&str, &'static str)) -> Cow<'static, str> {
+    let dir = env::var_os(FOLDER_VARIABLE);
+    let own = dir.and_then(|dir| fs::read_to_string(FilePath::new(&dir).join(name)).ok());
     own.map_or(Cow::Borrowed(text), Cow::Owned)
 }
 
 /// Serves the page.
-pub async fn index() -> Response {
-    page()
+pub async fn serve_index() -> Response {
+    page_response()
 }
 
 /// Returns the HTML page with its content security policy.
-pub fn page() -> Response {
+pub fn page_response() -> Response {
     let policy = ("content-security-policy", POLICY);
-    ([("content-type", "text/html; charset=utf-8"), policy], text_of(INDEX)).into_response()
+    ([("content-type", "text/html; charset=utf-8"), policy], asset_text(INDEX)).into_response()
 }
 
 /// Serves the style sheet or a script.
-pub async fn part(Path(name): Path<String>) -> Response {
+pub async fn serve_asset(Path(name): Path<String>) -> Response {
     if name == STYLE.0 {
-        return ([("content-type", "text/css")], text_of(STYLE)).into_response();
+        return ([("content-type", "text/css")], asset_text(STYLE)).into_response();
     }
     match SCRIPTS.iter().find(|(known, _)| *known == name) {
-        Some(part) => ([("content-type", "text/javascript")], text_of(*part)).into_response(),
+        Some(part) => ([("content-type", "text/javascript")], asset_text(*part)).into_response(),
         None => StatusCode::NOT_FOUND.into_response(),
     }
 }
 
 /// Bundles the page and a run into one HTML file, which runs only its own script and makes no
 /// requests.
-pub fn whole(look: &str) -> Result<String, Failure> {
-    let (style, script) = (text_of(STYLE), script());
+pub fn bundle_html(look: &str) -> Result<String, Failure> {
+    let (style, script) = (asset_text(STYLE), bundle_scripts());
     let hash = |text: &str| BASE64_STANDARD.encode(Sha256::digest(text));
     let policy = format!(
         "default-src 'none'; script-src 'sha256-{}'; style-src 'sha256-{}'; img-src data:; \
@@ -110,14 +110,14 @@ pub fn whole(look: &str) -> Result<String, Failure> {
         "<script type=\"application/octet-stream\" id=\"kept\">{data}</script>\n\
          <script type=\"module\">{script}</script>"
     );
-    Ok(text_of(INDEX).replacen(STYLE_TAG, &head, 1).replacen(SCRIPT_TAG, &body, 1))
+    Ok(asset_text(INDEX).replacen(STYLE_TAG, &head, 1).replacen(SCRIPT_TAG, &body, 1))
 }
 
 /// Concatenates all modules. They then share one scope, so their top-level names must be unique.
-fn script() -> String {
+fn bundle_scripts() -> String {
     let mut script = String::new();
     for part in SCRIPTS {
-        let text = text_of(*part);
+        let text = asset_text(*part);
         for line in text.lines().filter(|line| !line.starts_with("import ")) {
             script.push_str(line.strip_prefix("export ").unwrap_or(line));
             script.push('\n');
@@ -125,6 +125,13 @@ fn script() -> String {
     }
     script
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    bundle_html as whole, page_response as page, serve_asset as part, serve_index as index,
+};
 
 #[cfg(test)]
 mod tests {
@@ -138,7 +145,7 @@ mod tests {
     const BYTES_MAX: usize = 139_000;
 
     /// Returns the top-level name that a line of a module declares, if any.
-    fn declared(line: &str) -> Option<&str> {
+    fn declared_name(line: &str) -> Option<&str> {
         let line = line.strip_prefix("export ").unwrap_or(line);
         let line = line.strip_prefix("async ").unwrap_or(line);
         let kinds = ["const ", "let ", "function* ", "function ", "class "];
@@ -156,7 +163,7 @@ mod tests {
                     assert!(!line.contains(" as "), "{name}: imports must not be renamed: {line}");
                 }
                 assert!(!line.trim_start().starts_with("export default"), "{name}: {line}");
-                let Some(declared) = declared(line) else { continue };
+                let Some(declared) = declared_name(line) else { continue };
                 assert!(
                     !declared.is_empty(),
                     "{name}: a declaration must declare exactly one name: {line}"
@@ -190,10 +197,10 @@ mod tests {
     #[test]
     fn a_kept_run_is_one_file_with_a_policy() {
         let look = "{\"verdict\":{\"text\":\"</script><script>alert(1)</script>\"}}";
-        let whole = whole(look).expect("writing to memory cannot fail");
+        let whole = bundle_html(look).expect("writing to memory cannot fail");
         assert!(!whole.contains("alert(1)"));
         assert!(!whole.contains("/ui/"), "the file must not reference a server");
         assert!(whole.contains("default-src 'none'; script-src 'sha256-"));
-        assert!(!script().lines().any(|line| line.starts_with("import ")));
+        assert!(!bundle_scripts().lines().any(|line| line.starts_with("import ")));
     }
 }

@@ -8,8 +8,8 @@
 //! real members ─┘         ← commands ← browser, terminal
 //! ```
 //!
-//! - A [`Source`] runs on its own thread, because a World cannot move between threads. Other
-//!   threads access it by sending it a [job](Handle::with).
+//! - A [`RunSource`] runs on its own thread, because a World cannot move between threads. Other
+//!   threads access it by sending it a [job](SourceHandle::with).
 //! - Every action on the page is a text command (`kill n2`) that can also be typed in a terminal.
 //! - A page is read-only unless it has the access key, which is part of the URL printed in the
 //!   terminal.
@@ -24,9 +24,10 @@
 //!   data from its members.
 
 pub mod assets;
+pub mod commands;
+mod deprecated;
 mod server;
 mod verdict;
-pub mod words;
 
 use std::fmt;
 use std::sync::mpsc;
@@ -36,16 +37,16 @@ use serde_json::Value;
 
 use squall_terminal::exit::Failure;
 
-pub use self::server::{Port, key, listen, open, open_with};
-pub use self::verdict::of_results;
+pub use self::server::{Port, generate_key, listen, serve, serve_with_panel};
+pub use self::verdict::verdict_from_results;
 
 /// The provider of the run that a page displays.
-pub trait Source {
+pub trait RunSource {
     /// Returns the metadata that stays constant while the page is open; see `ui/run.js`.
     fn about(&self) -> Value;
 
     /// Returns everything that has happened since the page last polled.
-    fn look(&mut self, ask: Ask) -> Look;
+    fn look(&mut self, ask: PollRequest) -> PollResponse;
 
     /// Executes a command at the given time in the run (µs; `None` means now). Returns a sentence
     /// that describes the result, or an error that suggests valid commands.
@@ -74,7 +75,7 @@ pub trait Source {
 
 /// A poll request: the rows that a page already has, and how far ahead it needs the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Ask {
+pub struct PollRequest {
     /// The branch that the page's rows belong to.
     pub branch: u64,
     /// The number of rows that the page has.
@@ -86,7 +87,7 @@ pub struct Ask {
 
 /// The response to a page's poll request.
 #[derive(Clone, Debug)]
-pub struct Look {
+pub struct PollResponse {
     /// The current branch. An action in the past starts a new branch.
     pub branch: u64,
     /// The number of the page's rows that are still valid.
@@ -97,13 +98,13 @@ pub struct Look {
     pub end_us: u64,
     /// Whether the run has ended.
     pub is_over: bool,
-    /// The verdict so far; see [`of_results`].
+    /// The verdict so far; see [`verdict_from_results`].
     pub verdict: Value,
 }
 
-impl Look {
+impl PollResponse {
     /// Serializes the response as a JSON object. `about` is sent only with the first rows.
-    pub fn json(&self, about: Option<&Value>) -> String {
+    pub fn to_json(&self, about: Option<&Value>) -> String {
         let Self { branch, keep, rows, end_us, is_over, verdict } = self;
         let about = about.map(|about| format!("\"about\":{about},")).unwrap_or_default();
         format!(
@@ -113,15 +114,15 @@ impl Look {
     }
 }
 
-type Job = Box<dyn FnOnce(&mut dyn Source) + Send>;
+type Job = Box<dyn FnOnce(&mut dyn RunSource) + Send>;
 
 /// A handle for sending jobs to a source's thread.
 #[derive(Clone)]
-pub struct Handle(mpsc::Sender<Job>);
+pub struct SourceHandle(mpsc::Sender<Job>);
 
-impl Handle {
+impl SourceHandle {
     /// Creates a source on a new thread.
-    pub fn start<S: Source>(
+    pub fn start<S: RunSource>(
         make: impl FnOnce() -> Result<S, Failure> + Send + 'static,
     ) -> Result<Self, Failure> {
         let (jobs, inbox) = mpsc::channel::<Job>();
@@ -144,7 +145,7 @@ impl Handle {
     /// exited.
     pub fn with<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut dyn Source) -> T + Send + 'static,
+        job: impl FnOnce(&mut dyn RunSource) -> T + Send + 'static,
     ) -> Option<T> {
         let (answer, done) = mpsc::channel();
         self.0.send(Box::new(move |source| drop(answer.send(job(source))))).ok()?;
@@ -152,8 +153,17 @@ impl Handle {
     }
 }
 
-impl fmt::Debug for Handle {
+impl fmt::Debug for SourceHandle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Handle").finish_non_exhaustive()
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    PollRequest as Ask, PollResponse as Look, RunSource as Source, SourceHandle as Handle,
+    commands as words, generate_key as key, serve as open, serve_with_panel as open_with,
+    verdict_from_results as of_results,
+};

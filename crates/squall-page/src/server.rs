@@ -17,7 +17,7 @@ use axum::{Router, middleware};
 use serde::Deserialize;
 use squall_web::Limits;
 
-use super::{Ask, Handle, assets};
+use super::{PollRequest, SourceHandle, assets};
 use squall_terminal::exit::Failure;
 
 /// The default port.
@@ -40,32 +40,32 @@ pub enum Port {
 
 #[derive(Debug)]
 struct Site {
-    source: Handle,
+    source: SourceHandle,
     /// The access key, which is required to change the run.
     key: String,
 }
 
 impl Site {
     /// Returns whether a request carries the access key.
-    fn knows(&self, headers: &HeaderMap) -> bool {
+    fn is_authorized(&self, headers: &HeaderMap) -> bool {
         headers.get(KEY_HEADER).is_some_and(|key| key.as_bytes() == self.key.as_bytes())
     }
 }
 
 /// Serves the page on localhost from a new thread. Returns its URL, including the access key.
-pub fn open(port: Port, source: Handle) -> Result<String, Failure> {
-    open_with(port, source, None)
+pub fn serve(port: Port, source: SourceHandle) -> Result<String, Failure> {
+    serve_with_panel(port, source, None)
 }
 
-/// Like [`open`], with the script and the style sheet of a system's own panel.
-pub fn open_with(
+/// Like [`serve`], with the script and the style sheet of a system's own panel.
+pub fn serve_with_panel(
     port: Port,
-    source: Handle,
+    source: SourceHandle,
     panel: Option<(&'static str, &'static str)>,
 ) -> Result<String, Failure> {
     let listener = listen(port)?;
     let address = listener.local_addr()?;
-    let key = key()?;
+    let key = generate_key()?;
     let url = format!("http://{address}/?key={key}");
     let site = Arc::new(Site { source, key });
     squall_web::start(
@@ -78,7 +78,7 @@ pub fn open_with(
 }
 
 /// Generates a random, unguessable access key.
-pub fn key() -> Result<String, Failure> {
+pub fn generate_key() -> Result<String, Failure> {
     let mut key = [0; 16];
     getrandom::fill(&mut key).map_err(|error| Failure::environment(error.to_string()))?;
     Ok(key.iter().map(|byte| format!("{byte:02x}")).collect())
@@ -107,25 +107,25 @@ fn router(site: Arc<Site>, (script, style): (&'static str, &'static str)) -> Rou
             get(move || async move { ([("content-type", "text/javascript")], script) }),
         )
         .route("/panel.css", get(move || async move { ([("content-type", "text/css")], style) }))
-        .route("/", get(assets::index))
-        .route("/ui/{name}", get(assets::part))
-        .route("/rows", get(rows))
-        .route("/act", post(act))
-        .layer(middleware::from_fn(guard))
+        .route("/", get(assets::serve_index))
+        .route("/ui/{name}", get(assets::serve_asset))
+        .route("/rows", get(handle_poll))
+        .route("/act", post(handle_command))
+        .layer(middleware::from_fn(guard_request))
         .with_state(site)
 }
 
-async fn guard(request: Request, next: middleware::Next) -> Response {
-    if !squall_web::names_us(request.headers(), "localhost") {
-        return squall_web::misdirected();
+async fn guard_request(request: Request, next: middleware::Next) -> Response {
+    if !squall_web::is_allowed_host(request.headers(), "localhost") {
+        return squall_web::misdirected_response();
     }
     let mut response = next.run(request).await;
-    squall_web::restrict(&mut response, assets::POLICY);
+    squall_web::add_security_headers(&mut response, assets::POLICY);
     response
 }
 
 #[derive(Debug, Deserialize)]
-struct Since {
+struct PollQuery {
     #[serde(default)]
     branch: u64,
     #[serde(default)]
@@ -134,19 +134,19 @@ struct Since {
     until: u64,
 }
 
-async fn rows(
+async fn handle_poll(
     State(site): State<Arc<Site>>,
-    Query(since): Query<Since>,
+    Query(since): Query<PollQuery>,
     headers: HeaderMap,
 ) -> Response {
     // Any website can make a browser send this request, so only requests with the key advance the
     // run.
-    let until_us = if site.knows(&headers) { since.until } else { 0 };
-    let ask = Ask { branch: since.branch, rows: since.rows, until_us };
+    let until_us = if site.is_authorized(&headers) { since.until } else { 0 };
+    let ask = PollRequest { branch: since.branch, rows: since.rows, until_us };
     let found = tokio::task::spawn_blocking(move || {
         site.source.with(move |source| {
             let about = (ask.rows == 0).then(|| source.about());
-            source.look(ask).json(about.as_ref())
+            source.look(ask).to_json(about.as_ref())
         })
     });
     match found.await {
@@ -156,17 +156,21 @@ async fn rows(
 }
 
 #[derive(Debug, Deserialize)]
-struct Act {
+struct CommandRequest {
     at: Option<u64>,
     words: String,
 }
 
-async fn act(State(site): State<Arc<Site>>, headers: HeaderMap, body: String) -> Response {
-    if !site.knows(&headers) || !squall_web::is_from_us(&headers) {
+async fn handle_command(
+    State(site): State<Arc<Site>>,
+    headers: HeaderMap,
+    body: String,
+) -> Response {
+    if !site.is_authorized(&headers) || !squall_web::is_same_origin(&headers) {
         let text = "this page is read-only: open the URL shown in the terminal\n";
         return (StatusCode::FORBIDDEN, text).into_response();
     }
-    let Ok(Act { at, words }) = serde_json::from_str(&body) else {
+    let Ok(CommandRequest { at, words }) = serde_json::from_str(&body) else {
         return (StatusCode::BAD_REQUEST, "expected {\"at\":…,\"words\":…}\n").into_response();
     };
     let done =

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use squall_check::ANOMALIES;
 
-use squall_terminal::out::with_you;
+use squall_terminal::out::label_interactive_clients;
 
 /// Maximum number of operations in a displayed counterexample. For a longer one, which remains in
 /// `results.json`, the page shows the operations that the anomaly names.
@@ -20,7 +20,7 @@ const PROOF_OPS_MAX: usize = 7;
 ///
 /// `ops` are indices into the history. If a node failed but no guarantee was violated, `text`
 /// describes the failure, and `node` and `code` identify the node and the kind of failure.
-pub fn of_results(results: &Value) -> Value {
+pub fn verdict_from_results(results: &Value) -> Value {
     let promises = results["promises"].as_array().map(Vec::as_slice).unwrap_or_default();
     let brief = |promise: &Value| json!({"name": promise["name"], "verdict": promise["verdict"]});
     let mut verdict = json!({
@@ -36,7 +36,8 @@ pub fn of_results(results: &Value) -> Value {
         let own = anomaly["ops"].as_array().map(Vec::as_slice).unwrap_or_default();
         let own = || own.iter().map(|op| op["index"].clone()).collect::<Value>();
         let core = &anomaly["core"];
-        verdict["text"] = with_you(anomaly["title"].as_str().unwrap_or_default()).into();
+        verdict["text"] =
+            label_interactive_clients(anomaly["title"].as_str().unwrap_or_default()).into();
         verdict["class"] = anomaly["class"].clone();
         verdict["meaning"] = class.map_or("", |class| class.meaning).into();
         verdict["advice"] = results.get("advice").unwrap_or(&anomaly["suggestion"]).clone();

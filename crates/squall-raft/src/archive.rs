@@ -6,14 +6,14 @@ use alloc::string::String;
 
 use squall_node::{Bounds, Disk, DiskError, Record};
 
-use crate::entry::{EntryId, Index, Kind, Term};
+use crate::entry::{EntryId, EntryKind, Index, Term};
 use crate::members::Members;
-use crate::snapshot::{FIRST, LAST, MORE, Meta, PART_BYTES_MAX, decode_meta, encode_meta};
+use crate::snapshot::{FIRST, LAST, MORE, PART_BYTES_MAX, SnapshotMeta, decode_meta, encode_meta};
 use crate::{log, recovery, snapshot};
 
 /// A piece of a group's data. The start comes first, then the state, then the entries.
 #[derive(Clone, Copy, Debug)]
-pub enum Piece<'p> {
+pub enum ArchiveItem<'p> {
     /// The last entry that the state covers. Its index is 0 if there is no state.
     Start(EntryId),
     /// The next bytes of the state.
@@ -22,7 +22,7 @@ pub enum Piece<'p> {
     Entry(Term, Option<&'p [u8]>),
 }
 
-fn each(
+fn for_each_record(
     disk: &mut dyn Disk,
     log: &str,
     (mut from, upto): (u64, u64),
@@ -42,7 +42,7 @@ fn each(
 pub fn read(
     disk: &mut dyn Disk,
     prefix: &str,
-    sink: &mut dyn FnMut(Piece<'_>),
+    sink: &mut dyn FnMut(ArchiveItem<'_>),
 ) -> Result<(), DiskError> {
     if disk.get(&format!("{prefix}{}", recovery::CELL))?.is_some_and(|cell| !cell.is_empty()) {
         return Err(DiskError::Failed("this member has not finished recovering".into()));
@@ -50,7 +50,7 @@ pub fn read(
     let file = format!("{prefix}{}", snapshot::FILE);
     let Bounds { first, next } = disk.bounds(&file)?;
     let (mut begun, mut complete) = (None, None);
-    each(disk, &file, (first, next), &mut |record| match record.kind {
+    for_each_record(disk, &file, (first, next), &mut |record| match record.kind {
         FIRST => begun = Some((decode_meta(record), record.index + 1)),
         LAST => {
             let ended = begun.take().map(|(meta, from)| (meta, (from, record.index + 1)));
@@ -58,10 +58,10 @@ pub fn read(
         }
         _ => {}
     })?;
-    let (meta, parts) = complete.unwrap_or_else(|| (Ok(Meta::default()), (0, 0)));
+    let (meta, parts) = complete.unwrap_or_else(|| (Ok(SnapshotMeta::default()), (0, 0)));
     let last = meta.map_err(|error| DiskError::Corrupt(format!("invalid snapshot: {error}")))?.last;
-    sink(Piece::Start(last));
-    each(disk, &file, parts, &mut |record| sink(Piece::State(record.payload)))?;
+    sink(ArchiveItem::Start(last));
+    for_each_record(disk, &file, parts, &mut |record| sink(ArchiveItem::State(record.payload)))?;
 
     let file = format!("{prefix}{}", log::FILE);
     let Bounds { first, next } = disk.bounds(&file)?;
@@ -70,28 +70,28 @@ pub fn read(
     }
     // A log that conflicts with the snapshot was superseded by it.
     let mut is_superseded = false;
-    each(disk, &file, (first.max(last.index.0), next), &mut |record| {
+    for_each_record(disk, &file, (first.max(last.index.0), next), &mut |record| {
         if record.index == last.index.0 {
             is_superseded = record.term != last.term.0;
         } else if !is_superseded {
-            let command = (record.kind == Kind::Command.number()).then_some(record.payload);
-            sink(Piece::Entry(Term(record.term), command));
+            let command = (record.kind == EntryKind::Command.to_u8()).then_some(record.payload);
+            sink(ArchiveItem::Entry(Term(record.term), command));
         }
     })
 }
 
 /// Writes a group's data to an empty disk, under a new membership.
 #[derive(Debug)]
-pub struct Import {
+pub struct Importer {
     log: String,
     snapshot: String,
     /// The term of the last entry so far.
     term: Term,
     /// Whether the snapshot still lacks its last part.
-    is_open: bool,
+    is_snapshot_open: bool,
 }
 
-impl Import {
+impl Importer {
     /// Begins with a state that covers the entries up to `last`.
     ///
     /// # Errors
@@ -103,19 +103,24 @@ impl Import {
         members: Members,
     ) -> Result<Self, DiskError> {
         let [log, snapshot] = [log::FILE, snapshot::FILE].map(|file| format!("{prefix}{file}"));
-        let is_open = last.index > Index::ZERO;
-        if is_open {
-            disk.append(&snapshot, last.term.0, FIRST, &encode_meta(&Meta { last, members }))?;
+        let is_snapshot_open = last.index > Index::ZERO;
+        if is_snapshot_open {
+            disk.append(
+                &snapshot,
+                last.term.0,
+                FIRST,
+                &encode_meta(&SnapshotMeta { last, members }),
+            )?;
             disk.compact(&log, last.index.0)?;
         }
-        Ok(Self { log, snapshot, term: last.term, is_open })
+        Ok(Self { log, snapshot, term: last.term, is_snapshot_open })
     }
 
     /// Appends bytes to the state.
     ///
     /// # Errors
     /// Fails if the disk does.
-    pub fn state(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> Result<(), DiskError> {
+    pub fn append_state(&mut self, disk: &mut dyn Disk, bytes: &[u8]) -> Result<(), DiskError> {
         let mut parts = bytes.chunks(PART_BYTES_MAX);
         parts.try_for_each(|part| disk.append(&self.snapshot, self.term.0, MORE, part).map(drop))
     }
@@ -124,17 +129,22 @@ impl Import {
     ///
     /// # Errors
     /// Fails if the disk does.
-    pub fn entry(
+    pub fn append_entry(
         &mut self,
         disk: &mut dyn Disk,
         term: Term,
         command: Option<&[u8]>,
     ) -> Result<(), DiskError> {
-        if core::mem::take(&mut self.is_open) {
+        if core::mem::take(&mut self.is_snapshot_open) {
             disk.append(&self.snapshot, self.term.0, LAST, &[])?;
         }
         self.term = self.term.max(term);
-        let kind = if command.is_some() { Kind::Command } else { Kind::Noop };
-        disk.append(&self.log, self.term.0, kind.number(), command.unwrap_or_default()).map(drop)
+        let kind = if command.is_some() { EntryKind::Command } else { EntryKind::Noop };
+        disk.append(&self.log, self.term.0, kind.to_u8(), command.unwrap_or_default()).map(drop)
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{ArchiveItem as Piece, Importer as Import};

@@ -30,7 +30,7 @@ pub struct Config {
 impl Config {
     /// Returns the defaults, which suit networks with a round-trip time well below 50 ms.
     #[must_use]
-    pub const fn usual() -> Self {
+    pub const fn standard() -> Self {
         Self {
             beat: Duration::from_millis(50),
             election: Duration::from_millis(500),

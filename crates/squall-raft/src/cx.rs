@@ -99,7 +99,7 @@ where
     }
 
     fn tell_when_durable(&mut self) {
-        self.tell_when_durable();
+        self.notify_when_durable();
     }
 
     fn note(&mut self, name: &'static str, fields: &dyn Fn(&mut View)) {

@@ -11,44 +11,46 @@ use crate::rules::Rule;
 impl Raft {
     /// Resets the election timer to a random duration between one and two election timeouts, so
     /// that two members rarely become candidates at the same time (R §5.2).
-    pub(crate) fn wait_for_leader(&mut self, cx: &mut dyn Cx) {
+    pub(crate) fn reset_election_timer(&mut self, cx: &mut dyn Cx) {
         let election = self.config.election;
         let more = cx.random().below(election.0);
-        let more = if self.keeps(Rule::DrawPatience) { more } else { 0 };
-        self.patience = election + squall_node::Duration(more);
-        self.quiet = cx.now();
-        cx.arm(self.patience, Timer::Election);
+        let more = if self.is_rule_enabled(Rule::DrawPatience) { more } else { 0 };
+        self.election_timeout = election + squall_node::Duration(more);
+        self.election_reset_at = cx.now();
+        cx.arm(self.election_timeout, Timer::Election);
     }
 
     /// Starts an election at once if this member is the only voter, since it has no leader to wait
     /// for.
     pub fn campaign_if_alone(&mut self, cx: &mut dyn Cx) {
-        if self.recovery.is_none() && self.other_voters().next().is_none() && self.may_campaign() {
-            self.patience = squall_node::Duration::ZERO;
-            cx.arm(self.patience, Timer::Election);
+        if self.recovery.is_none() && self.other_voters().next().is_none() && self.can_campaign() {
+            self.election_timeout = squall_node::Duration::ZERO;
+            cx.arm(self.election_timeout, Timer::Election);
         }
     }
 
     /// Handles the election timer. It may fire early, because it is not reset on every message from
     /// the leader.
-    pub(crate) fn election_timer(&mut self, cx: &mut dyn Cx) {
+    pub(crate) fn on_election_timer(&mut self, cx: &mut dyn Cx) {
         if self.is_leader() {
             return;
         }
-        let silence = cx.now().since(self.quiet);
-        if matches!(self.role, Role::Follower) && silence < self.patience {
-            cx.arm(squall_node::Duration(self.patience.0 - silence.0), Timer::Election);
+        let silence = cx.now().since(self.election_reset_at);
+        if matches!(self.role, Role::Follower) && silence < self.election_timeout {
+            cx.arm(squall_node::Duration(self.election_timeout.0 - silence.0), Timer::Election);
             return;
         }
-        self.wait_for_leader(cx);
+        self.reset_election_timer(cx);
         if self.recovery.is_some() {
-            self.ask_terms(cx);
-        } else if self.snapshots.is_ahead(self.log.last()) && self.keeps(Rule::InstallFirst) {
+            self.request_terms(cx);
+        } else if self.snapshots.has_pending_after(self.log.last())
+            && self.is_rule_enabled(Rule::InstallFirst)
+        {
             cx.mark("raft: a member that is receiving a snapshot does not campaign");
-        } else if !self.may_campaign() {
+        } else if !self.can_campaign() {
             // This member is a learner or has been removed.
-        } else if self.keeps(Rule::PreVote) {
-            self.ask_whether(cx);
+        } else if self.is_rule_enabled(Rule::PreVote) {
+            self.start_pre_vote(cx);
         } else {
             self.start_election(cx, false);
         }
@@ -58,15 +60,17 @@ impl Raft {
     /// until its removal is known to be committed (D §4.2.2). The others may lack the removal
     /// entry, in which case they need this member's vote but cannot get it, because its log is
     /// longer.
-    fn may_campaign(&self) -> bool {
-        let may_leave = || self.log.has_vote_since(self.commit, self.me);
-        self.electorate().is_voter(self.me) || self.keeps(Rule::StandUntilRemoved) && may_leave()
+    fn can_campaign(&self) -> bool {
+        let may_leave = || self.log.is_voter_since(self.commit, self.me);
+        self.quorum_members().is_voter(self.me)
+            || self.is_rule_enabled(Rule::StandUntilRemoved) && may_leave()
     }
 
     /// Starts a pre-vote, which tests for a majority without disrupting the group (D §9.6).
-    fn ask_whether(&mut self, cx: &mut dyn Cx) {
+    fn start_pre_vote(&mut self, cx: &mut dyn Cx) {
+        assert!(!self.is_leader(), "a leader does not campaign");
         self.leader = None;
-        self.role = Role::PreCandidate(Quorum::new(self.electorate().need(), 0));
+        self.role = Role::PreCandidate(Quorum::new(self.quorum_members().quorum(), 0));
         cx.note("pre-candidate", &|view| view.set("term", self.term.0));
         let last = self.log.last();
         for voter in self.other_voters() {
@@ -77,34 +81,35 @@ impl Raft {
 
     /// Responds to a pre-vote request without changing any state.
     pub(crate) fn on_pre_vote(&self, cx: &mut dyn Cx, from: NodeId, term: Term, last: EntryId) {
-        let granted = self.recovery.is_none() && self.is_complete(last);
+        let granted = self.recovery.is_none() && self.is_log_up_to_date(last);
         self.send_once_term_durable(cx, from, (term, Body::PreVoteReply { granted }));
     }
 
     pub(crate) fn count_pre_vote(&mut self, cx: &mut dyn Cx, from: NodeId, granted: bool) {
         let Role::PreCandidate(votes) = &mut self.role else { return };
-        count(votes, from, granted);
+        tally_vote(votes, from, granted);
         if votes.is_reached() {
             self.start_election(cx, false);
         } else if votes.is_impossible() {
-            self.follow(cx, self.term, None);
+            self.become_follower(cx, self.term, None);
         }
     }
 
     /// Starts an election: increments the term, votes for itself and requests the other votes (R
     /// §5.2). The requests are sent once the term and vote are durable.
     fn start_election(&mut self, cx: &mut dyn Cx, is_transfer: bool) {
-        self.enter(self.term.next());
+        assert!(!self.is_leader(), "a leader does not campaign");
+        self.enter_term(self.term.next());
         self.vote_for(self.me);
         self.leader = None;
-        self.role = Role::Candidate(Quorum::new(self.electorate().need(), 0));
-        self.wait_for_leader(cx);
+        self.role = Role::Candidate(Quorum::new(self.quorum_members().quorum(), 0));
+        self.reset_election_timer(cx);
         cx.note("candidate", &|view| view.set("term", self.term.0));
         let last = self.log.last();
         for voter in self.other_voters() {
-            self.tell(cx, voter, Body::Vote { last, is_transfer });
+            self.send_when_durable(cx, voter, Body::Vote { last, is_transfer });
         }
-        if self.keeps(Rule::CountOwnDurable) {
+        if self.is_rule_enabled(Rule::CountOwnDurable) {
             cx.tell_when_durable();
         } else {
             self.count_vote(cx, self.me, true);
@@ -114,7 +119,7 @@ impl Raft {
     /// Counts the candidate's own vote once it is durable, like any other vote. Otherwise a sole
     /// voter could lead a term, forget it in a crash, and allow a second leader in that term.
     pub(crate) fn count_own_vote(&mut self, cx: &mut dyn Cx) {
-        if matches!(self.role, Role::Candidate(_)) && self.is_saved(cx) {
+        if matches!(self.role, Role::Candidate(_)) && self.is_hard_state_durable(cx) {
             self.count_vote(cx, self.me, true);
         }
     }
@@ -122,36 +127,37 @@ impl Raft {
     /// Handles a vote request for the current term. The vote goes only to the first candidate (R
     /// §5.2) whose log is at least as up to date as this member's (R §5.4.1).
     pub(crate) fn on_vote(&mut self, cx: &mut dyn Cx, from: NodeId, last: EntryId) {
-        let is_free = self.vote.is_none_or(|vote| vote == from) || !self.keeps(Rule::VoteOnce);
-        let granted = is_free && self.recovery.is_none() && self.is_complete(last);
+        let is_free =
+            self.vote.is_none_or(|vote| vote == from) || !self.is_rule_enabled(Rule::VoteOnce);
+        let granted = is_free && self.recovery.is_none() && self.is_log_up_to_date(last);
         if granted {
             self.vote_for(from);
         }
-        if granted || !self.keeps(Rule::RefuseQuietly) {
-            self.quiet = cx.now();
+        if granted || !self.is_rule_enabled(Rule::RefuseQuietly) {
+            self.election_reset_at = cx.now();
         }
-        self.tell(cx, from, Body::VoteReply { granted });
+        self.send_when_durable(cx, from, Body::VoteReply { granted });
     }
 
     /// Returns whether a log that ends at `last` is at least as up to date as this member's.
-    fn is_complete(&self, last: EntryId) -> bool {
-        last >= self.log.last() || !self.keeps(Rule::VoteForComplete)
+    fn is_log_up_to_date(&self, last: EntryId) -> bool {
+        last >= self.log.last() || !self.is_rule_enabled(Rule::VoteForComplete)
     }
 
     pub(crate) fn count_vote(&mut self, cx: &mut dyn Cx, from: NodeId, granted: bool) {
         let Role::Candidate(votes) = &mut self.role else { return };
-        count(votes, from, granted);
+        tally_vote(votes, from, granted);
         if votes.is_reached() {
-            self.lead(cx);
+            self.become_leader(cx);
         } else if votes.is_impossible() {
             cx.mark("raft: an election ends without a leader");
-            self.follow(cx, self.term, None);
+            self.become_follower(cx, self.term, None);
         }
     }
 
     /// Starts an election at the request of a leader that is transferring leadership (D §3.10).
     pub(crate) fn on_timeout_now(&mut self, cx: &mut dyn Cx) {
-        let is_fit = self.electorate().is_voter(self.me) && self.recovery.is_none();
+        let is_fit = self.quorum_members().is_voter(self.me) && self.recovery.is_none();
         if is_fit && !self.is_leader() {
             cx.mark("raft: a member accepts a leadership transfer");
             self.start_election(cx, true);
@@ -160,34 +166,34 @@ impl Raft {
 
     /// Returns whether to reject a vote request because it would disrupt a healthy leader (D
     /// §4.2.3). Requests from the target of a leadership transfer are exempt (D §3.10).
-    pub(crate) fn defends_leader(&self, now: Instant, body: &Body) -> bool {
+    pub(crate) fn is_disruptive_vote_request(&self, now: Instant, body: &Body) -> bool {
         let is_heir = matches!(body, Body::Vote { is_transfer: true, .. });
         match body {
-            Body::Vote { .. } if is_heir && self.keeps(Rule::HeirMayStand) => false,
+            Body::Vote { .. } if is_heir && self.is_rule_enabled(Rule::HeirMayStand) => false,
             Body::Vote { .. } | Body::PreVote { .. } => {
-                self.keeps(Rule::KeepLeader) && self.has_working_leader(now)
+                self.is_rule_enabled(Rule::KeepLeader) && self.has_active_leader(now)
             }
             _ => false,
         }
     }
 
     /// Returns whether this member is the leader or has recently received a message from one.
-    fn has_working_leader(&self, now: Instant) -> bool {
-        let is_recent = now.since(self.heard) < self.config.election;
+    fn has_active_leader(&self, now: Instant) -> bool {
+        let is_recent = now.since(self.last_leader_contact) < self.config.election;
         self.is_leader() || self.leader.is_some() && is_recent
     }
 
     fn other_voters(&self) -> impl Iterator<Item = NodeId> + use<> {
-        let (me, members) = (self.me, self.electorate().into_owned());
-        let others = members.everybody().into_iter();
+        let (me, members) = (self.me, self.quorum_members().into_owned());
+        let others = members.all_nodes().into_iter();
         others.filter(move |&node| node != me && members.is_voter(node))
     }
 }
 
-fn count(votes: &mut Quorum, from: NodeId, granted: bool) {
+fn tally_vote(votes: &mut Quorum, from: NodeId, granted: bool) {
     if granted {
-        votes.yes(from);
+        votes.record_yes(from);
     } else {
-        votes.no(from);
+        votes.record_no(from);
     }
 }

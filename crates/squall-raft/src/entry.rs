@@ -32,7 +32,7 @@ impl Index {
 
     /// Returns the previous index, saturating at [`Index::ZERO`].
     #[must_use]
-    pub const fn before(self) -> Self {
+    pub const fn prev(self) -> Self {
         Self(self.0.saturating_sub(1))
     }
 }
@@ -51,7 +51,7 @@ pub struct EntryId {
 
 /// The type of a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum EntryKind {
     /// A no-op: a leader's first entry, which lets it commit entries from earlier terms (R §8).
     Noop,
     /// A command for the state machine.
@@ -66,32 +66,32 @@ pub struct Entry {
     /// The entry's term and index.
     pub id: EntryId,
     /// The entry's type.
-    pub kind: Kind,
+    pub kind: EntryKind,
     /// The encoded command or membership.
     pub data: Bytes,
 }
 
 impl Entry {
     /// Asserts Log Matching (R §5.3): entries with the same index and term are identical.
-    pub(crate) fn claim(&self, cx: &mut dyn Cx) {
+    pub(crate) fn assert_log_matching(&self, cx: &mut dyn Cx) {
         let EntryId { term, index } = self.id;
         let key = mix(term.0) ^ index.0;
         cx.agree("entries of one index and term are the same", key, &|| self.digest());
     }
 
     /// Asserts State Machine Safety (R §5.4.3): all members apply the same entry at this index.
-    pub fn claim_applied(&self, cx: &mut dyn Cx) {
+    pub fn assert_state_machine_safety(&self, cx: &mut dyn Cx) {
         let value = || self.digest() ^ mix(self.id.term.0);
         cx.agree("all apply the same entry at an index", self.id.index.0, &value);
     }
 
     fn digest(&self) -> u64 {
-        hash_bytes(&self.data) ^ u64::from(self.kind.number())
+        hash_bytes(&self.data) ^ u64::from(self.kind.to_u8())
     }
 }
 
-impl Kind {
-    pub(crate) const fn number(self) -> u8 {
+impl EntryKind {
+    pub(crate) const fn to_u8(self) -> u8 {
         match self {
             Self::Noop => 0,
             Self::Command => 1,
@@ -99,7 +99,7 @@ impl Kind {
         }
     }
 
-    pub(crate) fn of(number: u8) -> Result<Self, WireError> {
+    pub(crate) fn from_u8(number: u8) -> Result<Self, WireError> {
         match number {
             0 => Ok(Self::Noop),
             1 => Ok(Self::Command),

@@ -7,10 +7,10 @@ use squall_node::{ActorId as NodeId, DiskError};
 
 use crate::cx::Cx;
 use crate::entry::{Entry, EntryId, Index, Term};
-use crate::message::{Append, Appended, Body, Part};
+use crate::message::{Append, AppendOutcome, Body, SnapshotPart};
 use crate::raft::{Raft, Role};
 use crate::rules::Rule;
-use crate::snapshot::Received;
+use crate::snapshot::ReceiveOutcome;
 
 impl Raft {
     /// Recognizes the leader of this term, abandons any candidacy and defers elections (R §5.2).
@@ -21,9 +21,9 @@ impl Raft {
             return;
         }
         if !matches!(self.role, Role::Follower) || self.leader != Some(leader) {
-            self.follow(cx, self.term, Some(leader));
+            self.become_follower(cx, self.term, Some(leader));
         }
-        (self.heard, self.quiet) = (cx.now(), cx.now());
+        (self.last_leader_contact, self.election_reset_at) = (cx.now(), cx.now());
     }
 
     /// Handles an `AppendEntries` request.
@@ -31,62 +31,65 @@ impl Raft {
         self.accept_leader(cx, from);
         let Append { prev, commit, round, entries } = append;
         let last = entries.last().map_or(prev.index, |entry| entry.id.index);
-        let outcome = match self.log_mismatch(prev) {
+        let outcome = match self.find_log_conflict(prev) {
             Some(conflict) => conflict,
-            None => match self.take_in(cx, prev.index, entries) {
-                index if index < last => Appended::Full(index),
+            None => match self.append_entries(cx, prev.index, entries) {
+                index if index < last => AppendOutcome::Full(index),
                 // The entries fit only by using reserved space, so ask the leader to slow down.
                 index if cx.disk().is_nearly_full() => {
-                    self.is_full = true;
-                    Appended::Full(index)
+                    self.is_disk_full = true;
+                    AppendOutcome::Full(index)
                 }
-                index => Appended::Upto(index),
+                index => AppendOutcome::Upto(index),
             },
         };
-        if let Appended::Upto(index) | Appended::Full(index) = outcome {
+        if let AppendOutcome::Upto(index) | AppendOutcome::Full(index) = outcome {
             // The log is known to match the leader's only up to `index`. Later entries may be left
             // over from another leader.
-            let known = if self.keeps(Rule::CommitMatched) { commit.min(index) } else { commit };
-            self.commit_upto(known);
+            let known =
+                if self.is_rule_enabled(Rule::CommitMatched) { commit.min(index) } else { commit };
+            self.commit_to(known);
         }
-        self.tell(cx, from, Body::AppendReply { outcome, round });
+        self.send_when_durable(cx, from, Body::AppendReply { outcome, round });
     }
 
     /// Returns the conflict if the log does not contain `prev`. Compacted entries were committed,
     /// so they always match.
-    fn log_mismatch(&self, prev: EntryId) -> Option<Appended> {
+    fn find_log_conflict(&self, prev: EntryId) -> Option<AppendOutcome> {
         let last = self.log.last().index;
         if prev.index > last {
             let (prev, first) = (prev.index, last.next());
-            return Some(Appended::Conflict { prev, term: Term(0), first });
+            return Some(AppendOutcome::Conflict { prev, term: Term(0), first });
         }
-        let differs = |term: &Term| *term != prev.term && self.keeps(Rule::MatchPrevious);
+        let differs = |term: &Term| *term != prev.term && self.is_rule_enabled(Rule::MatchPrevious);
         let term = self.log.term_at(prev.index).filter(differs)?;
         let first = self.log.first_of_term_at(prev.index);
-        Some(Appended::Conflict { prev: prev.index, term, first })
+        Some(AppendOutcome::Conflict { prev: prev.index, term, first })
     }
 
     /// Appends entries after `prev` and returns the index up to which the log matches the leader's.
     /// Only conflicting entries are removed, because a delayed message may contain fewer entries
     /// than have arrived since.
-    fn take_in(&mut self, cx: &mut dyn Cx, prev: Index, entries: Vec<Entry>) -> Index {
+    fn append_entries(&mut self, cx: &mut dyn Cx, prev: Index, entries: Vec<Entry>) -> Index {
         let mut upto = prev;
         for entry in entries {
             let index = entry.id.index;
             match self.log.term_at(index) {
-                Some(term) if term == entry.id.term && self.keeps(Rule::RemoveConflictsOnly) => {
+                Some(term)
+                    if term == entry.id.term && self.is_rule_enabled(Rule::RemoveConflictsOnly) =>
+                {
                     cx.mark("raft: duplicate entries arrive");
                 }
                 None if index <= self.log.base().index => {
                     cx.mark("raft: entries arrive that a snapshot already covers");
                 }
                 has => {
-                    if let Err(error) = self.put(cx, entry, has.is_some()) {
+                    if let Err(error) = self.write_entry(cx, entry, has.is_some()) {
                         if error == DiskError::Full {
-                            self.is_full = true;
+                            self.is_disk_full = true;
                             cx.mark("raft: no space for an entry");
                         } else {
-                            self.failed(cx, "the log", &error);
+                            self.on_disk_error(cx, "the log", &error);
                         }
                         return upto;
                     }
@@ -97,7 +100,12 @@ impl Raft {
         upto
     }
 
-    fn put(&mut self, cx: &mut dyn Cx, entry: Entry, replaces: bool) -> Result<(), DiskError> {
+    fn write_entry(
+        &mut self,
+        cx: &mut dyn Cx,
+        entry: Entry,
+        replaces: bool,
+    ) -> Result<(), DiskError> {
         if replaces {
             let index = entry.id.index;
             if index <= self.commit {
@@ -110,7 +118,7 @@ impl Raft {
             cx.mark("raft: conflicting entries are truncated");
             self.log.truncate_from(cx.disk(), index)?;
         }
-        entry.claim(cx);
+        entry.assert_log_matching(cx);
         self.log.append(cx.disk(), entry)
     }
 
@@ -123,31 +131,31 @@ impl Raft {
         round: u64,
     ) {
         self.accept_leader(cx, from);
-        self.commit_upto(commit);
+        self.commit_to(commit);
         self.send_once_term_durable(cx, from, (self.term, Body::BeatReply { round }));
     }
 
     /// Handles a snapshot part from the leader.
-    pub(crate) fn on_snapshot(&mut self, cx: &mut dyn Cx, from: NodeId, part: &Part) {
+    pub(crate) fn on_snapshot(&mut self, cx: &mut dyn Cx, from: NodeId, part: &SnapshotPart) {
         self.accept_leader(cx, from);
-        if part.last.index <= self.commit && self.keeps(Rule::SnapshotForward) {
+        if part.last.index <= self.commit && self.is_rule_enabled(Rule::SnapshotForward) {
             // The snapshot is stale: this member has already committed everything in it.
             cx.mark("raft: a snapshot older than the state arrives");
-            let outcome = Appended::Upto(part.last.index);
-            self.tell(cx, from, Body::AppendReply { outcome, round: 0 });
+            let outcome = AppendOutcome::Upto(part.last.index);
+            self.send_when_durable(cx, from, Body::AppendReply { outcome, round: 0 });
             return;
         }
         match self.snapshots.receive(cx.disk(), part) {
-            Ok(Received::Want(want)) => {
-                self.tell(cx, from, Body::SnapshotReply { last: part.last, want });
+            Ok(ReceiveOutcome::Want(want)) => {
+                self.send_when_durable(cx, from, Body::SnapshotReply { last: part.last, want });
             }
             // The snapshot is installed once it is durable.
-            Ok(Received::Whole) => cx.tell_when_durable(),
+            Ok(ReceiveOutcome::Whole) => cx.tell_when_durable(),
             Err(DiskError::Full) => {
-                self.is_full = true;
+                self.is_disk_full = true;
                 cx.mark("raft: no space for a snapshot");
             }
-            Err(error) => self.failed(cx, "a snapshot part", &error),
+            Err(error) => self.on_disk_error(cx, "a snapshot part", &error),
         }
     }
 }

@@ -8,10 +8,10 @@ use squall_node::{ActorId as NodeId, Bytes, DiskError, Position};
 
 use crate::config::Config;
 use crate::cx::{Cx, Timer};
-use crate::entry::{Entry, EntryId, Index, Kind, Term};
-use crate::message::{Append, Appended, Body};
-use crate::raft::{Denied, Placed, Raft, Role};
-use crate::reads::Reads;
+use crate::entry::{Entry, EntryId, EntryKind, Index, Term};
+use crate::message::{Append, AppendOutcome, Body};
+use crate::raft::{ProposalId, Raft, RejectReason, Role};
+use crate::reads::PendingReads;
 use crate::rules::Rule;
 
 /// Maximum number of append messages in flight to a follower. At the limit, the leader waits for
@@ -34,17 +34,17 @@ pub(crate) struct Leader {
     /// The replication progress of the other members.
     pub(crate) followers: BTreeMap<NodeId, Follower>,
     /// The first entry of this term. The commit index may be stale until it is committed (R §8).
-    pub(crate) first: Index,
+    pub(crate) term_start_index: Index,
     /// The last index that is durable on the leader's own disk.
-    own: Index,
+    durable_index: Index,
     /// Pending writes: each index is durable once the disk reaches the paired position.
-    writing: VecDeque<(Position, Index)>,
-    /// The size of each uncommitted entry; `waiting_bytes` is their sum.
-    waiting: VecDeque<(Index, usize)>,
-    waiting_bytes: usize,
-    pub(crate) reads: Reads,
-    /// The commit index that followers are sent without delay; see [`Raft::tell_commit`].
-    urgent: Index,
+    pending_writes: VecDeque<(Position, Index)>,
+    /// The size of each uncommitted entry; `uncommitted_bytes` is their sum.
+    uncommitted: VecDeque<(Index, usize)>,
+    uncommitted_bytes: usize,
+    pub(crate) reads: PendingReads,
+    /// The commit index that followers are sent without delay; see [`Raft::broadcast_commit`].
+    urgent_commit_index: Index,
     /// The target of the leadership transfer in progress.
     pub(crate) transfer_target: Option<NodeId>,
 }
@@ -56,27 +56,27 @@ pub(crate) struct Leader {
 #[derive(Clone, Debug)]
 pub(crate) struct Follower {
     /// The last index known to be durably replicated on the follower (`matchIndex`).
-    pub(crate) matched: Index,
+    pub(crate) match_index: Index,
     /// The index of the next entry to send (`nextIndex`).
-    pub(crate) next: Index,
-    pub(crate) pace: ReplicationMode,
+    pub(crate) next_index: Index,
+    pub(crate) mode: ReplicationMode,
     in_flight: VecDeque<(Index, usize)>,
     in_flight_bytes: usize,
     /// The latest leadership confirmation round that the follower has acknowledged.
     pub(crate) round: u64,
     /// Number of quorum checks since the follower last responded.
-    missed: u8,
+    missed_quorum_checks: u8,
     /// Whether entries were sent since the last heartbeat, which makes the next one unnecessary.
     sent_since_heartbeat: bool,
     /// Number of heartbeats for which entries have gone unacknowledged.
-    stalls: u8,
+    stalled_heartbeats: u8,
     /// The free disk space that the follower last reported.
-    room: Room,
+    free_space: FreeSpace,
 }
 
 /// The amount of free space on a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Room {
+pub enum FreeSpace {
     /// The disk is full.
     None,
     /// Only the reserve is left, so only short entries fit.
@@ -109,56 +109,57 @@ pub(crate) enum ReplicationMode {
 }
 
 impl Follower {
-    pub(crate) const fn new(next: Index) -> Self {
+    pub(crate) const fn new(next_index: Index) -> Self {
         Self {
-            matched: Index::ZERO,
-            next,
-            pace: ReplicationMode::Probe { waits: false },
+            match_index: Index::ZERO,
+            next_index,
+            mode: ReplicationMode::Probe { waits: false },
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
             round: 0,
-            missed: 0,
+            missed_quorum_checks: 0,
             sent_since_heartbeat: false,
-            stalls: 0,
-            room: Room::Enough,
+            stalled_heartbeats: 0,
+            free_space: FreeSpace::Enough,
         }
     }
 
     /// Restarts probing at `next`.
-    fn probe(&mut self, next: Index) {
-        self.next = next.max(self.matched.next());
-        self.pace = ReplicationMode::Probe { waits: false };
+    fn restart_probe(&mut self, next: Index) {
+        self.next_index = next.max(self.match_index.next());
+        self.mode = ReplicationMode::Probe { waits: false };
         self.clear_in_flight();
     }
 
     /// Forgets all in-flight messages.
     fn clear_in_flight(&mut self) {
         self.in_flight.clear();
-        (self.in_flight_bytes, self.stalls) = (0, 0);
+        (self.in_flight_bytes, self.stalled_heartbeats) = (0, 0);
     }
 
     /// Records that the follower's log matches up to `index`. A response acknowledges only the
     /// entries in its request, and a stale one never lowers `matched`.
-    fn set_matched(&mut self, index: Index) {
-        if index > self.matched {
-            (self.matched, self.stalls) = (index, 0);
+    fn set_match_index(&mut self, index: Index) {
+        if index > self.match_index {
+            (self.match_index, self.stalled_heartbeats) = (index, 0);
         }
-        self.next = self.next.max(index.next());
+        self.next_index = self.next_index.max(index.next());
         while let Some(&(last, bytes)) = self.in_flight.front()
             && last <= index
         {
             self.in_flight_bytes -= bytes;
             self.in_flight.pop_front();
         }
+        assert!(!self.in_flight.is_empty() || self.in_flight_bytes == 0, "bytes are counted once");
         let is_installed =
-            matches!(self.pace, ReplicationMode::Snapshot { last, .. } if last.index <= index);
-        if is_installed || matches!(self.pace, ReplicationMode::Probe { .. }) {
-            self.pace = ReplicationMode::Stream;
+            matches!(self.mode, ReplicationMode::Snapshot { last, .. } if last.index <= index);
+        if is_installed || matches!(self.mode, ReplicationMode::Probe { .. }) {
+            self.mode = ReplicationMode::Stream;
         }
     }
 
-    fn may_get_more(&self) -> bool {
-        match self.pace {
+    fn can_send_more(&self) -> bool {
+        match self.mode {
             ReplicationMode::Probe { waits } => !waits,
             ReplicationMode::Stream => {
                 self.in_flight.len() < IN_FLIGHT_MAX && self.in_flight_bytes < IN_FLIGHT_BYTES_MAX
@@ -168,16 +169,16 @@ impl Follower {
     }
 
     /// Records a response from the follower, which acknowledges all rounds up to `round`.
-    pub(crate) fn set_answered(&mut self, round: u64) {
+    pub(crate) fn record_response(&mut self, round: u64) {
         self.round = self.round.max(round);
-        self.missed = 0;
+        self.missed_quorum_checks = 0;
     }
 
     /// Falls back to probing, because in-flight entries may have been lost.
-    fn ask_again(&mut self) {
-        match self.pace {
-            ReplicationMode::Probe { .. } => self.probe(self.next),
-            ReplicationMode::Stream => self.probe(self.matched.next()),
+    fn fall_back_to_probe(&mut self) {
+        match self.mode {
+            ReplicationMode::Probe { .. } => self.restart_probe(self.next_index),
+            ReplicationMode::Stream => self.restart_probe(self.match_index.next()),
             ReplicationMode::Snapshot { .. } => {}
         }
     }
@@ -185,10 +186,10 @@ impl Follower {
 
 impl Leader {
     /// Returns whether a follower is actively receiving the snapshot, which must then be kept.
-    pub(crate) fn is_sending(&self) -> bool {
+    pub(crate) fn is_sending_snapshot(&self) -> bool {
         let gets = |it: &Follower| {
-            matches!(it.pace, ReplicationMode::Snapshot { tries, .. } if tries < TRIES_MAX)
-                && it.missed < 2
+            matches!(it.mode, ReplicationMode::Snapshot { tries, .. } if tries < TRIES_MAX)
+                && it.missed_quorum_checks < 2
         };
         self.followers.values().any(gets)
     }
@@ -198,18 +199,19 @@ impl Leader {
 impl Raft {
     /// Becomes the leader after winning an election. Appends a no-op entry, which commits any
     /// entries left over from earlier terms (R §8).
-    pub(crate) fn lead(&mut self, cx: &mut dyn Cx) {
+    pub(crate) fn become_leader(&mut self, cx: &mut dyn Cx) {
+        assert!(matches!(self.role, Role::Candidate(_)), "only a candidate becomes leader");
         let last = self.log.last().index;
-        let others = self.log.members().everybody().into_iter().filter(|&node| node != self.me);
+        let others = self.log.members().all_nodes().into_iter().filter(|&node| node != self.me);
         self.role = Role::Leader(alloc::boxed::Box::new(Leader {
             followers: others.map(|node| (node, Follower::new(last.next()))).collect(),
-            first: last.next(),
-            own: Index::ZERO,
-            writing: [(cx.disk().position(), last)].into(),
-            waiting: VecDeque::new(),
-            waiting_bytes: 0,
-            reads: Reads::default(),
-            urgent: Index::ZERO,
+            term_start_index: last.next(),
+            durable_index: Index::ZERO,
+            pending_writes: [(cx.disk().position(), last)].into(),
+            uncommitted: VecDeque::new(),
+            uncommitted_bytes: 0,
+            reads: PendingReads::default(),
+            urgent_commit_index: Index::ZERO,
             transfer_target: None,
         }));
         self.leader = Some(self.me);
@@ -218,8 +220,10 @@ impl Raft {
         cx.arm(self.config.beat, Timer::Beat(self.term));
         cx.arm(self.config.lonely, Timer::Quorum(self.term));
         // Only a disk error can reject the no-op entry, in which case the leader steps down.
-        if self.keeps(Rule::BeginWithNoop) && self.add(cx, Kind::Noop, Bytes::new()).is_err() {
-            self.follow(cx, self.term, None);
+        if self.is_rule_enabled(Rule::BeginWithNoop)
+            && self.append_as_leader(cx, EntryKind::Noop, Bytes::new()).is_err()
+        {
+            self.become_follower(cx, self.term, None);
             return;
         }
         self.flush(cx);
@@ -227,21 +231,21 @@ impl Raft {
 
     /// Steps down unless a majority has responded since the last check. Such a leader may have been
     /// replaced, and would keep its clients waiting in vain (D §6.2).
-    pub(crate) fn count_followers(&mut self, cx: &mut dyn Cx) {
+    pub(crate) fn check_quorum(&mut self, cx: &mut dyn Cx) {
         let me = self.me;
         let Role::Leader(leader) = &self.role else { return };
         let is_heard = |node: NodeId| {
-            node == me || leader.followers.get(&node).is_some_and(|it| it.missed == 0)
+            node == me || leader.followers.get(&node).is_some_and(|it| it.missed_quorum_checks == 0)
         };
-        let has_majority = self.electorate().reached(is_heard) == Some(true);
-        if !has_majority && self.keeps(Rule::CountFollowers) {
+        let has_majority = self.quorum_members().quorum_value(is_heard) == Some(true);
+        if !has_majority && self.is_rule_enabled(Rule::CountFollowers) {
             cx.mark("raft: a leader without a majority steps down");
-            self.follow(cx, self.term, None);
+            self.become_follower(cx, self.term, None);
             return;
         }
         let Role::Leader(leader) = &mut self.role else { return };
         for follower in leader.followers.values_mut() {
-            follower.missed = follower.missed.saturating_add(1);
+            follower.missed_quorum_checks = follower.missed_quorum_checks.saturating_add(1);
         }
         cx.arm(self.config.lonely, Timer::Quorum(self.term));
     }
@@ -249,20 +253,23 @@ impl Raft {
     /// Sends heartbeats to followers that were not sent entries, and to those that have not
     /// responded since the last quorum check: unlike an append response, a heartbeat response does
     /// not wait for the disk. Also resends unacknowledged entries.
-    pub(crate) fn beat(&mut self, cx: &mut dyn Cx) {
+    pub(crate) fn send_heartbeats(&mut self, cx: &mut dyn Cx) {
         cx.arm(self.config.beat, Timer::Beat(self.term));
         let Role::Leader(leader) = &mut self.role else { return };
         let (round, commit) = (leader.reads.round(), self.commit);
-        let (repeats, config) = (Rule::RepeatLost.holds(self.config.without), &self.config);
+        let (repeats, config) = (Rule::RepeatLost.is_enabled(self.config.without), &self.config);
         let mut beats = Vec::new();
         for (&node, follower) in &mut leader.followers {
             let waits = !follower.in_flight.is_empty()
-                || follower.pace == ReplicationMode::Probe { waits: true };
-            follower.stalls = if waits { follower.stalls.saturating_add(1) } else { 0 };
-            if follower.stalls > STALLS_MAX && repeats {
-                follower.ask_again();
+                || follower.mode == ReplicationMode::Probe { waits: true };
+            follower.stalled_heartbeats =
+                if waits { follower.stalled_heartbeats.saturating_add(1) } else { 0 };
+            if follower.stalled_heartbeats > STALLS_MAX && repeats {
+                follower.fall_back_to_probe();
             }
-            if !core::mem::take(&mut follower.sent_since_heartbeat) || follower.missed > 0 {
+            if !core::mem::take(&mut follower.sent_since_heartbeat)
+                || follower.missed_quorum_checks > 0
+            {
                 let commit = commit_index_for(follower, commit, config);
                 beats.push((node, Body::Beat { commit, round }));
             }
@@ -271,17 +278,17 @@ impl Raft {
             self.send_once_term_durable(cx, node, (self.term, beat));
         }
         // Retry any membership step that failed when the commit index advanced.
-        self.go_on_with_members(cx);
+        self.advance_membership_change(cx);
         self.flush(cx);
-        self.repeat_parts(cx);
+        self.resend_snapshot_parts(cx);
     }
 
     /// Sends the commit index to each follower as soon as it has those entries, instead of with the
     /// next heartbeat. Use this when the followers' clients are waiting for the commit.
-    pub fn tell_commit(&mut self, cx: &mut dyn Cx) {
+    pub fn broadcast_commit(&mut self, cx: &mut dyn Cx) {
         let Role::Leader(leader) = &mut self.role else { return };
-        leader.urgent = self.commit;
-        let has_it = leader.followers.iter().filter(|(_, it)| it.matched >= self.commit);
+        leader.urgent_commit_index = self.commit;
+        let has_it = leader.followers.iter().filter(|(_, it)| it.match_index >= self.commit);
         let ready: Vec<_> = has_it.map(|(&node, _)| node).collect();
         ready.into_iter().for_each(|node| self.send_heartbeat(cx, node));
     }
@@ -298,12 +305,12 @@ impl Raft {
     }
 
     /// Probes a follower after its connection broke, since in-flight messages may be lost.
-    pub(crate) fn probe(&mut self, peer: NodeId) {
+    pub(crate) fn probe_follower(&mut self, peer: NodeId) {
         let Role::Leader(leader) = &mut self.role else { return };
         if let Some(follower) = leader.followers.get_mut(&peer)
-            && Rule::AskWhenBroken.holds(self.config.without)
+            && Rule::AskWhenBroken.is_enabled(self.config.without)
         {
-            follower.ask_again();
+            follower.fall_back_to_probe();
         }
     }
 }
@@ -312,41 +319,41 @@ impl Raft {
 impl Raft {
     /// Appends an entry in the current term. It can be sent before it is durable locally, so the
     /// leader's disk does not delay replication (D §10.2.1).
-    pub(crate) fn add(
+    pub(crate) fn append_as_leader(
         &mut self,
         cx: &mut dyn Cx,
-        kind: Kind,
+        kind: EntryKind,
         data: Bytes,
-    ) -> Result<Placed, Denied> {
+    ) -> Result<ProposalId, RejectReason> {
         let Role::Leader(leader) = &mut self.role else {
-            return Err(Denied::NotLeader(self.leader));
+            return Err(RejectReason::NotLeader(self.leader));
         };
-        if leader.transfer_target.is_some() && Rule::WaitForHeir.holds(self.config.without) {
-            return Err(Denied::Transferring);
+        if leader.transfer_target.is_some() && Rule::WaitForHeir.is_enabled(self.config.without) {
+            return Err(RejectReason::Transferring);
         }
-        if leader.waiting_bytes > WAITING_BYTES_MAX {
+        if leader.uncommitted_bytes > WAITING_BYTES_MAX {
             cx.mark("raft: the limit on uncommitted entries is reached");
-            return Err(Denied::Busy);
+            return Err(RejectReason::Busy);
         }
         let id = EntryId { term: self.term, index: self.log.last().index.next() };
         let (size, entry) = (data.len(), Entry { id, kind, data });
         match self.log.append(cx.disk(), entry.clone()) {
             // Claim only on success: if the disk is full, another entry will reuse the index.
-            Ok(()) => entry.claim(cx),
+            Ok(()) => entry.assert_log_matching(cx),
             Err(DiskError::Full) => {
-                self.is_full = true;
-                return Err(Denied::Full);
+                self.is_disk_full = true;
+                return Err(RejectReason::Full);
             }
             Err(error) => {
-                self.failed(cx, "the log", &error);
-                return Err(Denied::Full);
+                self.on_disk_error(cx, "the log", &error);
+                return Err(RejectReason::Full);
             }
         }
-        leader.writing.push_back((cx.disk().position(), id.index));
-        leader.waiting.push_back((id.index, size));
-        leader.waiting_bytes += size;
-        if !Rule::CountOwnDurable.holds(self.config.without) {
-            leader.own = id.index;
+        leader.pending_writes.push_back((cx.disk().position(), id.index));
+        leader.uncommitted.push_back((id.index, size));
+        leader.uncommitted_bytes += size;
+        if !Rule::CountOwnDurable.is_enabled(self.config.without) {
+            leader.durable_index = id.index;
         }
         cx.tell_when_durable();
         Ok(id)
@@ -357,7 +364,7 @@ impl Raft {
         let Role::Leader(leader) = &self.role else { return };
         let last = self.log.last().index;
         let wants = |it: &Follower| {
-            it.may_get_more() && (it.next <= last || it.pace != ReplicationMode::Stream)
+            it.can_send_more() && (it.next_index <= last || it.mode != ReplicationMode::Stream)
         };
         let mut next = leader.followers.iter().find(|(_, it)| wants(it)).map(|(&node, _)| node);
         while let Some(node) = next {
@@ -374,36 +381,38 @@ impl Raft {
             let Role::Leader(leader) = &mut self.role else { return };
             let round = leader.reads.round();
             let Some(follower) = leader.followers.get_mut(&to) else { return };
-            let is_probe = matches!(follower.pace, ReplicationMode::Probe { .. });
-            if !follower.may_get_more() || follower.next > last && !is_probe {
+            let is_probe = matches!(follower.mode, ReplicationMode::Probe { .. });
+            if !follower.can_send_more() || follower.next_index > last && !is_probe {
                 return;
             }
-            let prev = follower.next.before();
+            assert!(follower.next_index > follower.match_index, "matched entries are not resent");
+            let prev = follower.next_index.prev();
             let Some(term) = self.log.term_at(prev) else {
                 // The entries that the follower needs have been compacted (R §7).
                 let last = self.snapshots.current().last;
                 follower.clear_in_flight();
-                follower.pace =
+                follower.mode =
                     ReplicationMode::Snapshot { last, want: 0, is_answered: true, tries: 0 };
-                return self.send_part(cx, to);
+                return self.send_snapshot_part(cx, to);
             };
             // Keep probes small, because most of them are rejected.
-            let bytes = if is_probe && follower.matched == Index::ZERO {
+            let bytes = if is_probe && follower.match_index == Index::ZERO {
                 0
             } else {
                 self.config.append_bytes
             };
-            let entries = match self.log.read(cx.disk(), follower.next, last, bytes) {
+            let entries = match self.log.read(cx.disk(), follower.next_index, last, bytes) {
                 Ok(entries) => entries,
-                Err(error) => return self.failed(cx, "the log", &error),
+                Err(error) => return self.on_disk_error(cx, "the log", &error),
             };
             let upto = entries.last().map_or(prev, |entry| entry.id.index);
             let bytes = entries.iter().map(|entry| entry.data.len()).sum();
             follower.sent_since_heartbeat = true;
             if is_probe {
-                follower.pace = ReplicationMode::Probe { waits: true };
+                follower.mode = ReplicationMode::Probe { waits: true };
             } else {
-                follower.next = upto.next();
+                assert!(upto > prev, "a follower that is behind is sent at least one entry");
+                follower.next_index = upto.next();
                 follower.in_flight.push_back((upto, bytes));
                 follower.in_flight_bytes += bytes;
             }
@@ -418,66 +427,74 @@ impl Raft {
         &mut self,
         cx: &mut dyn Cx,
         from: NodeId,
-        outcome: Appended,
+        outcome: AppendOutcome,
         round: u64,
     ) {
-        let is_credited = !self.keeps(Rule::CreditProven);
+        let is_credited = !self.is_rule_enabled(Rule::CreditProven);
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(follower) = leader.followers.get_mut(&from) else { return };
         match outcome {
-            Appended::Upto(index) => {
-                let (last, before) = (self.log.last().index, follower.matched);
-                follower.set_matched(if is_credited { last } else { index.min(last) });
-                follower.room = Room::Enough;
-                if before < leader.urgent && leader.urgent <= follower.matched {
+            AppendOutcome::Upto(index) => {
+                let (last, before) = (self.log.last().index, follower.match_index);
+                follower.set_match_index(if is_credited { last } else { index.min(last) });
+                follower.free_space = FreeSpace::Enough;
+                if before < leader.urgent_commit_index
+                    && leader.urgent_commit_index <= follower.match_index
+                {
                     self.send_heartbeat(cx, from);
                 }
             }
             // Retry after a few heartbeats; an immediate retry would fail in a tight loop.
-            Appended::Full(index) => {
+            AppendOutcome::Full(index) => {
                 cx.mark("raft: a follower's disk is full");
                 let has_all = index >= self.log.last().index;
-                follower.room = if has_all { Room::Reserve } else { Room::None };
-                follower.set_matched(index.min(self.log.last().index));
-                follower.probe(index.next());
-                follower.pace = ReplicationMode::Probe { waits: true };
+                follower.free_space = if has_all { FreeSpace::Reserve } else { FreeSpace::None };
+                follower.set_match_index(index.min(self.log.last().index));
+                follower.restart_probe(index.next());
+                follower.mode = ReplicationMode::Probe { waits: true };
             }
-            Appended::Conflict { prev, term, first } => {
-                self.refused(cx, from, prev, (term, first));
+            AppendOutcome::Conflict { prev, term, first } => {
+                self.on_append_rejected(cx, from, prev, (term, first));
             }
         }
-        self.follower_answers(cx, from, round);
+        self.record_read_ack(cx, from, round);
         self.maybe_commit(cx);
-        self.hand_over(cx);
+        self.maybe_send_timeout_now(cx);
         self.send_entries(cx, from);
     }
 
     /// Returns the free disk space that a majority has, as far as the leader knows.
     #[must_use]
-    pub fn room(&self) -> Room {
-        let Role::Leader(leader) = &self.role else { return Room::Enough };
-        if leader.followers.values().all(|it| it.room == Room::Enough) {
-            return Room::Enough;
+    pub fn free_space(&self) -> FreeSpace {
+        let Role::Leader(leader) = &self.role else { return FreeSpace::Enough };
+        if leader.followers.values().all(|it| it.free_space == FreeSpace::Enough) {
+            return FreeSpace::Enough;
         }
         let room = |node: NodeId| match leader.followers.get(&node) {
-            None => Room::Enough,
+            None => FreeSpace::Enough,
             // Treat an unresponsive follower as having no space.
-            Some(follower) if follower.missed > 1 => Room::None,
-            Some(follower) => follower.room,
+            Some(follower) if follower.missed_quorum_checks > 1 => FreeSpace::None,
+            Some(follower) => follower.free_space,
         };
-        self.electorate().reached(room).unwrap_or(Room::Enough)
+        self.quorum_members().quorum_value(room).unwrap_or(FreeSpace::Enough)
     }
 
     /// Handles a follower's rejection of the entries after `prev`. `has` holds the conflicting term
     /// and its first index, or term 0 if the follower's log is too short.
-    fn refused(&mut self, cx: &mut dyn Cx, from: NodeId, prev: Index, has: (Term, Index)) {
-        let keeps = |rule: Rule| rule.holds(self.config.without);
+    fn on_append_rejected(
+        &mut self,
+        cx: &mut dyn Cx,
+        from: NodeId,
+        prev: Index,
+        has: (Term, Index),
+    ) {
+        let keeps = |rule: Rule| rule.is_enabled(self.config.without);
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(follower) = leader.followers.get_mut(&from) else { return };
-        let is_asked = match follower.pace {
-            ReplicationMode::Probe { .. } => prev == follower.next.before(),
+        let is_asked = match follower.mode {
+            ReplicationMode::Probe { .. } => prev == follower.next_index.prev(),
             // A rejection of entries that were already acknowledged is stale.
-            ReplicationMode::Stream => prev > follower.matched,
+            ReplicationMode::Stream => prev > follower.match_index,
             ReplicationMode::Snapshot { .. } => false,
         };
         if !is_asked && keeps(Rule::DropLateRefusals) {
@@ -485,23 +502,23 @@ impl Raft {
             return;
         }
         let by_term = keeps(Rule::BackUpByTerm);
-        let next = if by_term { next_guess(&self.log, prev, has) } else { prev };
-        if prev <= follower.matched {
+        let next = if by_term { next_probe_index(&self.log, prev, has) } else { prev };
+        if prev <= follower.match_index {
             // The follower has lost entries that it acknowledged, so resend them.
             cx.mark("raft: a follower has lost acknowledged entries");
-            follower.matched = next.before();
+            follower.match_index = next.prev();
         }
-        follower.probe(next);
+        follower.restart_probe(next);
     }
 
     /// Counts the leader's own entries toward the majority once they are durable.
-    pub(crate) fn count_own(&mut self, cx: &mut dyn Cx, durable: Position) {
+    pub(crate) fn advance_durable_index(&mut self, cx: &mut dyn Cx, durable: Position) {
         let Role::Leader(leader) = &mut self.role else { return };
-        while let Some(&(position, index)) = leader.writing.front()
+        while let Some(&(position, index)) = leader.pending_writes.front()
             && position <= durable
         {
-            leader.own = index;
-            leader.writing.pop_front();
+            leader.durable_index = index;
+            leader.pending_writes.pop_front();
         }
         self.maybe_commit(cx);
     }
@@ -509,51 +526,57 @@ impl Raft {
     /// Commits the last entry stored on a majority, if it is from the current term. Entries from
     /// earlier terms are committed only indirectly (R §5.4.2, Figure 8).
     fn maybe_commit(&mut self, cx: &mut dyn Cx) {
-        let (me, is_strict) = (self.me, self.keeps(Rule::OwnTermCommits));
+        let (me, is_strict) = (self.me, self.is_rule_enabled(Rule::OwnTermCommits));
         let Role::Leader(leader) = &self.role else { return };
         if self.commit == self.log.last().index {
             return;
         }
         let has = |node: NodeId| {
-            let matched = leader.followers.get(&node).map_or(Index::ZERO, |it| it.matched);
-            if node == me { leader.own } else { matched }
+            let matched = leader.followers.get(&node).map_or(Index::ZERO, |it| it.match_index);
+            if node == me { leader.durable_index } else { matched }
         };
-        let reached = self.electorate().reached(has);
+        let reached = self.quorum_members().quorum_value(has);
         let Some(index) = reached.filter(|&index| index > self.commit) else { return };
         if self.log.term_at(index) != Some(self.term) && is_strict {
             cx.mark("raft: entries from an earlier term reach a majority but cannot commit yet");
             return;
         }
-        if index > leader.own {
+        if index > leader.durable_index {
             cx.mark("raft: a majority stores entries before the leader has synced them");
         }
         self.commit = index;
         let Role::Leader(leader) = &mut self.role else { return };
-        while let Some(&(at, size)) = leader.waiting.front()
+        while let Some(&(at, size)) = leader.uncommitted.front()
             && at <= index
         {
-            leader.waiting_bytes -= size;
-            leader.waiting.pop_front();
+            leader.uncommitted_bytes -= size;
+            leader.uncommitted.pop_front();
         }
-        self.ask_for_reads(cx);
-        self.go_on_with_members(cx);
+        let has_uncommitted = !leader.uncommitted.is_empty();
+        assert!(has_uncommitted || leader.uncommitted_bytes == 0, "bytes are counted once");
+        self.maybe_start_read_round(cx);
+        self.advance_membership_change(cx);
     }
 }
 
 /// Returns the commit index for a heartbeat, capped at the follower's match index. The rest of the
 /// follower's log may be left over from another leader.
 pub(crate) fn commit_index_for(follower: &Follower, commit: Index, config: &Config) -> Index {
-    if Rule::BeatMatched.holds(config.without) { follower.matched.min(commit) } else { commit }
+    if Rule::BeatMatched.is_enabled(config.without) {
+        follower.match_index.min(commit)
+    } else {
+        commit
+    }
 }
 
 /// Returns the next index to probe after a follower has rejected the entries after `prev`. Its
 /// conflicting entry belongs to `term`, which starts at `first`. This takes at most one probe per
 /// conflicting term (end of R §5.3).
-fn next_guess(log: &crate::log::Log, prev: Index, (term, first): (Term, Index)) -> Index {
+fn next_probe_index(log: &crate::log::Log, prev: Index, (term, first): (Term, Index)) -> Index {
     if term == Term(0) {
         return first;
     }
-    let ours = log.last_upto_term(term, prev);
+    let ours = log.last_with_term_at_most(term, prev);
     let is_shared = ours.term == term || ours.index < first;
     // Never repeat the same probe; below the log's base, a snapshot is sent instead.
     if is_shared { ours.index.next().min(prev) } else { first }

@@ -13,16 +13,16 @@
 //! |---|---|
 //! | AppendEntries | [`Body::Append`]: sent by `leader.rs`, `Raft::on_append` in `follower.rs` |
 //! | `nextIndex`, `matchIndex` | `Follower` in `leader.rs` |
-//! | heartbeat | [`Body::Beat`]: `Raft::beat` in `leader.rs`, `Raft::on_beat` in `follower.rs` |
+//! | heartbeat | [`Body::Beat`]: `Raft::send_heartbeats` in `leader.rs`, `Raft::on_beat` in `follower.rs` |
 //! | RequestVote, PreVote | [`Body::Vote`], [`Body::PreVote`]: `election.rs` |
-//! | `currentTerm`, `votedFor` | the value `vote` on the disk: `Raft::save` in `raft.rs` |
-//! | `commitIndex` | [`Raft::commit`]: `Raft::maybe_commit` in `leader.rs` advances a leader's |
-//! | a follower's `commitIndex` | `Raft::commit_upto` in `raft.rs`, from the leader's messages |
-//! | InstallSnapshot | [`Body::Snapshot`]: sent by `catch_up.rs`, received by `follower.rs` |
-//! | installing a snapshot | `Raft::use_snapshot` in `keeping.rs` |
+//! | `currentTerm`, `votedFor` | the value `vote` on the disk: `Raft::persist_hard_state` in `raft.rs` |
+//! | `commitIndex` | [`Raft::commit_index`]: `Raft::maybe_commit` in `leader.rs` advances a leader's |
+//! | a follower's `commitIndex` | `Raft::commit_to` in `raft.rs`, from the leader's messages |
+//! | InstallSnapshot | [`Body::Snapshot`]: sent by `snapshot_transfer.rs`, received by `follower.rs` |
+//! | installing a snapshot | `Raft::switch_to_snapshot` in `snapshotting.rs` |
 //! | ReadIndex | [`Raft::read`] in `reads.rs` |
-//! | configuration, joint consensus | [`Members`], [`Raft::change_members`] in `change.rs` |
-//! | leadership transfer, TimeoutNow | [`Raft::transfer`] in `change.rs` |
+//! | configuration, joint consensus | [`Members`], [`Raft::change_members`] in `membership_change.rs` |
+//! | leadership transfer, TimeoutNow | [`Raft::transfer_leadership`] in `membership_change.rs` |
 //!
 //! `Raft::on_message` in `raft.rs` dispatches each message to its handler. The `keeps(Rule::…)`
 //! conditions let tests disable a rule; when reading the code, assume that they are true.
@@ -35,28 +35,28 @@
 //!    durable (`Raft::on_append` in `follower.rs`).
 //! 3. The entry is committed once a majority has it, provided that it is from the leader's current
 //!    term (`Raft::maybe_commit` in `leader.rs`).
-//! 4. The host applies the entries up to [`Raft::commit`], in order.
+//! 4. The host applies the entries up to [`Raft::commit_index`], in order.
 //!
 //! # The life of a leader
 //!
 //! A follower that receives nothing from a leader for an election timeout starts a pre-vote
-//! (`Raft::election_timer` in `election.rs`), then becomes a candidate in a new term
+//! (`Raft::on_election_timer` in `election.rs`), then becomes a candidate in a new term
 //! (`Raft::stand`). Each member votes once per term (`Raft::on_vote`). A leader that loses contact
-//! with a majority steps down (`Raft::count_followers` in `leader.rs`).
+//! with a majority steps down (`Raft::check_quorum` in `leader.rs`).
 //!
 //! # Membership
 //!
 //! Membership changes are log entries, and take effect as soon as they are appended, even before
-//! they are committed. `Raft::electorate` in `raft.rs` returns the members that form quorums.
+//! they are committed. `Raft::quorum_members` in `raft.rs` returns the members that form quorums.
 //!
 //! # Snapshots
 //!
-//! [`Raft::keep_snapshot`] saves the applied state all at once; [`Raft::begin_snapshot`] saves it
+//! [`Raft::take_snapshot`] saves the applied state all at once; [`Raft::begin_snapshot`] saves it
 //! incrementally. A member that needs compacted entries is sent the snapshot in parts. In both
-//! cases, `Raft::use_snapshot` in `keeping.rs` installs the snapshot once it is durable and
-//! discards the entries that it covers, except for the most recent ones, from which followers can
-//! still catch up. If the snapshot is ahead of the host's state, [`Raft::take_replaced`] signals
-//! the host to load it.
+//! cases, `Raft::switch_to_snapshot` in `snapshotting.rs` installs the snapshot once it is durable
+//! and discards the entries that it covers, except for the most recent ones, from which followers
+//! can still catch up. If the snapshot is ahead of the host's state, [`Raft::take_needs_restore`]
+//! signals the host to load it.
 //!
 //! # Recovery from a lost disk
 //!
@@ -65,17 +65,18 @@
 //!
 //! # Durability requirements
 //!
-//! `Raft::tell` only queues a message. The state that it depends on may be written later in the
-//! same step, by `Raft::save`, and the host holds the message until all those writes are durable.
+//! `Raft::send_when_durable` only queues a message. The state that it depends on may be written
+//! later in the same step, by `Raft::persist_hard_state`, and the host holds the message until all
+//! those writes are durable.
 //!
 //! | action | must be durable first | enforced by |
 //! |---|---|---|
-//! | sending a vote or a vote request | term and vote, in one value | `Raft::tell` |
-//! | acknowledging entries | those entries, and any earlier truncation | `Raft::tell` |
+//! | sending a vote or a vote request | term and vote, in one value | `Raft::send_when_durable` |
+//! | acknowledging entries | those entries, and any earlier truncation | `Raft::send_when_durable` |
 //! | sending entries, heartbeats or snapshot parts | the term | `Raft::tell_early` |
 //! | a candidate counts its own vote | term and vote | `Raft::count_own_vote` |
-//! | the leader counts its own copy | its own entries | `Raft::count_own` |
-//! | discarding entries | the snapshot that covers them | `Raft::use_snapshot` |
+//! | the leader counts its own copy | its own entries | `Raft::advance_durable_index` |
+//! | discarding entries | the snapshot that covers them | `Raft::switch_to_snapshot` |
 //!
 //! # Limitations
 //!
@@ -95,6 +96,7 @@ extern crate alloc;
 
 mod config;
 mod cx;
+mod deprecated;
 mod entry;
 mod members;
 mod message;
@@ -107,22 +109,31 @@ mod follower;
 mod leader;
 mod reads;
 
-mod catch_up;
-mod change;
+mod membership_change;
 mod recovery;
+mod snapshot_transfer;
 
 pub mod archive;
-mod keeping;
 mod log;
 mod snapshot;
+mod snapshotting;
 
 pub use config::Config;
 pub use cx::{Cx, Timer};
-pub use entry::{Entry, EntryId, Index, Kind, Term};
-pub use keeping::Draft;
-pub use leader::Room;
+pub use entry::{Entry, EntryId, EntryKind, Index, Term};
+pub use leader::FreeSpace;
 pub use members::Members;
-pub use message::{Append, Appended, Body, Message, Part};
-pub use raft::{Denied, Input, Placed, Raft, Status};
-pub use rules::{Known, RULES, Rule};
-pub use snapshot::{Fill, Meta};
+pub use message::{Append, AppendOutcome, Body, Message, SnapshotPart};
+pub use raft::{Input, ProposalId, Raft, RejectReason, Status};
+pub use rules::{RULES, Rule, RuleInfo};
+pub use snapshot::{SnapshotMeta, SnapshotProducer};
+pub use snapshotting::SnapshotProgress;
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    AppendOutcome as Appended, EntryKind as Kind, FreeSpace as Room, ProposalId as Placed,
+    RejectReason as Denied, RuleInfo as Known, SnapshotMeta as Meta, SnapshotPart as Part,
+    SnapshotProducer as Fill, SnapshotProgress as Draft,
+};

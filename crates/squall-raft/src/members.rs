@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use squall_node::binary::{Reader, put_u32};
-use squall_node::{ActorId as NodeId, Need, WireError};
+use squall_node::{ActorId as NodeId, QuorumRequirement, WireError};
 
 /// The members of a group. Each list is sorted by ID.
 ///
@@ -22,7 +22,7 @@ pub struct Members {
 impl Members {
     /// Returns a membership with these voters and no learners.
     #[must_use]
-    pub fn voting(voters: &[NodeId]) -> Self {
+    pub fn from_voters(voters: &[NodeId]) -> Self {
         Self { voters: sorted(voters.to_vec()), ..Self::default() }
     }
 
@@ -41,7 +41,7 @@ impl Members {
 
     /// Returns all voters and learners, sorted by ID.
     #[must_use]
-    pub fn everybody(&self) -> Vec<NodeId> {
+    pub fn all_nodes(&self) -> Vec<NodeId> {
         let Self { voters, outgoing, learners } = self;
         sorted(voters.iter().chain(outgoing).chain(learners).copied().collect())
     }
@@ -54,16 +54,16 @@ impl Members {
 
     /// Returns the quorum needed to win an election.
     #[must_use]
-    pub fn need(&self) -> Need {
+    pub fn quorum(&self) -> QuorumRequirement {
         if self.is_joint() {
-            Need::Joint(self.outgoing.clone(), self.voters.clone())
+            QuorumRequirement::Joint(self.outgoing.clone(), self.voters.clone())
         } else {
-            Need::Majority(self.voters.clone())
+            QuorumRequirement::Majority(self.voters.clone())
         }
     }
 
     /// Returns the largest value reached by a majority, or by both majorities in joint consensus.
-    pub(crate) fn reached<T: Ord + Copy>(&self, of: impl Fn(NodeId) -> T) -> Option<T> {
+    pub(crate) fn quorum_value<T: Ord + Copy>(&self, of: impl Fn(NodeId) -> T) -> Option<T> {
         let by_majority = |voters: &[NodeId]| {
             // A majority is at or above this rank: the second lowest of 3 or of 4 voters.
             let place = (voters.len().max(1) - 1) / 2;
@@ -88,7 +88,7 @@ impl Members {
 
     /// Returns the next configuration on the way to `target`: `target` itself if at most one voter
     /// changes, or else a joint configuration (D §4.3).
-    pub(crate) fn towards(&self, target: Self) -> Self {
+    pub(crate) fn next_config_towards(&self, target: Self) -> Self {
         let lacks = |some: &[NodeId], all: &[NodeId]| {
             some.iter().filter(|node| !all.contains(node)).count()
         };

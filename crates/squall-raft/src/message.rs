@@ -10,7 +10,7 @@ use core::fmt;
 use squall_node::binary::{Reader, put_bytes, put_u32, put_u64};
 use squall_node::{Bytes, Form, Wire, WireError};
 
-use crate::entry::{Entry, EntryId, Index, Kind, Term};
+use crate::entry::{Entry, EntryId, EntryKind, Index, Term};
 
 /// A message from one member to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,7 +51,7 @@ pub enum Body {
     /// The response to an append request, sent once the accepted entries are durable.
     AppendReply {
         /// Whether the entries were accepted.
-        outcome: Appended,
+        outcome: AppendOutcome,
         /// The round of the request.
         round: u64,
     },
@@ -68,7 +68,7 @@ pub enum Body {
         round: u64,
     },
     /// A snapshot part, for a member that needs compacted entries (`InstallSnapshot`, R §7).
-    Snapshot(Part),
+    Snapshot(SnapshotPart),
     /// Requests the next snapshot part.
     SnapshotReply {
         /// The last entry that the snapshot covers.
@@ -113,7 +113,7 @@ pub struct Append {
 
 /// The outcome of an append request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Appended {
+pub enum AppendOutcome {
     /// The follower's log matches the leader's and is durable up to this index.
     Upto(Index),
     /// The follower's log matches up to this index, but its disk has no space for more.
@@ -131,7 +131,7 @@ pub enum Appended {
 
 /// One chunk of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct SnapshotPart {
     /// The last entry that the snapshot covers.
     pub last: EntryId,
     /// The part number, starting at 0. Part 0 holds the membership.
@@ -159,12 +159,14 @@ impl fmt::Display for Message {
                 count => write!(f, ", {count} entries after {}", prev.index.0),
             },
             Body::AppendReply { outcome, .. } => match outcome {
-                Appended::Upto(index) => write!(f, ", has entries up to {}", index.0),
-                Appended::Full(index) => write!(f, ", has entries up to {}, disk full", index.0),
-                Appended::Conflict { prev, .. } => write!(f, ", conflict at entry {}", prev.0),
+                AppendOutcome::Upto(index) => write!(f, ", has entries up to {}", index.0),
+                AppendOutcome::Full(index) => {
+                    write!(f, ", has entries up to {}, disk full", index.0)
+                }
+                AppendOutcome::Conflict { prev, .. } => write!(f, ", conflict at entry {}", prev.0),
             },
             Body::Beat { commit, .. } => write!(f, ", committed up to {}", commit.0),
-            Body::Snapshot(Part { last, number, .. }) => {
+            Body::Snapshot(SnapshotPart { last, number, .. }) => {
                 write!(f, ", part {number} up to entry {}", last.index.0)
             }
             Body::SnapshotReply { want, .. } => write!(f, ", requests part {want}"),
@@ -206,9 +208,9 @@ impl Wire for Message {
     fn encode(&self, out: &mut Vec<u8>) {
         put_u64(out, self.term.0);
         match &self.body {
-            Body::PreVote { last } => put_id(out, *last),
+            Body::PreVote { last } => put_entry_id(out, *last),
             Body::Vote { last, is_transfer } => {
-                put_id(out, *last);
+                put_entry_id(out, *last);
                 out.push(u8::from(*is_transfer));
             }
             Body::PreVoteReply { granted } | Body::VoteReply { granted } => {
@@ -224,14 +226,14 @@ impl Wire for Message {
                 put_u64(out, *round);
             }
             Body::BeatReply { round } => put_u64(out, *round),
-            Body::Snapshot(Part { last, number, is_last, data }) => {
-                put_id(out, *last);
+            Body::Snapshot(SnapshotPart { last, number, is_last, data }) => {
+                put_entry_id(out, *last);
                 put_u32(out, *number);
                 out.push(u8::from(*is_last));
                 put_bytes(out, data);
             }
             Body::SnapshotReply { last, want } => {
-                put_id(out, *last);
+                put_entry_id(out, *last);
                 put_u32(out, *want);
             }
             Body::TimeoutNow | Body::Outdated => {}
@@ -250,24 +252,26 @@ impl Wire for Message {
         // Defer this error, so that an unknown name is reported as such even if the body is short.
         let term = from.u64().map(Term);
         let body = match name {
-            "pre-vote" => Body::PreVote { last: id(from)? },
-            "pre-vote-reply" => Body::PreVoteReply { granted: flag(from)? },
-            "vote" => Body::Vote { last: id(from)?, is_transfer: flag(from)? },
-            "vote-reply" => Body::VoteReply { granted: flag(from)? },
+            "pre-vote" => Body::PreVote { last: read_entry_id(from)? },
+            "pre-vote-reply" => Body::PreVoteReply { granted: read_bool(from)? },
+            "vote" => Body::Vote { last: read_entry_id(from)?, is_transfer: read_bool(from)? },
+            "vote-reply" => Body::VoteReply { granted: read_bool(from)? },
             "append" => Body::Append(Append::decode(from)?),
             "append-reply" => {
                 let round = from.u64()?;
-                Body::AppendReply { outcome: Appended::decode(from)?, round }
+                Body::AppendReply { outcome: AppendOutcome::decode(from)?, round }
             }
             "beat" => Body::Beat { commit: Index(from.u64()?), round: from.u64()? },
             "beat-reply" => Body::BeatReply { round: from.u64()? },
-            "snapshot" => Body::Snapshot(Part {
-                last: id(from)?,
+            "snapshot" => Body::Snapshot(SnapshotPart {
+                last: read_entry_id(from)?,
                 number: from.u32()?,
-                is_last: flag(from)?,
+                is_last: read_bool(from)?,
                 data: Bytes::from(from.bytes()?),
             }),
-            "snapshot-reply" => Body::SnapshotReply { last: id(from)?, want: from.u32()? },
+            "snapshot-reply" => {
+                Body::SnapshotReply { last: read_entry_id(from)?, want: from.u32()? }
+            }
             "timeout-now" => Body::TimeoutNow,
             "outdated" => Body::Outdated,
             "recover" => Body::Recover { nonce: from.u64()? },
@@ -282,18 +286,18 @@ impl Wire for Message {
 
 impl Append {
     fn encode(&self, out: &mut Vec<u8>) {
-        put_id(out, self.prev);
+        put_entry_id(out, self.prev);
         put_u64(out, self.commit.0);
         put_u64(out, self.round);
         for entry in &self.entries {
             put_u64(out, entry.id.term.0);
-            out.push(entry.kind.number());
+            out.push(entry.kind.to_u8());
             put_bytes(out, &entry.data);
         }
     }
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, WireError> {
-        let (prev, commit, round) = (id(from)?, Index(from.u64()?), from.u64()?);
+        let (prev, commit, round) = (read_entry_id(from)?, Index(from.u64()?), from.u64()?);
         // Copy the payload once and let all entries share it.
         let shared = Bytes::from(from.rest());
         let mut entries: Vec<Entry> = Vec::new();
@@ -306,7 +310,7 @@ impl Append {
                 ));
             }
             before = EntryId { term, index: before.index.next() };
-            let (kind, length) = (Kind::of(from.u8()?)?, from.bytes()?.len());
+            let (kind, length) = (EntryKind::from_u8(from.u8()?)?, from.bytes()?.len());
             let end = shared.len() - from.rest().len();
             entries.push(Entry { id: before, kind, data: shared.slice(end - length, end) });
         }
@@ -314,7 +318,7 @@ impl Append {
     }
 }
 
-impl Appended {
+impl AppendOutcome {
     fn encode(self, out: &mut Vec<u8>) {
         match self {
             Self::Upto(index) => put_u64(out, index.0),
@@ -341,16 +345,16 @@ impl Appended {
     }
 }
 
-pub(crate) fn put_id(out: &mut Vec<u8>, id: EntryId) {
+pub(crate) fn put_entry_id(out: &mut Vec<u8>, id: EntryId) {
     put_u64(out, id.term.0);
     put_u64(out, id.index.0);
 }
 
-pub(crate) fn id(from: &mut Reader<'_>) -> Result<EntryId, WireError> {
+pub(crate) fn read_entry_id(from: &mut Reader<'_>) -> Result<EntryId, WireError> {
     Ok(EntryId { term: Term(from.u64()?), index: Index(from.u64()?) })
 }
 
-fn flag(from: &mut Reader<'_>) -> Result<bool, WireError> {
+fn read_bool(from: &mut Reader<'_>) -> Result<bool, WireError> {
     match from.u8()? {
         0 => Ok(false),
         1 => Ok(true),

@@ -13,14 +13,14 @@ use squall_node::{
 
 use crate::config::Config;
 use crate::cx::{Cx, Timer};
-use crate::entry::{Entry, EntryId, Index, Kind, Term};
+use crate::entry::{Entry, EntryId, EntryKind, Index, Term};
 use crate::leader::Leader;
 use crate::log::Log;
 use crate::members::Members;
 use crate::message::{Body, Message};
 use crate::recovery::Recovery;
 use crate::rules::Rule;
-use crate::snapshot::{Meta, Snapshots};
+use crate::snapshot::{SnapshotMeta, Snapshots};
 
 /// The cell that stores the term and vote together, so they change atomically (R §5.1, Figure 2).
 const VOTE: &str = "vote";
@@ -66,21 +66,21 @@ pub struct Raft {
     pub(crate) role: Role,
     pub(crate) leader: Option<NodeId>,
     /// When the last message from the leader arrived.
-    pub(crate) heard: Instant,
+    pub(crate) last_leader_contact: Instant,
     /// When the election timeout was last reset.
-    pub(crate) quiet: Instant,
+    pub(crate) election_reset_at: Instant,
     /// The current randomized election timeout.
-    pub(crate) patience: Duration,
+    pub(crate) election_timeout: Duration,
     /// The disk position of the last write of term and vote, or `None` if they have changed since.
-    saved: Option<Position>,
+    hard_state_position: Option<Position>,
     /// Reads confirmed by a majority, each with the index that must be applied first.
-    pub(crate) confirmed: Vec<(u64, Index)>,
+    pub(crate) confirmed_reads: Vec<(u64, Index)>,
     /// Whether the snapshot is ahead of the applied state, so that the host must load it.
-    pub(crate) is_replaced: bool,
+    pub(crate) needs_restore: bool,
     /// The progress of recovery from a lost disk, if one is under way.
     pub(crate) recovery: Option<Recovery>,
     /// Whether a write failed for lack of space, and no space has been freed since.
-    pub(crate) is_full: bool,
+    pub(crate) is_disk_full: bool,
 }
 
 /// A member's current role (R §5.1, Figure 4; D §9.6).
@@ -98,11 +98,11 @@ pub(crate) enum Role {
 
 /// The log position of a proposal. The proposal is committed if the entry with this ID is applied,
 /// and never will be if a different entry is applied at its index.
-pub type Placed = EntryId;
+pub type ProposalId = EntryId;
 
 /// The reason that a request was rejected. A rejected request has no effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Denied {
+pub enum RejectReason {
     /// This member is not the leader. Holds the likely leader, if known.
     NotLeader(Option<NodeId>),
     /// A leadership transfer is in progress.
@@ -149,7 +149,7 @@ impl Raft {
         members: &Members,
     ) -> Result<Self, DiskError> {
         assert!(
-            config.beat.times(5) <= config.election,
+            config.beat.saturating_mul(5) <= config.election,
             "the election timeout must be at least five heartbeat intervals"
         );
         let (term, vote) = match cx.disk().get(VOTE)? {
@@ -175,19 +175,19 @@ impl Raft {
             snapshots,
             role: Role::Follower,
             leader: None,
-            heard: now,
-            quiet: now,
-            patience: Duration::ZERO,
-            saved: Some(Position(0)),
-            confirmed: Vec::new(),
-            is_replaced: false,
+            last_leader_contact: now,
+            election_reset_at: now,
+            election_timeout: Duration::ZERO,
+            hard_state_position: Some(Position(0)),
+            confirmed_reads: Vec::new(),
+            needs_restore: false,
             recovery,
-            is_full: false,
+            is_disk_full: false,
         };
-        if !raft.keeps(Rule::CommitAnew) {
+        if !raft.is_rule_enabled(Rule::CommitAnew) {
             raft.commit = raft.log.last().index;
         }
-        raft.wait_for_leader(cx);
+        raft.reset_election_timer(cx);
         Ok(raft)
     }
 
@@ -196,21 +196,25 @@ impl Raft {
         match input {
             Input::Message { from, message } => self.on_message(cx, from, message),
             // The leader may have timed out, or an election may have failed.
-            Input::Timer(Timer::Election) => self.election_timer(cx),
+            Input::Timer(Timer::Election) => self.on_election_timer(cx),
             // The leader's timers are ignored if they were set in an earlier term.
-            Input::Timer(Timer::Beat(term)) if self.leads(term) => self.beat(cx),
-            Input::Timer(Timer::Quorum(term)) if self.leads(term) => self.count_followers(cx),
-            Input::Timer(Timer::Transfer(term)) if self.leads(term) => {
+            Input::Timer(Timer::Beat(term)) if self.is_leader_in_term(term) => {
+                self.send_heartbeats(cx);
+            }
+            Input::Timer(Timer::Quorum(term)) if self.is_leader_in_term(term) => {
+                self.check_quorum(cx);
+            }
+            Input::Timer(Timer::Transfer(term)) if self.is_leader_in_term(term) => {
                 self.abort_expired_transfer(cx);
             }
             Input::Timer(_) => {}
             // Durable writes let the member count its own vote or entries, or install a snapshot.
-            Input::Synced(durable) => self.synced(cx, durable),
+            Input::Synced(durable) => self.on_synced(cx, durable),
             // A broken connection may have lost messages, so the leader probes the follower.
-            Input::PeerGone { peer, hint: _ } => self.probe(peer),
+            Input::PeerGone { peer, hint: _ } => self.probe_follower(peer),
         }
         self.end_recovery(cx);
-        self.save(cx);
+        self.persist_hard_state(cx);
     }
 
     /// Dispatches a message. A newer term is adopted first (R §5.1), unless the message is a vote
@@ -223,10 +227,10 @@ impl Raft {
             }
             Body::RecoverToo { nonce } => return self.on_recover_reply(cx, from, nonce, None),
             // Any response now could contradict a vote or acknowledgment that was lost.
-            _ if self.recovery.as_ref().is_some_and(Recovery::is_asking) => return,
+            _ if self.recovery.as_ref().is_some_and(Recovery::is_collecting_terms) => return,
             _ => {}
         }
-        if self.defends_leader(cx.now(), &body) {
+        if self.is_disruptive_vote_request(cx.now(), &body) {
             cx.mark("raft: a vote is denied because the leader is alive");
             if matches!(body, Body::PreVote { .. }) {
                 self.send_once_term_durable(
@@ -237,19 +241,19 @@ impl Raft {
             }
             return;
         }
-        let is_news = body.is_question() || self.keeps(Rule::FollowNewerTerm);
+        let is_news = body.is_request() || self.is_rule_enabled(Rule::FollowNewerTerm);
         if term > self.term && is_news && !matches!(body, Body::PreVote { .. }) {
-            self.follow(cx, term, None);
+            self.become_follower(cx, term, None);
         }
         if term < self.term {
-            if body.is_question() {
-                if self.keeps(Rule::TellOutdated) {
-                    self.tell(cx, from, Body::Outdated);
+            if body.is_request() {
+                if self.is_rule_enabled(Rule::TellOutdated) {
+                    self.send_when_durable(cx, from, Body::Outdated);
                 }
                 return;
             }
             cx.mark("raft: a response from an earlier term arrives");
-            if self.keeps(Rule::DropOldAnswers) {
+            if self.is_rule_enabled(Rule::DropOldAnswers) {
                 return;
             }
         }
@@ -266,7 +270,7 @@ impl Raft {
             Body::Snapshot(part) => self.on_snapshot(cx, from, &part),
             // Responses from followers.
             Body::AppendReply { outcome, round } => self.on_append_reply(cx, from, outcome, round),
-            Body::BeatReply { round } => self.follower_answers(cx, from, round),
+            Body::BeatReply { round } => self.record_read_ack(cx, from, round),
             Body::SnapshotReply { last, want } => self.on_snapshot_reply(cx, from, last, want),
             // Nothing more to do: the message's term has already been adopted.
             Body::Outdated
@@ -277,9 +281,9 @@ impl Raft {
     }
 
     /// Becomes or remains a follower, of `leader` if known.
-    pub(crate) fn follow(&mut self, cx: &mut dyn Cx, term: Term, leader: Option<NodeId>) {
+    pub(crate) fn become_follower(&mut self, cx: &mut dyn Cx, term: Term, leader: Option<NodeId>) {
         if term > self.term {
-            self.enter(term);
+            self.enter_term(term);
         }
         let before = core::mem::replace(&mut self.role, Role::Follower);
         self.leader = leader;
@@ -288,49 +292,50 @@ impl Raft {
         }
         // A leader has no election timer running, so start one.
         if matches!(before, Role::Leader(_)) {
-            self.wait_for_leader(cx);
+            self.reset_election_timer(cx);
         }
     }
 
     /// Enters a new term and clears the vote.
-    pub(crate) const fn enter(&mut self, term: Term) {
-        (self.term, self.vote, self.saved) = (term, None, None);
+    pub(crate) const fn enter_term(&mut self, term: Term) {
+        (self.term, self.vote, self.hard_state_position) = (term, None, None);
     }
 
     /// Advances the commit index to `index`, capped at the end of the log.
-    pub(crate) fn commit_upto(&mut self, index: Index) {
+    pub(crate) fn commit_to(&mut self, index: Index) {
         self.commit = self.commit.max(index.min(self.log.last().index));
     }
 
     /// Persists the term and vote together, at most once per step. The step's messages are held
     /// until this write is durable.
-    fn save(&mut self, cx: &mut dyn Cx) {
-        if self.saved.is_some() {
+    fn persist_hard_state(&mut self, cx: &mut dyn Cx) {
+        if self.hard_state_position.is_some() {
             return;
         }
         let mut cell = Vec::new();
-        let term = if self.keeps(Rule::KeepTerm) { self.term } else { self.log.last().term };
+        let term =
+            if self.is_rule_enabled(Rule::KeepTerm) { self.term } else { self.log.last().term };
         put_u64(&mut cell, term.0);
-        if let Some(vote) = self.vote.filter(|_| self.keeps(Rule::KeepVote)) {
+        if let Some(vote) = self.vote.filter(|_| self.is_rule_enabled(Rule::KeepVote)) {
             put_u32(&mut cell, vote.0);
         }
         match cx.disk().put(VOTE, &cell) {
-            Ok(position) => self.saved = Some(position),
+            Ok(position) => self.hard_state_position = Some(position),
             Err(error) => cx.halt(format!("cannot persist the term and vote: {error}")),
         }
     }
 
     pub(crate) fn vote_for(&mut self, node: NodeId) {
         if self.vote.replace(node) != Some(node) {
-            self.saved = None;
+            self.hard_state_position = None;
         }
     }
 
     /// Sends a message once all writes so far and all writes of this step are durable, including
-    /// that of [`Raft::save`].
-    pub(crate) fn tell(&self, cx: &mut dyn Cx, to: NodeId, body: Body) {
+    /// that of [`Raft::persist_hard_state`].
+    pub(crate) fn send_when_durable(&self, cx: &mut dyn Cx, to: NodeId, body: Body) {
         let message = Message { term: self.term, body };
-        if self.keeps(Rule::DurableFirst) {
+        if self.is_rule_enabled(Rule::DurableFirst) {
             cx.send(to, message);
         } else {
             cx.send_early(to, message);
@@ -338,8 +343,8 @@ impl Raft {
     }
 
     /// Returns whether the term and vote are durable.
-    pub(crate) fn is_saved(&self, cx: &dyn Cx) -> bool {
-        self.saved.is_some_and(|saved| saved <= cx.durable())
+    pub(crate) fn is_hard_state_durable(&self, cx: &dyn Cx) -> bool {
+        self.hard_state_position.is_some_and(|saved| saved <= cx.durable())
     }
 
     /// Sends a message that requires only the term to be durable.
@@ -350,7 +355,7 @@ impl Raft {
         (term, body): (Term, Body),
     ) {
         let message = Message { term, body };
-        if self.is_saved(cx) {
+        if self.is_hard_state_durable(cx) {
             cx.send_early(to, message);
         } else {
             cx.mark("raft: a message waits until its term is durable");
@@ -359,9 +364,9 @@ impl Raft {
     }
 
     /// Handles a disk error. A full disk is not fatal, because cleanup can be retried later.
-    pub(crate) fn failed(&mut self, cx: &mut dyn Cx, what: &str, error: &DiskError) {
+    pub(crate) fn on_disk_error(&mut self, cx: &mut dyn Cx, what: &str, error: &DiskError) {
         if *error == DiskError::Full {
-            self.is_full = true;
+            self.is_disk_full = true;
             return;
         }
         // A failed write already halts the node; failing to read acknowledged data must do so too.
@@ -369,18 +374,18 @@ impl Raft {
     }
 
     /// Returns whether `rule` is enabled. Only tests disable rules.
-    pub(crate) fn keeps(&self, rule: Rule) -> bool {
-        rule.holds(self.config.without)
+    pub(crate) fn is_rule_enabled(&self, rule: Rule) -> bool {
+        rule.is_enabled(self.config.without)
     }
 
-    fn leads(&self, term: Term) -> bool {
+    fn is_leader_in_term(&self, term: Term) -> bool {
         term == self.term && matches!(self.role, Role::Leader(_))
     }
 
-    pub(crate) fn synced(&mut self, cx: &mut dyn Cx, durable: Position) {
+    pub(crate) fn on_synced(&mut self, cx: &mut dyn Cx, durable: Position) {
         self.count_own_vote(cx);
-        self.count_own(cx, durable);
-        self.settle(cx, durable);
+        self.advance_durable_index(cx, durable);
+        self.install_snapshot_if_durable(cx, durable);
     }
 }
 
@@ -389,9 +394,9 @@ impl Raft {
     /// Appends a command to the leader's log. Call [`Raft::flush`] to replicate it.
     ///
     /// # Errors
-    /// Returns [`Denied`] if the command was not appended.
-    pub fn propose(&mut self, cx: &mut dyn Cx, command: &[u8]) -> Result<Placed, Denied> {
-        self.add(cx, Kind::Command, Bytes::from(command))
+    /// Returns [`RejectReason`] if the command was not appended.
+    pub fn propose(&mut self, cx: &mut dyn Cx, command: &[u8]) -> Result<ProposalId, RejectReason> {
+        self.append_as_leader(cx, EntryKind::Command, Bytes::from(command))
     }
 
     /// Returns whether this member believes that it is the leader.
@@ -402,7 +407,7 @@ impl Raft {
 
     /// Returns whether this member is transferring leadership, and so rejects proposals.
     #[must_use]
-    pub fn is_handing_over(&self) -> bool {
+    pub fn is_transferring_leadership(&self) -> bool {
         matches!(&self.role, Role::Leader(leader) if leader.transfer_target.is_some())
     }
 
@@ -420,13 +425,13 @@ impl Raft {
 
     /// Returns when this member last received a message from a leader.
     #[must_use]
-    pub const fn heard(&self) -> Instant {
-        self.heard
+    pub const fn last_leader_contact(&self) -> Instant {
+        self.last_leader_contact
     }
 
     /// Returns the commit index. All entries up to it may be applied.
     #[must_use]
-    pub const fn commit(&self) -> Index {
+    pub const fn commit_index(&self) -> Index {
         self.commit
     }
 
@@ -465,34 +470,36 @@ impl Raft {
     /// Returns each follower with the number of committed entries that it is not known to have.
     /// Empty unless this member leads.
     #[must_use]
-    pub fn lags(&self) -> Vec<(NodeId, u64)> {
+    pub fn follower_lags(&self) -> Vec<(NodeId, u64)> {
         let Role::Leader(leader) = &self.role else { return Vec::new() };
         let followers = leader.followers.iter();
-        followers.map(|(&node, it)| (node, self.commit.0.saturating_sub(it.matched.0))).collect()
+        followers
+            .map(|(&node, it)| (node, self.commit.0.saturating_sub(it.match_index.0)))
+            .collect()
     }
 
     /// Records that the host has applied the entries up to `upto`. A sole member evicts them from
     /// memory, so that the memory is reused while it is still in the CPU cache.
-    pub fn applied(&mut self, upto: Index) {
+    pub fn set_applied(&mut self, upto: Index) {
         let Members { voters, outgoing, learners } = self.members();
         if voters.len() + outgoing.len() + learners.len() == 1 {
-            self.log.release(upto);
+            self.log.evict_up_to(upto);
         }
     }
 
     /// Takes the confirmed reads. Each may be served once its index has been applied.
-    pub fn take_confirmed(&mut self) -> Vec<(u64, Index)> {
-        core::mem::take(&mut self.confirmed)
+    pub fn take_confirmed_reads(&mut self) -> Vec<(u64, Index)> {
+        core::mem::take(&mut self.confirmed_reads)
     }
 
     /// Returns whether the host must reload its state from a newer snapshot, and clears the flag.
-    pub fn take_replaced(&mut self) -> bool {
-        core::mem::take(&mut self.is_replaced)
+    pub fn take_needs_restore(&mut self) -> bool {
+        core::mem::take(&mut self.needs_restore)
     }
 
     /// Returns the current snapshot's metadata. Its last index is 0 if there is no snapshot.
     #[must_use]
-    pub const fn snapshot(&self) -> &Meta {
+    pub const fn snapshot(&self) -> &SnapshotMeta {
         self.snapshots.current()
     }
 
@@ -500,16 +507,16 @@ impl Raft {
     ///
     /// # Errors
     /// Fails if the disk is unreadable or corrupt.
-    pub fn snapshot_piece(&self, cx: &mut dyn Cx, n: u32) -> Result<Option<Bytes>, DiskError> {
+    pub fn read_snapshot_chunk(&self, cx: &mut dyn Cx, n: u32) -> Result<Option<Bytes>, DiskError> {
         // Skip the first part, which holds the metadata.
-        let part = self.snapshots.part(cx.disk(), n.saturating_add(1))?;
+        let part = self.snapshots.read_part(cx.disk(), n.saturating_add(1))?;
         Ok(part.map(|part| part.data))
     }
 
     /// Returns whether the disk is full. If so, the next snapshot discards every entry it covers.
     #[must_use]
     pub const fn is_full(&self) -> bool {
-        self.is_full
+        self.is_disk_full
     }
 
     /// Returns a summary of this member's state.
@@ -534,26 +541,26 @@ impl Raft {
 
     /// Returns the membership and the index of its entry, or `None` while a change is in progress.
     #[must_use]
-    pub fn settled_members(&self) -> Option<(Index, &Members)> {
-        let (since, members) = (self.log.members_since(), self.log.members());
+    pub fn stable_members(&self) -> Option<(Index, &Members)> {
+        let (since, members) = (self.log.last_membership_index(), self.log.members());
         (since <= self.commit && !members.is_joint()).then_some((since, members))
     }
 
     /// Returns the membership that forms quorums: the latest in the log, committed or not (R §6).
     /// Learners do not count, and a joint configuration needs both majorities (D §4).
-    pub(crate) fn electorate(&self) -> Cow<'_, Members> {
-        if !self.keeps(Rule::MembersAtOnce) {
+    pub(crate) fn quorum_members(&self) -> Cow<'_, Members> {
+        if !self.is_rule_enabled(Rule::MembersAtOnce) {
             return Cow::Borrowed(self.log.members_at(self.commit));
         }
         let members = self.log.members();
-        if !self.keeps(Rule::LearnersListen) {
-            return Cow::Owned(Members::voting(&members.everybody()));
+        if !self.is_rule_enabled(Rule::LearnersListen) {
+            return Cow::Owned(Members::from_voters(&members.all_nodes()));
         }
-        if !self.keeps(Rule::BothAgree) {
+        if !self.is_rule_enabled(Rule::BothAgree) {
             let both = [&members.voters[..], &members.outgoing[..]].concat();
             return Cow::Owned(Members {
                 learners: members.learners.clone(),
-                ..Members::voting(&both)
+                ..Members::from_voters(&both)
             });
         }
         Cow::Borrowed(members)
@@ -569,7 +576,7 @@ fn decode_vote(cell: &[u8]) -> Result<(Term, Option<NodeId>), WireError> {
 
 impl Body {
     /// Returns whether this message is a request, whose sender expects a response.
-    const fn is_question(&self) -> bool {
+    const fn is_request(&self) -> bool {
         matches!(
             self,
             Self::PreVote { .. }

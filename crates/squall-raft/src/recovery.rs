@@ -31,11 +31,11 @@ pub(crate) const CELL: &str = "recovery";
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Recovery {
     /// The term in which the member restarted, or 0 while it is collecting the others' terms.
-    begun: Term,
+    start_term: Term,
     /// Distinguishes current responses from those sent to an earlier incarnation.
     nonce: u64,
     /// The other members' terms, with `None` for those that have also lost their disks.
-    heard: BTreeMap<NodeId, Option<Term>>,
+    peer_terms: BTreeMap<NodeId, Option<Term>>,
     /// The members that have been removed since the recovery began.
     removed: BTreeSet<NodeId>,
 }
@@ -49,16 +49,16 @@ impl Recovery {
         let begun = Reader::new(&cell).u64().map_err(|error| {
             DiskError::Corrupt(format!("invalid stored recovery state: {error}"))
         })?;
-        Ok(Some(Self { begun: Term(begun), ..Self::asking(cx) }))
+        Ok(Some(Self { start_term: Term(begun), ..Self::new_collecting_terms(cx) }))
     }
 
-    fn asking(cx: &dyn Cx) -> Self {
+    fn new_collecting_terms(cx: &dyn Cx) -> Self {
         Self { nonce: cx.random().next_u64(), ..Self::default() }
     }
 
     /// Returns whether the member is still collecting the others' terms.
-    pub(crate) fn is_asking(&self) -> bool {
-        self.begun == Term(0)
+    pub(crate) fn is_collecting_terms(&self) -> bool {
+        self.start_term == Term(0)
     }
 }
 
@@ -68,12 +68,12 @@ impl Raft {
     /// every other member. Does nothing unless the disk is empty.
     pub fn recover(&mut self, cx: &mut dyn Cx) {
         let is_blank = self.term == Term(0) && self.log.last() == EntryId::default();
-        if !is_blank || self.recovery.is_some() || !self.keeps(Rule::RecoverFirst) {
+        if !is_blank || self.recovery.is_some() || !self.is_rule_enabled(Rule::RecoverFirst) {
             return;
         }
-        self.recovery = Some(Recovery::asking(cx));
-        self.keep_recovery(cx);
-        self.ask_terms(cx);
+        self.recovery = Some(Recovery::new_collecting_terms(cx));
+        self.persist_recovery(cx);
+        self.request_terms(cx);
     }
 
     /// Makes a recovery stop waiting for members that an operator has removed. A recovering member
@@ -85,10 +85,12 @@ impl Raft {
     }
 
     /// Asks all other members for their terms.
-    pub(crate) fn ask_terms(&self, cx: &mut dyn Cx) {
-        let Some(recovery) = self.recovery.as_ref().filter(|it| it.is_asking()) else { return };
-        for node in self.log.members().everybody().into_iter().filter(|&node| node != self.me) {
-            self.tell(cx, node, Body::Recover { nonce: recovery.nonce });
+    pub(crate) fn request_terms(&self, cx: &mut dyn Cx) {
+        let Some(recovery) = self.recovery.as_ref().filter(|it| it.is_collecting_terms()) else {
+            return;
+        };
+        for node in self.log.members().all_nodes().into_iter().filter(|&node| node != self.me) {
+            self.send_when_durable(cx, node, Body::Recover { nonce: recovery.nonce });
         }
     }
 
@@ -96,8 +98,10 @@ impl Raft {
     /// recovering sends `RecoverToo` while it collects terms, and then nothing until it is done.
     pub(crate) fn on_recover(&self, cx: &mut dyn Cx, from: NodeId, nonce: u64) {
         match &self.recovery {
-            None => self.tell(cx, from, Body::RecoverReply { nonce }),
-            Some(ours) if ours.is_asking() => self.tell(cx, from, Body::RecoverToo { nonce }),
+            None => self.send_when_durable(cx, from, Body::RecoverReply { nonce }),
+            Some(ours) if ours.is_collecting_terms() => {
+                self.send_when_durable(cx, from, Body::RecoverToo { nonce });
+            }
             Some(_) => {}
         }
     }
@@ -110,20 +114,20 @@ impl Raft {
         term: Option<Term>,
     ) {
         let Some(recovery) = &mut self.recovery else { return };
-        if !recovery.is_asking() || recovery.nonce != nonce {
+        if !recovery.is_collecting_terms() || recovery.nonce != nonce {
             return;
         }
-        recovery.heard.insert(from, term);
-        let heard = recovery.heard.clone();
-        let mut remaining = self.log.members().everybody();
+        recovery.peer_terms.insert(from, term);
+        let heard = recovery.peer_terms.clone();
+        let mut remaining = self.log.members().all_nodes();
         remaining.retain(|node| !recovery.removed.contains(node));
         let electorate = match recovery.removed.is_empty() {
-            true => self.electorate().into_owned(),
-            false => Members::voting(&remaining),
+            true => self.quorum_members().into_owned(),
+            false => Members::from_voters(&remaining),
         };
         let knows = |node: NodeId| heard.get(&node).is_some_and(Option::is_some);
         let is_alone = heard.values().all(Option::is_some);
-        let is_enough = is_alone || electorate.reached(knows) == Some(true);
+        let is_enough = is_alone || electorate.quorum_value(knows) == Some(true);
         let is_complete = remaining.iter().all(|node| *node == self.me || heard.contains_key(node));
         if !is_complete || !is_enough {
             return;
@@ -131,27 +135,29 @@ impl Raft {
         cx.mark("raft: a member that lost its disk starts in a new term");
         let latest = heard.values().flatten().max().copied().unwrap_or_default();
         if let Some(recovery) = &mut self.recovery {
-            recovery.begun = latest.next();
+            recovery.start_term = latest.next();
         }
-        self.enter(latest.next());
+        self.enter_term(latest.next());
         // Prevent a vote for any other member in this term.
         self.vote_for(self.me);
-        self.keep_recovery(cx);
+        self.persist_recovery(cx);
     }
 
     /// Ends recovery once the member has every entry that it may have acknowledged.
     pub(crate) fn end_recovery(&mut self, cx: &mut dyn Cx) {
-        let Some(recovery) = self.recovery.as_ref().filter(|it| !it.is_asking()) else { return };
-        if self.log.term_at(self.commit).is_some_and(|term| term >= recovery.begun) {
+        let Some(recovery) = self.recovery.as_ref().filter(|it| !it.is_collecting_terms()) else {
+            return;
+        };
+        if self.log.term_at(self.commit).is_some_and(|term| term >= recovery.start_term) {
             cx.mark("raft: a member that lost its disk rejoins the quorum");
             self.recovery = None;
-            self.keep_recovery(cx);
+            self.persist_recovery(cx);
         }
     }
 
-    fn keep_recovery(&mut self, cx: &mut dyn Cx) {
+    fn persist_recovery(&mut self, cx: &mut dyn Cx) {
         let mut cell = Vec::new();
-        self.recovery.iter().for_each(|recovery| put_u64(&mut cell, recovery.begun.0));
+        self.recovery.iter().for_each(|recovery| put_u64(&mut cell, recovery.start_term.0));
         if let Err(error) = cx.disk().put(CELL, &cell) {
             cx.halt(format!("cannot persist the recovery state: {error}"));
         }

@@ -4,7 +4,7 @@
 
 /// The description of a rule.
 #[derive(Clone, Copy, Debug)]
-pub struct Known {
+pub struct RuleInfo {
     /// The rule.
     pub rule: Rule,
     /// The rule's name in commands and scripts.
@@ -25,7 +25,7 @@ macro_rules! rules {
         }
 
         /// All rules that can be disabled.
-        pub const RULES: &[Known] = &[$(Known {
+        pub const RULES: &[RuleInfo] = &[$(RuleInfo {
             rule: Rule::$rule,
             name: $name,
             section: $section,
@@ -191,7 +191,7 @@ impl Rule {
     /// Returns whether this rule is enabled when `without` is disabled.
     #[inline]
     #[must_use]
-    pub fn holds(self, without: Option<Self>) -> bool {
+    pub fn is_enabled(self, without: Option<Self>) -> bool {
         without != Some(self)
     }
 }

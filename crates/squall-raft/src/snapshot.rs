@@ -12,7 +12,7 @@ use squall_node::{Bounds, Bytes, DiskError, Files, Position, Record, WireError};
 
 use crate::entry::{EntryId, Index};
 use crate::members::Members;
-use crate::message::{Part, id, put_id};
+use crate::message::{SnapshotPart, put_entry_id, read_entry_id};
 
 /// The name of the snapshot log on disk.
 pub(crate) const FILE: &str = "snapshot";
@@ -24,11 +24,11 @@ pub(crate) const MORE: u8 = 1;
 pub(crate) const LAST: u8 = 2;
 
 /// A function that passes a snapshot's bytes to its callback, in chunks of any size.
-pub type Fill<'f> = &'f mut dyn FnMut(&mut dyn FnMut(&[u8]));
+pub type SnapshotProducer<'f> = &'f mut dyn FnMut(&mut dyn FnMut(&[u8]));
 
 /// A snapshot's metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Meta {
+pub struct SnapshotMeta {
     /// The last entry that the snapshot covers.
     pub last: EntryId,
     /// The membership as of `last`.
@@ -44,16 +44,16 @@ pub struct Meta {
 ///   cannot coexist with `incoming`.
 #[derive(Clone, Debug)]
 pub(crate) struct Snapshots {
-    current: Stored,
-    fresh: Option<(Stored, Position)>,
-    incoming: Option<Stored>,
+    current: StoredSnapshot,
+    pending: Option<(StoredSnapshot, Position)>,
+    incoming: Option<StoredSnapshot>,
     draft: Option<PartialSnapshot>,
 }
 
 /// A snapshot that is being written.
 #[derive(Clone, Debug)]
 struct PartialSnapshot {
-    stored: Stored,
+    stored: StoredSnapshot,
     /// Buffered bytes that do not yet fill a part of `part_bytes` bytes.
     part: Vec<u8>,
     part_bytes: usize,
@@ -63,15 +63,15 @@ struct PartialSnapshot {
 
 /// A snapshot on disk, stored in records `first..end`.
 #[derive(Clone, Debug)]
-struct Stored {
-    meta: Meta,
+struct StoredSnapshot {
+    meta: SnapshotMeta,
     first: u64,
     end: u64,
 }
 
 /// The outcome of receiving a snapshot part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Received {
+pub(crate) enum ReceiveOutcome {
     /// The part with this number is needed next.
     Want(u32),
     /// The snapshot is complete.
@@ -82,20 +82,23 @@ impl Snapshots {
     /// Loads the latest snapshot. `members` is the initial membership, used if there is none.
     pub(crate) fn open(disk: &mut Files<'_>, members: &Members) -> Result<Self, DiskError> {
         let Bounds { first, next } = disk.bounds(FILE)?;
-        let none = Meta { last: EntryId::default(), members: members.clone() };
-        let mut current = Stored { meta: none, first, end: first };
+        let none = SnapshotMeta { last: EntryId::default(), members: members.clone() };
+        let mut current = StoredSnapshot { meta: none, first, end: first };
         let (mut begun, mut wrong) = (None, None);
         let mut from = first;
         while from < next {
             from = disk.read(FILE, from, next, |record| match record.kind {
                 FIRST => match decode_meta(record) {
-                    Ok(meta) => begun = Some(Stored { meta, first: record.index, end: next }),
+                    Ok(meta) => {
+                        begun = Some(StoredSnapshot { meta, first: record.index, end: next });
+                    }
                     Err(error) => wrong = Some(error),
                 },
                 LAST => {
                     let end = record.index + 1;
-                    current =
-                        begun.take().map_or_else(|| current.clone(), |it| Stored { end, ..it });
+                    current = begun
+                        .take()
+                        .map_or_else(|| current.clone(), |it| StoredSnapshot { end, ..it });
                 }
                 _ => {}
             })?;
@@ -106,24 +109,24 @@ impl Snapshots {
         // Discard an incomplete snapshot, since the leader may no longer have the rest. If the disk
         // is too full to truncate, it remains until the next snapshot is complete.
         if current.end < next {
-            unless_full(disk.truncate_from(FILE, current.end))?;
+            ignore_disk_full(disk.truncate_from(FILE, current.end))?;
         }
-        Ok(Self { current, fresh: None, incoming: None, draft: None })
+        Ok(Self { current, pending: None, incoming: None, draft: None })
     }
 
     /// Returns the current snapshot's metadata.
-    pub(crate) const fn current(&self) -> &Meta {
+    pub(crate) const fn current(&self) -> &SnapshotMeta {
         &self.current.meta
     }
 
     /// Returns whether a snapshot is being written or received.
     pub(crate) const fn is_busy(&self) -> bool {
-        self.fresh.is_some() || self.incoming.is_some() || self.draft.is_some()
+        self.pending.is_some() || self.incoming.is_some() || self.draft.is_some()
     }
 
     /// Returns whether a snapshot that extends past `last` is being received or installed.
-    pub(crate) fn is_ahead(&self, last: EntryId) -> bool {
-        let fresh = self.fresh.as_ref().map(|(stored, _)| stored);
+    pub(crate) fn has_pending_after(&self, last: EntryId) -> bool {
+        let fresh = self.pending.as_ref().map(|(stored, _)| stored);
         fresh.into_iter().chain(&self.incoming).any(|stored| stored.meta.last.index > last.index)
     }
 
@@ -131,18 +134,18 @@ impl Snapshots {
     pub(crate) fn begin(
         &mut self,
         mut disk: Files<'_>,
-        meta: Meta,
+        meta: SnapshotMeta,
         part_bytes: usize,
     ) -> Result<(), DiskError> {
         let first = disk.append(FILE, meta.last.term.0, FIRST, &encode_meta(&meta))?;
-        let stored = Stored { meta, first, end: first + 1 };
+        let stored = StoredSnapshot { meta, first, end: first + 1 };
         let (part, part_bytes) = (Vec::new(), part_bytes.clamp(1, PART_BYTES_MAX));
         self.draft = Some(PartialSnapshot { stored, part, part_bytes, written: disk.position() });
         Ok(())
     }
 
     /// Returns the disk position of the draft's last write, or `None` if there is no draft.
-    pub(crate) fn drafted(&self) -> Option<Position> {
+    pub(crate) fn draft_position(&self) -> Option<Position> {
         self.draft.as_ref().map(|draft| draft.written)
     }
 
@@ -156,7 +159,7 @@ impl Snapshots {
             && let Some(draft) = &mut self.draft
         {
             if draft.part.len() == draft.part_bytes {
-                let written = draft.append(disk, MORE);
+                let written = draft.write_part(disk, MORE);
                 written.or_else(|error| self.drop_draft(disk).and(Err(error)))?;
                 continue;
             }
@@ -168,19 +171,19 @@ impl Snapshots {
     }
 
     /// Completes the draft, which becomes current once it is durable.
-    pub(crate) fn end(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
+    pub(crate) fn finish(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
         if let Some(draft) = &mut self.draft {
-            let written = draft.append(disk, LAST);
+            let written = draft.write_part(disk, LAST);
             written.or_else(|error| self.drop_draft(disk).and(Err(error)))?;
         }
-        self.fresh = self.draft.take().map(|draft| (draft.stored, draft.written));
+        self.pending = self.draft.take().map(|draft| (draft.stored, draft.written));
         Ok(())
     }
 
     /// Discards the partly written snapshot, if any.
     fn drop_draft(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
         match self.draft.take() {
-            Some(draft) => unless_full(disk.truncate_from(FILE, draft.stored.first)),
+            Some(draft) => ignore_disk_full(disk.truncate_from(FILE, draft.stored.first)),
             None => Ok(()),
         }
     }
@@ -189,9 +192,9 @@ impl Snapshots {
     pub(crate) fn receive(
         &mut self,
         mut disk: Files<'_>,
-        part: &Part,
-    ) -> Result<Received, DiskError> {
-        let is_same = |stored: &Stored| stored.meta.last == part.last;
+        part: &SnapshotPart,
+    ) -> Result<ReceiveOutcome, DiskError> {
+        let is_same = |stored: &StoredSnapshot| stored.meta.last == part.last;
         if self.incoming.as_ref().is_some_and(|it| !is_same(it)) && part.number == 0 {
             self.drop_incoming(&mut disk)?;
         }
@@ -199,7 +202,7 @@ impl Snapshots {
         let is_ours = self.incoming.as_ref().is_none_or(is_same);
         if u64::from(part.number) != wanted || !is_ours {
             let wanted = if is_ours { wanted } else { 0 };
-            return Ok(Received::Want(u32::try_from(wanted).unwrap_or(u32::MAX)));
+            return Ok(ReceiveOutcome::Want(u32::try_from(wanted).unwrap_or(u32::MAX)));
         }
         let kind = match part.number {
             0 => FIRST,
@@ -209,59 +212,63 @@ impl Snapshots {
         let record = Record { index: 0, term: part.last.term.0, kind, payload: &part.data };
         let meta = if kind == FIRST { decode_meta(record).ok() } else { None };
         if kind == FIRST && meta.is_none() {
-            return Ok(Received::Want(0));
+            return Ok(ReceiveOutcome::Want(0));
         }
         // The leader's snapshot is ahead of this member's state, so it supersedes the draft.
         self.drop_draft(&mut disk)?;
         let index = disk.append(FILE, part.last.term.0, kind, &part.data)?;
         if let Some(meta) = meta {
-            self.incoming = Some(Stored { meta, first: index, end: index });
+            self.incoming = Some(StoredSnapshot { meta, first: index, end: index });
         }
         let incoming = self.incoming.as_mut().expect("the first part starts the incoming snapshot");
         incoming.end = index + 1;
         if kind != LAST {
-            return Ok(Received::Want(part.number + 1));
+            return Ok(ReceiveOutcome::Want(part.number + 1));
         }
-        self.fresh = self.incoming.take().map(|stored| (stored, disk.position()));
-        Ok(Received::Whole)
+        self.pending = self.incoming.take().map(|stored| (stored, disk.position()));
+        Ok(ReceiveOutcome::Whole)
     }
 
     /// Discards a partly received snapshot if its entries have since arrived from another leader.
-    pub(crate) fn forget_incoming(
+    pub(crate) fn drop_obsolete_incoming(
         &mut self,
         disk: &mut Files<'_>,
         commit: Index,
     ) -> Result<(), DiskError> {
-        let is_late = |stored: &Stored| stored.meta.last.index <= commit;
+        let is_late = |stored: &StoredSnapshot| stored.meta.last.index <= commit;
         if self.incoming.as_ref().is_some_and(is_late) { self.drop_incoming(disk) } else { Ok(()) }
     }
 
     fn drop_incoming(&mut self, disk: &mut Files<'_>) -> Result<(), DiskError> {
         match self.incoming.take() {
-            Some(stored) => unless_full(disk.truncate_from(FILE, stored.first)),
+            Some(stored) => ignore_disk_full(disk.truncate_from(FILE, stored.first)),
             None => Ok(()),
         }
     }
 
     /// Makes a complete snapshot current once it is durable, and deletes the previous one. Returns
     /// whether the current snapshot changed.
-    pub(crate) fn settle(
+    pub(crate) fn promote_if_durable(
         &mut self,
         disk: &mut Files<'_>,
         durable: Position,
     ) -> Result<bool, DiskError> {
-        let Some((stored, _)) = self.fresh.take_if(|(_, position)| *position <= durable) else {
+        let Some((stored, _)) = self.pending.take_if(|(_, position)| *position <= durable) else {
             return Ok(false);
         };
         let first = stored.first;
         self.current = stored;
-        unless_full(disk.compact(FILE, first - 1))?;
+        ignore_disk_full(disk.compact(FILE, first - 1))?;
         Ok(true)
     }
 
     /// Reads one part of the current snapshot.
-    pub(crate) fn part(&self, mut disk: Files<'_>, number: u32) -> Result<Option<Part>, DiskError> {
-        let Stored { meta, first, end } = &self.current;
+    pub(crate) fn read_part(
+        &self,
+        mut disk: Files<'_>,
+        number: u32,
+    ) -> Result<Option<SnapshotPart>, DiskError> {
+        let StoredSnapshot { meta, first, end } = &self.current;
         let index = first + u64::from(number);
         if index >= *end {
             return Ok(None);
@@ -269,7 +276,7 @@ impl Snapshots {
         let mut found = None;
         disk.read(FILE, index, index + 1, |record| {
             let (last, is_last) = (meta.last, record.kind == LAST);
-            found = Some(Part { last, number, is_last, data: Bytes::from(record.payload) });
+            found = Some(SnapshotPart { last, number, is_last, data: Bytes::from(record.payload) });
         })?;
         Ok(found)
     }
@@ -277,7 +284,7 @@ impl Snapshots {
 
 impl PartialSnapshot {
     /// Writes the buffered part as a record of the given kind.
-    fn append(&mut self, disk: &mut Files<'_>, kind: u8) -> Result<(), DiskError> {
+    fn write_part(&mut self, disk: &mut Files<'_>, kind: u8) -> Result<(), DiskError> {
         let index = disk.append(FILE, self.stored.meta.last.term.0, kind, &self.part)?;
         self.part.clear();
         (self.stored.end, self.written) = (index + 1, disk.position());
@@ -286,22 +293,23 @@ impl PartialSnapshot {
 }
 
 /// Ignores a full disk during cleanup, because leftover records are harmless.
-fn unless_full(outcome: Result<Position, DiskError>) -> Result<(), DiskError> {
+fn ignore_disk_full(outcome: Result<Position, DiskError>) -> Result<(), DiskError> {
     match outcome {
         Ok(_) | Err(DiskError::Full) => Ok(()),
         Err(error) => Err(error),
     }
 }
 
-pub(crate) fn encode_meta(meta: &Meta) -> Vec<u8> {
+pub(crate) fn encode_meta(meta: &SnapshotMeta) -> Vec<u8> {
     let mut out = Vec::new();
-    put_id(&mut out, meta.last);
+    put_entry_id(&mut out, meta.last);
     meta.members.encode(&mut out);
     out
 }
 
-pub(crate) fn decode_meta(record: Record<'_>) -> Result<Meta, WireError> {
+pub(crate) fn decode_meta(record: Record<'_>) -> Result<SnapshotMeta, WireError> {
     let mut reader = Reader::new(record.payload);
-    let meta = Meta { last: id(&mut reader)?, members: Members::decode(&mut reader)? };
+    let meta =
+        SnapshotMeta { last: read_entry_id(&mut reader)?, members: Members::decode(&mut reader)? };
     reader.end().map(|()| meta)
 }

@@ -7,7 +7,7 @@ use squall_node::{ActorId, Refusal};
 pub use squall_raft::archive;
 pub use squall_raft::{EntryId, Index, Members, Term};
 
-pub use crate::record::restored_entry;
+pub use crate::record::restore_marker_entry;
 pub use crate::replay::replay;
 
 /// The bytes that precede the state in the snapshot of a group that has had no clients.
@@ -107,3 +107,8 @@ pub struct Digest {
     /// The hash.
     pub value: u64,
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::restore_marker_entry as restored_entry;

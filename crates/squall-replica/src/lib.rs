@@ -24,8 +24,8 @@
 //!
 //! | feature | in the state | in the service |
 //! |---|---|---|
-//! | block a command until it can succeed | [`not_yet`], [`State::touched`] | [`Ask::Wait`] |
-//! | block a query until it has a result | [`not_yet`], [`State::touched`] | [`Ask::Follow`] |
+//! | block a command until it can succeed | [`not_yet`], [`State::touched`] | [`StateOperation::Wait`] |
+//! | block a query until it has a result | [`not_yet`], [`State::touched`] | [`StateOperation::Follow`] |
 //! | act at a given time | [`State::deadline`], [`State::tick`] | |
 //! | track clients and their disconnects | [`State::KNOWS_OWNERS`], [`State::left`] | |
 //!
@@ -68,6 +68,7 @@
 
 extern crate alloc;
 
+mod deprecated;
 mod service;
 mod state;
 mod table;
@@ -85,17 +86,26 @@ mod record;
 mod replay;
 mod rules;
 mod sessions;
-mod shown;
+mod status;
 
-pub use message::{Message, Wish, describe};
+pub use message::{Message, RebalanceAction, describe};
 pub use node::{
-    Alarm, OUT_OF_MEMORY, Options, Pending, Replicated, SHUFFLES, TOPICS_MAX, WAIT_MAX, WAITS_MAX,
-    is_disk_full,
+    ForwardId, OUT_OF_MEMORY, Options, ReplicaTimer, Replicated, SHUFFLES, TOPICS_MAX, WAIT_MAX,
+    WAITS_MAX, is_disk_full,
 };
-pub use record::{Departure, Forward};
-pub use service::{Ask, Service, Urgency, needs_upgrade};
+pub use record::{Departure, ForwardedRequest};
+pub use service::{Priority, Service, StateOperation, needs_upgrade};
 pub use sessions::SESSIONS_MAX;
-pub use shown::summary;
 pub use squall_raft::{Config, RULES, Rule, Timer};
-pub use state::{Applied, Evaluation, Owner, Progress, Source, State, not_yet};
+pub use state::{ApplyContext, Evaluation, Owner, Progress, SnapshotSource, State, not_yet};
+pub use status::summary;
 pub use table::{Hashed, Span, Table};
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    ApplyContext as Applied, ForwardId as Pending, ForwardedRequest as Forward,
+    Priority as Urgency, RebalanceAction as Wish, ReplicaTimer as Alarm, SnapshotSource as Source,
+    StateOperation as Ask,
+};

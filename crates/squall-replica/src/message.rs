@@ -9,7 +9,9 @@ use squall_node::binary::{Reader, put_u64};
 use squall_node::{ActorId, Form, Wire, WireError};
 use squall_raft::{Index, Members, Term};
 
-use crate::record::{Departure, Forward, RequestId, put_named_message, word};
+use crate::record::{
+    Departure, ForwardedRequest, RequestId, put_named_message, read_named_message,
+};
 
 /// A message from a client or another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,10 +23,10 @@ pub enum Message<M> {
     /// A Raft message.
     Member(squall_raft::Message),
     /// A client request that another member has forwarded to the leader.
-    Forward(Forward<M>),
+    Forward(ForwardedRequest<M>),
     /// A client request relayed by a member outside the group. It is served as if the client were
     /// connected here.
-    Proxy(Forward<M>),
+    Proxy(ForwardedRequest<M>),
     /// The leader's response to a forwarded read: the follower can serve it once it has applied
     /// this entry.
     ReadIndex {
@@ -38,7 +40,7 @@ pub enum Message<M> {
     /// Asks the leader to log that clients have disconnected from a member.
     Departure(Departure),
     /// A rebalancing action for the leader. It is accepted only from the member itself.
-    Wish(Wish),
+    Wish(RebalanceAction),
     /// The leader's reading of the group clock.
     Time {
         /// The leader's term.
@@ -50,7 +52,7 @@ pub enum Message<M> {
 
 /// A rebalancing action for a leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Wish {
+pub enum RebalanceAction {
     /// Transfers leadership to this member.
     HandOver(ActorId),
     /// Changes the group's membership.
@@ -129,7 +131,8 @@ impl<M: Wire> Wire for Message<M> {
     }
 
     fn decode(name: &str, form: Form, body: &[u8]) -> Result<Self, WireError> {
-        let forward = |is_async| Forward::decode(body).map(|it| Forward { is_async, ..it });
+        let forward =
+            |is_async| ForwardedRequest::decode(body).map(|it| ForwardedRequest { is_async, ..it });
         if form == Form::Binary && matches!(name, FORWARD | FORWARD_ASYNC) {
             return forward(name == FORWARD_ASYNC).map(Self::Forward);
         }
@@ -138,7 +141,7 @@ impl<M: Wire> Wire for Message<M> {
         }
         if form == Form::Binary && name == ANYWAY {
             let mut from = Reader::new(body);
-            let question = word(&mut from)?;
+            let question = read_named_message(&mut from)?;
             return from.end().map(|()| Self::Anyway(question));
         }
         if form == Form::Binary && name == READ_INDEX {

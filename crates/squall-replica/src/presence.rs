@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 use squall_node::binary::{put_bytes, put_u32, put_u64};
 use squall_node::{ActorId, WireError};
 
-use crate::record::Seat;
-use crate::state::{Owner, Source};
+use crate::record::Origin;
+use crate::state::{Owner, SnapshotSource};
 
 /// The connected clients that have changed the state, by member.
 ///
@@ -16,14 +16,14 @@ use crate::state::{Owner, Source};
 /// of the era's clients are treated as disconnected, and its requests are rejected. If the member
 /// was merely unreachable, it starts the next era.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Presence(BTreeMap<ActorId, Clients>);
+pub(crate) struct Presence(BTreeMap<ActorId, MemberClients>);
 
 #[derive(Clone, Debug, Default)]
-struct Clients {
+struct MemberClients {
     /// The first era that has not ended.
     era: u64,
     /// The first request ID and the era of each client.
-    there: BTreeMap<String, (u64, u64)>,
+    connected: BTreeMap<String, (u64, u64)>,
 }
 
 impl Presence {
@@ -33,25 +33,25 @@ impl Presence {
     }
 
     /// Returns the first era of `member` that has not ended.
-    pub(crate) fn era_of(&self, member: ActorId) -> u64 {
+    pub(crate) fn current_era(&self, member: ActorId) -> u64 {
         self.0.get(&member).map_or(0, |clients| clients.era)
     }
 
     /// Returns whether the era of `seat` has ended.
-    pub(crate) fn is_over(&self, seat: Seat) -> bool {
+    pub(crate) fn has_era_ended(&self, seat: Origin) -> bool {
         self.0.get(&seat.member).is_some_and(|clients| seat.era < clients.era)
     }
 
     /// Returns the members that have clients, each with its first era that has not ended.
     pub(crate) fn members(&self) -> impl Iterator<Item = (ActorId, u64)> {
-        let some = self.0.iter().filter(|(_, clients)| !clients.there.is_empty());
+        let some = self.0.iter().filter(|(_, clients)| !clients.connected.is_empty());
         some.map(|(&member, clients)| (member, clients.era))
     }
 
     /// Records a client that has changed the state. An earlier client with the same name has
     /// already left, and the state was notified if necessary.
-    pub(crate) fn enter(&mut self, owner: &Owner, seat: Seat) {
-        let there = &mut self.0.entry(seat.member).or_default().there;
+    pub(crate) fn add_client(&mut self, owner: &Owner, seat: Origin) {
+        let there = &mut self.0.entry(seat.member).or_default().connected;
         match there.get_mut(&owner.client) {
             Some(known) => *known = (owner.first, seat.era),
             None => drop(there.insert(owner.client.clone(), (owner.first, seat.era))),
@@ -59,19 +59,19 @@ impl Presence {
     }
 
     /// Removes a client that has disconnected.
-    pub(crate) fn leave(&mut self, member: ActorId, owner: &Owner) {
+    pub(crate) fn remove_client(&mut self, member: ActorId, owner: &Owner) {
         let Some(clients) = self.0.get_mut(&member) else { return };
-        if clients.there.get(&owner.client).is_some_and(|&(first, _)| first == owner.first) {
-            clients.there.remove(&owner.client);
+        if clients.connected.get(&owner.client).is_some_and(|&(first, _)| first == owner.first) {
+            clients.connected.remove(&owner.client);
         }
     }
 
     /// Ends a member's eras up to and including `era`, and returns their clients.
-    pub(crate) fn let_go(&mut self, member: ActorId, era: u64) -> Vec<Owner> {
+    pub(crate) fn end_eras_up_to(&mut self, member: ActorId, era: u64) -> Vec<Owner> {
         let clients = self.0.entry(member).or_default();
         clients.era = clients.era.max(era.saturating_add(1));
         let mut gone = Vec::new();
-        clients.there.retain(|client, &mut (first, since)| {
+        clients.connected.retain(|client, &mut (first, since)| {
             if since <= era {
                 gone.push(Owner { client: client.clone(), first });
             }
@@ -82,7 +82,7 @@ impl Presence {
 
     /// Forgets all members, and returns their clients.
     pub(crate) fn clear(&mut self) -> Vec<Owner> {
-        let all = core::mem::take(&mut self.0).into_values().flat_map(|clients| clients.there);
+        let all = core::mem::take(&mut self.0).into_values().flat_map(|clients| clients.connected);
         all.map(|(client, (first, _))| Owner { client, first }).collect()
     }
 
@@ -91,8 +91,8 @@ impl Presence {
         for (member, clients) in &self.0 {
             put_u32(out, member.0);
             put_u64(out, clients.era);
-            put_u64(out, clients.there.len() as u64);
-            for (client, (first, era)) in &clients.there {
+            put_u64(out, clients.connected.len() as u64);
+            for (client, (first, era)) in &clients.connected {
                 put_bytes(out, client.as_bytes());
                 put_u64(out, *first);
                 put_u64(out, *era);
@@ -100,17 +100,17 @@ impl Presence {
         }
     }
 
-    pub(crate) fn decode(from: &mut Source<'_>) -> Result<Self, WireError> {
+    pub(crate) fn decode(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
         let mut members = BTreeMap::new();
         for _ in 0..from.u64()? {
             let member = from.take(4)?;
             let member = ActorId(member.first_chunk().map_or(0, |&it| u32::from_le_bytes(it)));
             let (era, count) = (from.u64()?, from.u64()?);
-            let mut there = BTreeMap::new();
+            let mut connected = BTreeMap::new();
             for _ in 0..count {
-                there.insert(from.text()?, (from.u64()?, from.u64()?));
+                connected.insert(from.read_string()?, (from.u64()?, from.u64()?));
             }
-            members.insert(member, Clients { era, there });
+            members.insert(member, MemberClients { era, connected });
         }
         Ok(Self(members))
     }

@@ -15,7 +15,7 @@ use crate::sessions::SESSIONS_MAX;
 /// - An entry's `listed` is at most its `active`. It is brought up to date only when the entry is
 ///   about to be evicted, so that a command need not reorder anything.
 #[derive(Clone, Debug)]
-pub(crate) struct Recent<T> {
+pub(crate) struct RecentClients<T> {
     clients: BTreeMap<u64, Client<T>>,
     by_age: BTreeSet<(Index, u64)>,
 }
@@ -29,7 +29,7 @@ struct Client<T> {
     value: T,
 }
 
-impl<T> Recent<T> {
+impl<T> RecentClients<T> {
     pub(crate) const fn new() -> Self {
         Self { clients: BTreeMap::new(), by_age: BTreeSet::new() }
     }
@@ -63,7 +63,7 @@ impl<T> Recent<T> {
     }
 
     /// Copies a client's entry from `other`, unless it already has one here.
-    pub(crate) fn borrow_from(&mut self, other: &Self, name: &str)
+    pub(crate) fn copy_if_absent(&mut self, other: &Self, name: &str)
     where
         T: Clone,
     {
@@ -72,7 +72,7 @@ impl<T> Recent<T> {
         }
     }
 
-    pub(crate) fn take(&mut self, name: &str) -> Option<T> {
+    pub(crate) fn remove(&mut self, name: &str) -> Option<T> {
         let hash = hash_text(name);
         self.find(name)?;
         let client = self.clients.remove(&hash)?;
@@ -99,6 +99,7 @@ impl<T> Recent<T> {
     }
 
     fn evict(&mut self) {
+        assert_eq!(self.by_age.len(), self.clients.len(), "every client is listed once");
         while self.clients.len() > SESSIONS_MAX {
             let (_, hash) = self.by_age.pop_first().expect("every client is listed");
             let client = self.clients.get_mut(&hash).expect("only existing clients are listed");
@@ -120,7 +121,7 @@ mod tests {
 
     #[test]
     fn evicts_the_least_recently_active_client() {
-        let mut recent = Recent::new();
+        let mut recent = RecentClients::new();
         let count = SESSIONS_MAX as u64;
         (0..count).for_each(|n| recent.put(&n.to_string(), Index(n), n));
         recent.put("0", Index(count), 0);

@@ -20,17 +20,17 @@ pub(crate) struct RequestId {
 
 /// Metadata that a request carries only if it may block or the state tracks owners.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Seat {
+pub(crate) struct Origin {
     /// The member that the client is connected to, and that member's era; see
     /// [`Presence`](crate::presence::Presence).
     pub(crate) member: ActorId,
     pub(crate) era: u64,
-    pub(crate) turn: Turn,
+    pub(crate) mode: RequestMode,
 }
 
 /// How a request is served.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Turn {
+pub(crate) enum RequestMode {
     /// Exactly once, in the order in which the client sent it.
     #[default]
     Once,
@@ -62,7 +62,7 @@ pub(crate) struct CommandRecord<'e> {
     pub(crate) client: &'e str,
     pub(crate) first: u64,
     pub(crate) number: Option<u64>,
-    pub(crate) seat: Option<Seat>,
+    pub(crate) seat: Option<Origin>,
     pub(crate) command: EncodedMessage<'e>,
 }
 
@@ -129,9 +129,9 @@ pub(crate) const BATCH_LEVEL: u32 = 3;
 
 /// A client request that a member forwards to the leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Forward<M> {
+pub struct ForwardedRequest<M> {
     pub(crate) id: RequestId,
-    pub(crate) seat: Option<Seat>,
+    pub(crate) origin: Option<Origin>,
     /// Whether the leader may respond before replicating the command. This is encoded in the
     /// message name.
     pub(crate) is_async: bool,
@@ -152,15 +152,15 @@ impl RequestId {
     }
 }
 
-impl Seat {
+impl Origin {
     fn encode(&self, first: u64, out: &mut Vec<u8>) {
         put_u64(out, first);
         put_u32(out, self.member.0);
         put_u64(out, self.era);
-        let (kind, open_from) = match self.turn {
-            Turn::Once => (0, 0),
-            Turn::Again { open_from, is_last } => (1 + u8::from(is_last), open_from),
-            Turn::Look => (3, 0),
+        let (kind, open_from) = match self.mode {
+            RequestMode::Once => (0, 0),
+            RequestMode::Again { open_from, is_last } => (1 + u8::from(is_last), open_from),
+            RequestMode::Look => (3, 0),
         };
         out.push(kind);
         put_u64(out, open_from);
@@ -170,13 +170,13 @@ impl Seat {
     fn decode(from: &mut Reader<'_>) -> Result<(u64, Self), WireError> {
         let (first, member, era) = (from.u64()?, ActorId(from.u32()?), from.u64()?);
         let (kind, open_from) = (from.u8()?, from.u64()?);
-        let turn = match kind {
-            0 => Turn::Once,
-            1 | 2 => Turn::Again { open_from, is_last: kind == 2 },
-            3 => Turn::Look,
+        let mode = match kind {
+            0 => RequestMode::Once,
+            1 | 2 => RequestMode::Again { open_from, is_last: kind == 2 },
+            3 => RequestMode::Look,
             _ => return Err(WireError::Malformed("unknown kind of request".into())),
         };
-        Ok((first, Self { member, era, turn }))
+        Ok((first, Self { member, era, mode }))
     }
 }
 
@@ -242,11 +242,11 @@ pub(crate) fn put_guard(out: &mut Vec<u8>) {
 /// Appends the record of the command that `request` was translated to.
 pub(crate) fn put_command<M>(
     out: &mut Vec<u8>,
-    request: &Forward<M>,
+    request: &ForwardedRequest<M>,
     command: &impl Wire,
     time_ms: u64,
 ) {
-    if let Some(seat) = request.seat {
+    if let Some(seat) = request.origin {
         put_u32(out, OTHER);
         out.push(SEATED);
         seat.encode(request.id.owner.first, out);
@@ -278,7 +278,7 @@ impl<'e> Record<'e> {
         from = behind;
         let kind = from.u8()?;
         if kind == SEATED {
-            let seat = Seat::decode(&mut from)?;
+            let seat = Origin::decode(&mut from)?;
             return Self::decode_command(from, Some(seat));
         }
         let time_ms = from.u64()?;
@@ -297,7 +297,10 @@ impl<'e> Record<'e> {
         from.end().map(|()| Self::Event(event, time_ms))
     }
 
-    fn decode_command(mut from: Reader<'e>, seat: Option<(u64, Seat)>) -> Result<Self, WireError> {
+    fn decode_command(
+        mut from: Reader<'e>,
+        seat: Option<(u64, Origin)>,
+    ) -> Result<Self, WireError> {
         let (client, number, time_ms) = (read_str(&mut from)?, from.u64()?, from.u64()?);
         let command = EncodedMessage::read(&mut from)?;
         from.end()?;
@@ -322,25 +325,25 @@ fn read_str<'e>(from: &mut Reader<'e>) -> Result<&'e str, WireError> {
     core::str::from_utf8(from.bytes()?).map_err(|_| WireError::Malformed("invalid UTF-8".into()))
 }
 
-impl<M: Wire> Forward<M> {
+impl<M: Wire> ForwardedRequest<M> {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         self.id.encode(out);
         put_named_message(out, &self.request);
-        if let Some(seat) = self.seat {
+        if let Some(seat) = self.origin {
             seat.encode(self.id.owner.first, out);
         }
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
         let mut from = Reader::new(bytes);
-        let (mut id, request) = (RequestId::decode(&mut from)?, word(&mut from)?);
-        let mut seat = None;
+        let (mut id, request) = (RequestId::decode(&mut from)?, read_named_message(&mut from)?);
+        let mut origin = None;
         if !from.rest().is_empty() {
-            let (first, found) = Seat::decode(&mut from)?;
-            (id.owner.first, seat) = (first, Some(found));
+            let (first, found) = Origin::decode(&mut from)?;
+            (id.owner.first, origin) = (first, Some(found));
         }
         from.end()?;
-        Ok(Self { id, seat, is_async: false, request })
+        Ok(Self { id, origin, is_async: false, request })
     }
 }
 
@@ -362,11 +365,11 @@ pub(crate) fn put_with_length(out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>
 
 /// Returns the log entry that must follow the contents of a backup.
 #[must_use]
-pub fn restored_entry() -> Vec<u8> {
+pub fn restore_marker_entry() -> Vec<u8> {
     Event::Restored.encode(0)
 }
 
 /// Decodes a message written by [`put_named_message`].
-pub(crate) fn word<M: Wire>(from: &mut Reader<'_>) -> Result<M, WireError> {
+pub(crate) fn read_named_message<M: Wire>(from: &mut Reader<'_>) -> Result<M, WireError> {
     EncodedMessage::read(from)?.decode()
 }

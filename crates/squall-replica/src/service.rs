@@ -20,10 +20,10 @@ pub trait Service {
     ///
     /// # Errors
     /// Returns a refusal for the client if the message is not a request or cannot be served.
-    fn ask(request: &Self::Message) -> Result<Ask<Self::State>, Refusal>;
+    fn ask(request: &Self::Message) -> Result<StateOperation<Self::State>, Refusal>;
 
-    /// Returns the command without copying it, if [`Service::ask`] would return the request itself as
-    /// an [`Ask::Change`] that needs neither preparation nor evaluation.
+    /// Returns the command without copying it, if [`Service::ask`] would return the request itself
+    /// as an [`StateOperation::Change`] that needs neither preparation nor evaluation.
     fn as_command(_request: &Self::Message) -> Option<&<Self::State as State>::Command> {
         None
     }
@@ -43,8 +43,8 @@ pub trait Service {
     }
 
     /// Returns the priority of a request while disks are nearly full.
-    fn urgency(_request: &Self::Message) -> Urgency {
-        Urgency::Normal
+    fn urgency(_request: &Self::Message) -> Priority {
+        Priority::Normal
     }
 
     /// Returns whether the group clock stops while disks are nearly full, so that deadlines do not
@@ -92,7 +92,7 @@ pub fn needs_upgrade() -> Refusal {
 /// The priority of a request while disks are nearly full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Urgency {
+pub enum Priority {
     /// The request starts work whose result might not be stored, so it is refused.
     Deferrable,
     /// The request is attempted occasionally; see [`Service::may_free_space`].
@@ -103,7 +103,7 @@ pub enum Urgency {
 
 /// The operation that a request performs on the state.
 #[derive(Debug)]
-pub enum Ask<S: State> {
+pub enum StateOperation<S: State> {
     /// A command, which changes the state.
     Change(S::Command),
     /// A query, which only reads the state.
@@ -118,7 +118,7 @@ pub enum Ask<S: State> {
         /// The command to apply.
         command: S::Command,
     },
-    /// A blocking query, which is retried like [`Ask::Wait`] until it has a result.
+    /// A blocking query, which is retried like [`StateOperation::Wait`] until it has a result.
     Follow {
         /// The topics to wait on; see [`State::touched`].
         topics: Vec<u64>,

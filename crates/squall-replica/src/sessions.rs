@@ -6,15 +6,16 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use squall_node::binary::{Reader, put_bytes, put_u64};
-use squall_node::{ActorId, Refusal, WireError, code, error_body, scan_error};
+use squall_node::{ActorId, Refusal, WireError, code, scan_error, write_error_body};
 use squall_raft::{Index, Rule};
 
 use crate::presence::Presence;
-use crate::recent::Recent;
+use crate::recent::RecentClients;
 use crate::record::{
-    CommandRecord, Departure, Event, Record, Seat, Turn, put_named_message, records, word,
+    CommandRecord, Departure, Event, Origin, Record, RequestMode, put_named_message,
+    read_named_message, records,
 };
-use crate::state::{Applied, Owner, Source, State};
+use crate::state::{ApplyContext, Owner, SnapshotSource, State};
 
 /// Maximum number of sessions. The least recently active one is evicted, so a retry from its client
 /// may take effect twice.
@@ -28,7 +29,7 @@ const MORE: u64 = u64::MAX;
 /// Like [`MORE`], which it precedes, for a snapshot that contains a member list.
 const MEMBER_LIST: u64 = u64::MAX - 1;
 
-type Answer<S> = Result<<S as State>::Answer, Refusal>;
+type CommandResult<S> = Result<<S as State>::Answer, Refusal>;
 
 /// A state and the last response to each of its clients. Sessions are replicated and included in
 /// snapshots, because every new leader needs them.
@@ -37,31 +38,31 @@ pub(crate) struct Sessions<S: State> {
     pub(crate) state: S,
     /// The group clock as of the last entry.
     pub(crate) time_ms: u64,
-    clients: Recent<Session<S::Answer>>,
+    clients: RecentClients<Session<S::Answer>>,
     /// The sessions of blocking requests.
-    waits: Recent<Settled<S::Answer>>,
+    blocking: RecentClients<BlockingSession<S::Answer>>,
     /// The connected clients, if the state tracks owners.
     pub(crate) presence: Presence,
     /// The version and the encoding of the latest member list. The version is 0 if there is none.
     pub(crate) member_list: (u64, Vec<u8>),
     /// The disabled rule, if any; see [`Rule`].
-    pub(crate) without: Option<Rule>,
+    pub(crate) disabled_rule: Option<Rule>,
     /// The client whose command is being applied. It is a field only so that its buffer is reused.
     owner: Owner,
 }
 
 #[derive(Clone, Debug)]
 struct Session<A> {
-    number: u64,
-    answer: Result<A, Refusal>,
+    last_request_id: u64,
+    response: Result<A, Refusal>,
 }
 
 /// - Requests below `open_from` have finished and are forgotten.
 /// - `done` holds the responses to the later requests that have taken effect.
 #[derive(Clone, Debug)]
-struct Settled<A> {
+struct BlockingSession<A> {
     open_from: u64,
-    done: BTreeMap<u64, Result<A, Refusal>>,
+    responses: BTreeMap<u64, Result<A, Refusal>>,
 }
 
 /// The outcome of a command.
@@ -75,17 +76,18 @@ pub(crate) enum Outcome<A> {
 }
 
 impl<S: State> Sessions<S> {
-    pub(crate) fn new(state: S, without: Option<Rule>) -> Self {
-        let (clients, waits, presence) = (Recent::new(), Recent::new(), Presence::default());
+    pub(crate) fn new(state: S, disabled_rule: Option<Rule>) -> Self {
+        let (clients, blocking, presence) =
+            (RecentClients::new(), RecentClients::new(), Presence::default());
         let (member_list, owner) = ((0, Vec::new()), Owner::default());
-        Self { state, time_ms: 0, clients, waits, presence, member_list, without, owner }
+        Self { state, time_ms: 0, clients, blocking, presence, member_list, disabled_rule, owner }
     }
 
     /// Returns a copy for [`Sessions::apply_ahead`]. It starts without sessions, which would be
     /// expensive to copy.
     pub(crate) fn fork(&self) -> Option<Self> {
         let (time_ms, presence) = (self.time_ms, self.presence.clone());
-        Some(Self { time_ms, presence, ..Self::new(self.state.fork()?, self.without) })
+        Some(Self { time_ms, presence, ..Self::new(self.state.fork()?, self.disabled_rule) })
     }
 
     /// Applies an entry to a fork of `base`, which must not have applied any entry that the fork
@@ -99,8 +101,8 @@ impl<S: State> Sessions<S> {
         for record in records(entry) {
             let record = record?;
             if let Record::Command(CommandRecord { client, .. }) = record {
-                self.clients.borrow_from(&base.clients, client);
-                self.waits.borrow_from(&base.waits, client);
+                self.clients.copy_if_absent(&base.clients, client);
+                self.blocking.copy_if_absent(&base.blocking, client);
             }
             self.apply(index, &record)?;
         }
@@ -108,21 +110,21 @@ impl<S: State> Sessions<S> {
     }
 
     /// Returns the ID of the client's last applied command, or 0 if it is unknown.
-    pub(crate) fn last_of(&self, client: &str) -> u64 {
+    pub(crate) fn last_request_id(&self, client: &str) -> u64 {
         self.last_of_hash(squall_node::hash_text(client))
     }
 
-    /// Like [`Sessions::last_of`], given the hash of the client's name.
+    /// Like [`Sessions::last_request_id`], given the hash of the client's name.
     pub(crate) fn last_of_hash(&self, client: u64) -> u64 {
-        let once = self.clients.get_by_hash(client).map_or(0, |session| session.number);
-        let waited = self.waits.get_by_hash(client).and_then(|it| it.done.last_key_value());
+        let once = self.clients.get_by_hash(client).map_or(0, |session| session.last_request_id);
+        let waited = self.blocking.get_by_hash(client).and_then(|it| it.responses.last_key_value());
         once.max(waited.map_or(0, |(&number, _)| number))
     }
 
     /// Returns the outcome of a blocking request, or `None` if it has none yet.
-    pub(crate) fn outcome_of(&self, client: &str, number: u64) -> Option<Outcome<S::Answer>> {
-        let known = self.waits.get(client)?;
-        match known.done.get(&number) {
+    pub(crate) fn blocking_outcome(&self, client: &str, number: u64) -> Option<Outcome<S::Answer>> {
+        let known = self.blocking.get(client)?;
+        match known.responses.get(&number) {
             Some(answer) => Some(Outcome::Again(answer.clone())),
             None => (number < known.open_from).then_some(Outcome::Old),
         }
@@ -137,7 +139,7 @@ impl<S: State> Sessions<S> {
         let (Record::Command(CommandRecord { time_ms, .. }) | Record::Event(_, time_ms)) = record;
         // A new leader's clock may be behind its predecessor's.
         self.time_ms = self.time_ms.max(*time_ms);
-        let at = Applied { index, time_ms: self.time_ms };
+        let at = ApplyContext { index, time_ms: self.time_ms };
         match record {
             Record::Command(command) => return self.apply_command(at, command),
             Record::Event(event, _) => self.apply_event(at, event),
@@ -145,7 +147,7 @@ impl<S: State> Sessions<S> {
         Ok(Outcome::Old)
     }
 
-    fn apply_event(&mut self, at: Applied, event: &Event) {
+    fn apply_event(&mut self, at: ApplyContext, event: &Event) {
         match event {
             // An entry before this one may have moved the deadline.
             Event::Tick if self.state.deadline().is_some_and(|due| due <= at.time_ms) => {
@@ -153,10 +155,10 @@ impl<S: State> Sessions<S> {
             }
             Event::Tick => {}
             Event::Departure(Departure::Client { member, owner, last }) => {
-                self.leave(at, *member, owner, *last);
+                self.handle_departure(at, *member, owner, *last);
             }
             Event::Departure(Departure::Era { member, era }) => {
-                for owner in self.presence.let_go(*member, *era) {
+                for owner in self.presence.end_eras_up_to(*member, *era) {
                     self.state.left(at, &owner);
                 }
             }
@@ -166,7 +168,7 @@ impl<S: State> Sessions<S> {
             Event::MemberList(..) => {}
             Event::Restored => {
                 self.presence.clear().iter().for_each(|owner| self.state.left(at, owner));
-                (self.clients, self.waits) = (Recent::new(), Recent::new());
+                (self.clients, self.blocking) = (RecentClients::new(), RecentClients::new());
                 self.member_list = (0, Vec::new());
             }
             Event::Resumed(unix_us) => self.state.resume(at, *unix_us),
@@ -175,47 +177,62 @@ impl<S: State> Sessions<S> {
 
     fn apply_command(
         &mut self,
-        at: Applied,
+        at: ApplyContext,
         record: &CommandRecord<'_>,
     ) -> Result<Outcome<S::Answer>, WireError> {
         let CommandRecord { client, seat, .. } = *record;
-        if seat.is_some_and(|seat| self.presence.is_over(seat)) {
+        if seat.is_some_and(|seat| self.presence.has_era_ended(seat)) {
             let text =
                 "this member was presumed dead, and its client sessions were closed: try again";
             let refusal = Refusal { code: code::TEMPORARILY_UNAVAILABLE, text: text.into() };
             return Ok(Outcome::First(Err(refusal)));
         }
-        let Some(number) = record.number.filter(|_| Rule::Sessions.holds(self.without)) else {
+        let Some(last_request_id) =
+            record.number.filter(|_| Rule::Sessions.is_enabled(self.disabled_rule))
+        else {
             return self.execute(at, record).map(Outcome::First);
         };
-        if let Some(Seat { turn: Turn::Again { open_from, is_last }, .. }) = seat {
-            if let Some(outcome) = self.outcome_of(client, number) {
+        if let Some(Origin { mode: RequestMode::Again { open_from, is_last }, .. }) = seat {
+            if let Some(outcome) = self.blocking_outcome(client, last_request_id) {
                 return Ok(outcome);
             }
             let answer = self.execute(at, record)?;
             // `not_yet` is cached only for the final attempt, since a retry may succeed.
             if is_last || !is_not_yet(&answer) {
-                self.settle((at.index, client), number, open_from, answer.clone());
+                self.cache_blocking_response(
+                    (at.index, client),
+                    last_request_id,
+                    open_from,
+                    answer.clone(),
+                );
             }
             return Ok(Outcome::First(answer));
         }
         if let Some(session) = self.clients.get(client) {
-            if session.number == number {
-                return Ok(Outcome::Again(session.answer.clone()));
+            if session.last_request_id == last_request_id {
+                return Ok(Outcome::Again(session.response.clone()));
             }
-            if session.number > number {
+            if session.last_request_id > last_request_id {
                 return Ok(Outcome::Old);
             }
         }
         let answer = self.execute(at, record)?;
         if !is_not_yet(&answer) {
-            self.clients.put(client, at.index, Session { number, answer: answer.clone() });
+            self.clients.put(
+                client,
+                at.index,
+                Session { last_request_id, response: answer.clone() },
+            );
         }
         Ok(Outcome::First(answer))
     }
 
     /// Applies a command to the state.
-    fn execute(&mut self, at: Applied, record: &CommandRecord<'_>) -> Result<Answer<S>, WireError> {
+    fn execute(
+        &mut self,
+        at: ApplyContext,
+        record: &CommandRecord<'_>,
+    ) -> Result<CommandResult<S>, WireError> {
         let CommandRecord { client, first, seat, command, .. } = *record;
         if !S::KNOWS_OWNERS
             && let Some(answer) = self.state.apply_encoded(at, command.name, command.body)
@@ -227,49 +244,50 @@ impl<S: State> Sessions<S> {
         self.owner.first = first;
         let answer = self.state.apply_for(at, &self.owner, &command.decode()?);
         if let Some(seat) = seat.filter(|_| S::KNOWS_OWNERS && answer.is_ok()) {
-            self.presence.enter(&self.owner, seat);
+            self.presence.add_client(&self.owner, seat);
         }
         Ok(answer)
     }
 
     /// Caches the response to a blocking request, and drops the responses that are no longer
     /// needed.
-    fn settle(
+    fn cache_blocking_response(
         &mut self,
         (at, client): (Index, &str),
         number: u64,
         open_from: u64,
-        answer: Answer<S>,
+        answer: CommandResult<S>,
     ) {
-        let known = self.waits.take(client);
-        let Settled { open_from: before, mut done } =
-            known.unwrap_or(Settled { open_from: 0, done: BTreeMap::new() });
+        let known = self.blocking.remove(client);
+        let BlockingSession { open_from: before, mut responses } =
+            known.unwrap_or(BlockingSession { open_from: 0, responses: BTreeMap::new() });
         let mut open_from = before.max(open_from);
-        done = done.split_off(&open_from);
-        done.insert(number, answer);
-        if done.len() > DONE_MAX
-            && let Some((first, _)) = done.pop_first()
+        responses = responses.split_off(&open_from);
+        responses.insert(number, answer);
+        if responses.len() > DONE_MAX
+            && let Some((first, _)) = responses.pop_first()
         {
             open_from = first + 1;
         }
-        self.waits.put(client, at, Settled { open_from, done });
+        self.blocking.put(client, at, BlockingSession { open_from, responses });
     }
 
     /// Handles a client's departure. Any of its requests that are still in flight will be rejected.
-    fn leave(&mut self, at: Applied, member: ActorId, owner: &Owner, last: u64) {
-        let is_later = |session: &Session<_>| session.number > last;
+    fn handle_departure(&mut self, at: ApplyContext, member: ActorId, owner: &Owner, last: u64) {
+        let is_later = |session: &Session<_>| session.last_request_id > last;
         if !self.clients.get(&owner.client).is_some_and(is_later) {
-            let answer = Err(unknown("the client has left"));
-            self.clients.put(&owner.client, at.index, Session { number: last, answer });
+            let response = Err(indefinite_error("the client has left"));
+            self.clients.put(&owner.client, at.index, Session { last_request_id: last, response });
         }
         let open_from = last.saturating_add(1);
-        if self.waits.get(&owner.client).is_none_or(|it| it.open_from < open_from) {
+        if self.blocking.get(&owner.client).is_none_or(|it| it.open_from < open_from) {
             // Keep the responses of a later client with the same name.
-            let known = self.waits.take(&owner.client);
-            let done = known.map_or_else(BTreeMap::new, |mut it| it.done.split_off(&open_from));
-            self.waits.put(&owner.client, at.index, Settled { open_from, done });
+            let known = self.blocking.remove(&owner.client);
+            let responses =
+                known.map_or_else(BTreeMap::new, |mut it| it.responses.split_off(&open_from));
+            self.blocking.put(&owner.client, at.index, BlockingSession { open_from, responses });
         }
-        self.presence.leave(member, owner);
+        self.presence.remove_client(member, owner);
         self.state.left(at, owner);
     }
 
@@ -281,35 +299,35 @@ impl<S: State> Sessions<S> {
             put_u64(&mut out, *version);
             put_bytes(&mut out, list);
         }
-        if !self.waits.is_empty() || !self.presence.is_empty() {
+        if !self.blocking.is_empty() || !self.presence.is_empty() {
             put_u64(&mut out, MORE);
             self.presence.encode(&mut out);
-            self.snapshot_waits(&mut out, sink);
+            self.snapshot_blocking_sessions(&mut out, sink);
         }
         put_u64(&mut out, self.time_ms);
-        let is_kept = Rule::SnapshotSessions.holds(self.without);
+        let is_kept = Rule::SnapshotSessions.is_enabled(self.disabled_rule);
         put_u64(&mut out, if is_kept { self.clients.len() as u64 } else { 0 });
         for (client, at, session) in self.clients.iter().filter(|_| is_kept) {
             put_bytes(&mut out, client.as_bytes());
-            put_u64(&mut out, session.number);
+            put_u64(&mut out, session.last_request_id);
             put_u64(&mut out, at.0);
-            put_bytes(&mut out, &encode_answer::<S>(&session.answer));
+            put_bytes(&mut out, &encode_response::<S>(&session.response));
             sink(&out);
             out.clear();
         }
         sink(&out);
     }
 
-    fn snapshot_waits(&self, out: &mut Vec<u8>, sink: &mut dyn FnMut(&[u8])) {
-        put_u64(out, self.waits.len() as u64);
-        for (client, at, settled) in self.waits.iter() {
+    fn snapshot_blocking_sessions(&self, out: &mut Vec<u8>, sink: &mut dyn FnMut(&[u8])) {
+        put_u64(out, self.blocking.len() as u64);
+        for (client, at, settled) in self.blocking.iter() {
             put_bytes(out, client.as_bytes());
             put_u64(out, at.0);
             put_u64(out, settled.open_from);
-            put_u64(out, settled.done.len() as u64);
-            for (number, answer) in &settled.done {
+            put_u64(out, settled.responses.len() as u64);
+            for (number, answer) in &settled.responses {
                 put_u64(out, *number);
-                put_bytes(out, &encode_answer::<S>(answer));
+                put_bytes(out, &encode_response::<S>(answer));
             }
             sink(out);
             out.clear();
@@ -318,11 +336,11 @@ impl<S: State> Sessions<S> {
 
     /// Reads the first part of a snapshot. The caller then restores the rest into `state`.
     pub(crate) fn restore(
-        from: &mut Source<'_>,
+        from: &mut SnapshotSource<'_>,
         state: S,
         without: Option<Rule>,
     ) -> Result<Self, WireError> {
-        let (mut waits, mut presence) = (Recent::new(), Presence::default());
+        let (mut blocking, mut presence) = (RecentClients::new(), Presence::default());
         let (mut time_ms, mut member_list) = (from.u64()?, (0, Vec::new()));
         if time_ms == MEMBER_LIST {
             member_list = (from.u64()?, from.bytes()?);
@@ -330,33 +348,33 @@ impl<S: State> Sessions<S> {
         }
         if time_ms == MORE {
             presence = Presence::decode(from)?;
-            restore_waits::<S>(from, &mut waits)?;
+            restore_blocking_sessions::<S>(from, &mut blocking)?;
             time_ms = from.u64()?;
         }
-        let mut clients = Recent::new();
+        let mut clients = RecentClients::new();
         for _ in 0..from.u64()? {
-            let client = from.text()?;
-            let (number, at) = (from.u64()?, Index(from.u64()?));
-            let answer = decode_answer::<S>(&from.bytes()?)?;
-            clients.put(&client, at, Session { number, answer });
+            let client = from.read_string()?;
+            let (last_request_id, at) = (from.u64()?, Index(from.u64()?));
+            let response = decode_response::<S>(&from.bytes()?)?;
+            clients.put(&client, at, Session { last_request_id, response });
         }
         let restored = Self::new(state, without);
-        Ok(Self { time_ms, clients, waits, presence, member_list, ..restored })
+        Ok(Self { time_ms, clients, blocking, presence, member_list, ..restored })
     }
 }
 
-fn restore_waits<S: State>(
-    from: &mut Source<'_>,
-    waits: &mut Recent<Settled<S::Answer>>,
+fn restore_blocking_sessions<S: State>(
+    from: &mut SnapshotSource<'_>,
+    waits: &mut RecentClients<BlockingSession<S::Answer>>,
 ) -> Result<(), WireError> {
     for _ in 0..from.u64()? {
-        let (client, at) = (from.text()?, Index(from.u64()?));
+        let (client, at) = (from.read_string()?, Index(from.u64()?));
         let (open_from, count) = (from.u64()?, from.u64()?);
-        let mut done = BTreeMap::new();
+        let mut responses = BTreeMap::new();
         for _ in 0..count {
-            done.insert(from.u64()?, decode_answer::<S>(&from.bytes()?)?);
+            responses.insert(from.u64()?, decode_response::<S>(&from.bytes()?)?);
         }
-        waits.put(&client, at, Settled { open_from, done });
+        waits.put(&client, at, BlockingSession { open_from, responses });
     }
     Ok(())
 }
@@ -366,7 +384,7 @@ fn is_not_yet<A>(answer: &Result<A, Refusal>) -> bool {
     matches!(answer, Err(refusal) if refusal.code == code::NOT_YET)
 }
 
-fn encode_answer<S: State>(answer: &Answer<S>) -> Vec<u8> {
+fn encode_response<S: State>(answer: &CommandResult<S>) -> Vec<u8> {
     let mut out = Vec::new();
     match answer {
         Ok(answer) => {
@@ -375,21 +393,21 @@ fn encode_answer<S: State>(answer: &Answer<S>) -> Vec<u8> {
         }
         Err(refusal) => {
             out.push(0);
-            error_body(refusal, &mut out);
+            write_error_body(refusal, &mut out);
         }
     }
     out
 }
 
-fn decode_answer<S: State>(bytes: &[u8]) -> Result<Answer<S>, WireError> {
+fn decode_response<S: State>(bytes: &[u8]) -> Result<CommandResult<S>, WireError> {
     let mut from = Reader::new(bytes);
     match from.u8()? {
         0 => Ok(Err(scan_error(from.rest()))),
-        _ => word(&mut from).map(Ok),
+        _ => read_named_message(&mut from).map(Ok),
     }
 }
 
 /// Returns an indefinite error: the request may or may not have taken effect.
-pub(crate) fn unknown(text: &str) -> Refusal {
+pub(crate) fn indefinite_error(text: &str) -> Refusal {
     Refusal { code: code::TIMEOUT, text: text.into() }
 }

@@ -9,7 +9,7 @@ use squall_raft::Index;
 
 /// The point at which a command takes effect. It is the same on every member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Applied {
+pub struct ApplyContext {
     /// The command's log index. It is unique, unless the command
     /// [may share an entry](State::can_share_entry).
     pub index: Index,
@@ -91,14 +91,16 @@ pub trait State: Sized {
     /// any pending [`State::tick`].
     const READS_ON_TIME: bool = false;
 
-    /// Whether members compare the output of [`State::canonical_from`] to detect divergence.
+    /// Whether members compare the output of [`State::canonical_snapshot_from`] to detect
+    /// divergence.
     const IS_COMPARABLE: bool = false;
 
     /// Applies a command.
     ///
     /// # Errors
     /// Returns a refusal for the client. Its code must be definite, and the state unchanged.
-    fn apply(&mut self, at: Applied, command: &Self::Command) -> Result<Self::Answer, Refusal>;
+    fn apply(&mut self, at: ApplyContext, command: &Self::Command)
+    -> Result<Self::Answer, Refusal>;
 
     /// Applies a command on behalf of a client. It may return [`not_yet`] if it has changed
     /// nothing.
@@ -107,7 +109,7 @@ pub trait State: Sized {
     /// See [`State::apply`].
     fn apply_for(
         &mut self,
-        at: Applied,
+        at: ApplyContext,
         _who: &Owner,
         command: &Self::Command,
     ) -> Result<Self::Answer, Refusal> {
@@ -118,7 +120,7 @@ pub trait State: Sized {
     /// without any effect, if the command should be decoded and passed to [`State::apply_for`].
     fn apply_encoded(
         &mut self,
-        _at: Applied,
+        _at: ApplyContext,
         _name: &str,
         _body: &[u8],
     ) -> Option<Result<Self::Answer, Refusal>> {
@@ -126,11 +128,12 @@ pub trait State: Sized {
     }
 
     /// Called with the names and bodies of the commands that are about to be applied, if there are
-    /// many, to load their data into the CPU cache; see [`Table::prefetch`](crate::Table::prefetch).
+    /// many, to load their data into the CPU cache; see
+    /// [`Table::prefetch`](crate::Table::prefetch).
     fn prefetch(&self, _commands: &mut dyn Iterator<Item = (&str, &[u8])>) {}
 
     /// Returns whether a command may be logged in one entry with others that arrive at the same
-    /// time, which is much cheaper. They then have the same [`Applied::index`].
+    /// time, which is much cheaper. They then have the same [`ApplyContext::index`].
     fn can_share_entry(_command: &Self::Command) -> bool {
         false
     }
@@ -163,7 +166,7 @@ pub trait State: Sized {
     /// Runs a command that need not be deterministic, such as a script, and replaces it with one
     /// that only repeats its effects. `self` and `at` are exactly those to which the new command
     /// will be applied, if it is committed. This requires [`State::fork`].
-    fn evaluate(&self, _at: Applied, _command: &mut Self::Command) -> Evaluation {
+    fn evaluate(&self, _at: ApplyContext, _command: &mut Self::Command) -> Evaluation {
         Evaluation::default()
     }
 
@@ -171,7 +174,7 @@ pub trait State: Sized {
     /// responsive. Other commands wait until it is complete.
     fn begin_evaluation(
         &self,
-        at: Applied,
+        at: ApplyContext,
         command: &mut Self::Command,
     ) -> Progress<Self::Command> {
         Progress::Done(self.evaluate(at, command))
@@ -188,9 +191,9 @@ pub trait State: Sized {
         false
     }
 
-    /// Returns the [feature level](squall_node::FEATURE_LEVEL) that members need to apply a command,
-    /// if it is 3 or higher. Until all have that level, the command is refused. It is logged in a form
-    /// at which members below level 3 stop.
+    /// Returns the [feature level](squall_node::FEATURE_LEVEL) that members need to apply a
+    /// command, if it is 3 or higher. Until all have that level, the command is refused. It is
+    /// logged in a form at which members below level 3 stop.
     fn feature_level(_command: &Self::Command) -> u32 {
         0
     }
@@ -208,17 +211,17 @@ pub trait State: Sized {
     }
 
     /// Handles an expired deadline, and advances or clears it.
-    fn tick(&mut self, _at: Applied) {}
+    fn tick(&mut self, _at: ApplyContext) {}
 
     /// Called at least once after a restore from a backup, before any command or query, with the
     /// leader's wall clock in microseconds since the Unix epoch. The group clock has stood still
     /// since the backup, and the original group may have used any later log index.
-    fn resume(&mut self, _at: Applied, _unix_us: u64) {}
+    fn resume(&mut self, _at: ApplyContext, _unix_us: u64) {}
 
     /// Called when a client that sent commands has disconnected, or its member has been silent for
     /// too long. It may be called twice for one client, and not at all for single-request clients
     /// such as those of HTTP.
-    fn left(&mut self, _at: Applied, _who: &Owner) {}
+    fn left(&mut self, _at: ApplyContext, _who: &Owner) {}
 
     /// Appends the topics that have changed since the last call. Each occurrence of a topic wakes
     /// one blocked command and all blocked queries.
@@ -257,7 +260,7 @@ pub trait State: Sized {
     ///
     /// # Errors
     /// Fails if the bytes are not a valid snapshot.
-    fn restore(from: &mut Source<'_>) -> Result<Self, WireError>;
+    fn restore(from: &mut SnapshotSource<'_>) -> Result<Self, WireError>;
 
     /// Writes the next part of the output of [`State::snapshot`], starting at `cursor` (0 for the
     /// beginning). Returns the next cursor, or `None` at the end.
@@ -278,7 +281,7 @@ pub trait State: Sized {
     /// Like [`State::snapshot_from`], but for a state that [is comparable](State::IS_COMPARABLE).
     /// Members that have applied the same entries must write the same pieces, whichever version
     /// applied them and whichever snapshot they started from.
-    fn canonical_from(
+    fn canonical_snapshot_from(
         view: &mut Self::View,
         cursor: u64,
         sink: &mut dyn FnMut(&[u8]),
@@ -295,7 +298,7 @@ pub trait State: Sized {
     fn restore_from(
         state: &mut Self,
         cursor: u64,
-        from: &mut Source<'_>,
+        from: &mut SnapshotSource<'_>,
     ) -> Result<Option<u64>, WireError> {
         debug_assert!(cursor == 0, "the default implementation reads the snapshot in one call");
         *state = Self::restore(from)?;
@@ -307,34 +310,34 @@ pub trait State: Sized {
 }
 
 /// A sequential reader for a snapshot. It holds at most one piece in memory.
-pub struct Source<'p> {
+pub struct SnapshotSource<'p> {
     next: &'p mut dyn FnMut() -> Option<Bytes>,
-    piece: Bytes,
+    chunk: Bytes,
     /// The number of bytes of `piece` that have been read.
     offset: usize,
 }
 
-impl<'p> Source<'p> {
+impl<'p> SnapshotSource<'p> {
     /// Creates a source that reads pieces from `next` until it returns `None`.
     pub fn new(next: &'p mut dyn FnMut() -> Option<Bytes>) -> Self {
-        Self::behind(Bytes::new(), next)
+        Self::with_remainder(Bytes::new(), next)
     }
 
     /// Creates a source that starts with `piece`, the remainder of an earlier source.
-    pub(crate) fn behind(piece: Bytes, next: &'p mut dyn FnMut() -> Option<Bytes>) -> Self {
-        Self { next, piece, offset: 0 }
+    pub(crate) fn with_remainder(chunk: Bytes, next: &'p mut dyn FnMut() -> Option<Bytes>) -> Self {
+        Self { next, chunk, offset: 0 }
     }
 
     /// Returns the unread remainder of the current piece.
     pub(crate) fn into_rest(self) -> Bytes {
-        self.piece.slice(self.offset, self.piece.len())
+        self.chunk.slice(self.offset, self.chunk.len())
     }
 
     /// Returns whether all bytes have been read.
     pub fn is_at_end(&mut self) -> bool {
-        while self.offset == self.piece.len() {
+        while self.offset == self.chunk.len() {
             match (self.next)() {
-                Some(piece) => (self.piece, self.offset) = (piece, 0),
+                Some(piece) => (self.chunk, self.offset) = (piece, 0),
                 None => return true,
             }
         }
@@ -356,7 +359,7 @@ impl<'p> Source<'p> {
             if self.is_at_end() {
                 return Err(WireError::Malformed("the snapshot is truncated".into()));
             }
-            let rest = &self.piece[self.offset..];
+            let rest = &self.chunk[self.offset..];
             let length = rest.len().min(count - taken.len());
             taken.extend_from_slice(&rest[..length]);
             self.offset += length;
@@ -365,7 +368,7 @@ impl<'p> Source<'p> {
     }
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N], WireError> {
-        if let Some(bytes) = self.piece[self.offset..].first_chunk() {
+        if let Some(bytes) = self.chunk[self.offset..].first_chunk() {
             self.offset += N;
             return Ok(*bytes);
         }
@@ -384,7 +387,7 @@ impl<'p> Source<'p> {
     ///
     /// # Errors
     /// Fails if the snapshot is truncated or the string is not UTF-8.
-    pub(crate) fn text(&mut self) -> Result<String, WireError> {
+    pub(crate) fn read_string(&mut self) -> Result<String, WireError> {
         String::from_utf8(self.bytes()?).map_err(|_| WireError::Malformed("invalid UTF-8".into()))
     }
 
@@ -397,7 +400,7 @@ impl<'p> Source<'p> {
         self.bytes_into(&mut bytes).map(|()| bytes)
     }
 
-    /// Like [`Source::bytes`], but replaces the contents of `buffer`.
+    /// Like [`SnapshotSource::bytes`], but replaces the contents of `buffer`.
     ///
     /// # Errors
     /// Fails if the snapshot is truncated.
@@ -407,8 +410,8 @@ impl<'p> Source<'p> {
     }
 }
 
-impl core::fmt::Debug for Source<'_> {
+impl core::fmt::Debug for SnapshotSource<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        write!(f, "Source with {} bytes buffered", self.piece.len() - self.offset)
+        write!(f, "Source with {} bytes buffered", self.chunk.len() - self.offset)
     }
 }

@@ -30,7 +30,7 @@ pub struct Table<K, V> {
 
 type Leaf<K, V> = Arc<Vec<(K, V)>>;
 /// The index of a leaf, and a key's position or insertion point in it.
-type Spot = (usize, Result<usize, usize>);
+type LeafPosition = (usize, Result<usize, usize>);
 
 impl<K, V> Table<K, V> {
     /// Returns the number of entries.
@@ -53,8 +53,8 @@ impl<K, V> Table<K, V> {
     /// Returns the entry at `cursor` and the cursor of the next one. The first cursor is 0. A
     /// cursor is valid only for the table that returned it, and only until that table changes.
     #[must_use]
-    pub fn at(&self, cursor: u64) -> Option<(&(K, V), u64)> {
-        let (leaf, place) = places(cursor);
+    pub fn entry_at(&self, cursor: u64) -> Option<(&(K, V), u64)> {
+        let (leaf, place) = split_cursor(cursor);
         let (_, leaf) = self.leaves.get(leaf)?;
         let next = if place + 1 < leaf.len() { cursor + 1 } else { (cursor | PLACES) + 1 };
         Some((leaf.get(place)?, next))
@@ -65,16 +65,16 @@ impl<K, V> Table<K, V> {
 /// index.
 const PLACES: u64 = 0xffff;
 
-fn places(cursor: u64) -> (usize, usize) {
+fn split_cursor(cursor: u64) -> (usize, usize) {
     let place = usize::try_from(cursor & PLACES).expect("16 bits fit in a usize");
     (usize::try_from(cursor >> PLACES.count_ones()).unwrap_or(usize::MAX), place)
 }
 
 impl<K: Ord + Clone, V: Clone> Table<K, V> {
     /// Frees the whole leaves before `cursor`, so that a sequential reader retains only the entries
-    /// it still needs. Afterwards, only [`Table::at`] may be used on this table.
+    /// it still needs. Afterwards, only [`Table::entry_at`] may be used on this table.
     pub fn release(&mut self, cursor: u64) {
-        let (next, place) = places(cursor);
+        let (next, place) = split_cursor(cursor);
         if place == 0 && (1..=self.leaves.len()).contains(&next) {
             self.leaves[next - 1].1 = Arc::default();
         }
@@ -85,8 +85,8 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (_, leaf) = &self.leaves[self.leaf_of(key)?];
-        Some(&leaf[search(leaf, key).ok()?])
+        let (_, leaf) = &self.leaves[self.leaf_index(key)?];
+        Some(&leaf[search_leaf(leaf, key).ok()?])
     }
 
     /// Returns the value of a key for modification.
@@ -94,8 +94,8 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     where
         K: Borrow<Q>,
     {
-        let at = self.leaf_of(key)?;
-        let place = search(&self.leaves[at].1, key).ok()?;
+        let at = self.leaf_index(key)?;
+        let place = search_leaf(&self.leaves[at].1, key).ok()?;
         Some(&mut Arc::make_mut(&mut self.leaves[at].1)[place].1)
     }
 
@@ -107,9 +107,9 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     where
         K: Borrow<Q>,
     {
-        let first = self.leaf_of(key).unwrap_or(0);
+        let first = self.leaf_index(key).unwrap_or(0);
         let before = self.leaves.get(first).map_or(0, |(_, leaf)| {
-            let (Ok(place) | Err(place)) = search(leaf, key);
+            let (Ok(place) | Err(place)) = search_leaf(leaf, key);
             place
         });
         self.leaves.iter_from(first).flat_map(|(_, leaf)| leaf.iter()).skip(before)
@@ -117,12 +117,12 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
 
     /// Inserts an entry, and returns the entry that it replaces, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<(K, V)> {
-        let at = self.leaf_of(&key).unwrap_or(0);
-        let found = self.leaves.get(at).map_or(Err(0), |(_, leaf)| search(leaf, &key));
-        self.put((at, found), key, value)
+        let at = self.leaf_index(&key).unwrap_or(0);
+        let found = self.leaves.get(at).map_or(Err(0), |(_, leaf)| search_leaf(leaf, &key));
+        self.insert_at((at, found), key, value)
     }
 
-    fn put(&mut self, (at, found): Spot, key: K, value: V) -> Option<(K, V)> {
+    fn insert_at(&mut self, (at, found): LeafPosition, key: K, value: V) -> Option<(K, V)> {
         let leaves = &mut self.leaves;
         if self.len == 0 {
             leaves.insert(0, (key.clone(), Arc::new([(key, value)].into())));
@@ -161,8 +161,8 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     where
         K: Borrow<Q>,
     {
-        let at = self.leaf_of(key)?;
-        let place = search(&self.leaves[at].1, key).ok()?;
+        let at = self.leaf_index(key)?;
+        let place = search_leaf(&self.leaves[at].1, key).ok()?;
         let leaves = &mut self.leaves;
         let (first, leaf) = &mut leaves[at];
         let leaf = Arc::make_mut(leaf);
@@ -186,7 +186,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     }
 
     /// Returns the leaf that would contain `key`, or `None` if it precedes all keys.
-    fn leaf_of<Q: Ord + ?Sized>(&self, key: &Q) -> Option<usize>
+    fn leaf_index<Q: Ord + ?Sized>(&self, key: &Q) -> Option<usize>
     where
         K: Borrow<Q>,
     {
@@ -194,7 +194,7 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
     }
 }
 
-fn search<K: Borrow<Q>, V, Q: Ord + ?Sized>(leaf: &[(K, V)], key: &Q) -> Result<usize, usize> {
+fn search_leaf<K: Borrow<Q>, V, Q: Ord + ?Sized>(leaf: &[(K, V)], key: &Q) -> Result<usize, usize> {
     leaf.binary_search_by(|(it, _)| it.borrow().cmp(key))
 }
 

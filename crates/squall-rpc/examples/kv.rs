@@ -57,7 +57,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         ["serve", http, tcp] => {
             let (http, tcp) = (TcpListener::bind(http).await?, TcpListener::bind(tcp).await?);
             println!("HTTP on {}, TCP on {}", http.local_addr()?, tcp.local_addr()?);
-            let server = Server::new(Store::default().dispatcher(), net::epoch());
+            let server = Server::new(Store::default().dispatcher(), net::random_epoch());
             tokio::join!(net::serve_http(http, server.clone()), net::serve_tcp(tcp, server));
         }
         ["add", address, key, delta] => {

@@ -51,7 +51,7 @@ pub enum TransportError {
 
 /// How a method may be retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Semantics {
+pub enum RetrySemantics {
     /// Running the call twice is harmless.
     Idempotent,
     /// The call carries a token, so that the server runs it at most once. If the server does not
@@ -103,10 +103,10 @@ pub struct Client {
 struct State {
     last_id: u64,
     /// The part of the retry budget that is used up, in hundredths of a retry.
-    spent: u64,
+    spent_retry_budget: u64,
     session: Option<String>,
     /// Whether the server has shown that it does not support sessions.
-    is_plain: bool,
+    lacks_sessions: bool,
 }
 
 /// A call in progress.
@@ -121,13 +121,13 @@ struct Call<'a> {
     may_have_run: bool,
 }
 
-type Exchange<'a> = BoxFuture<'a, Result<Value, TransportError>>;
+type ResponseFuture<'a> = BoxFuture<'a, Result<Value, TransportError>>;
 
 /// The attempts of a call that are overdue, but may still get a response.
 #[derive(Default)]
-struct Overdue<'a>(Vec<Exchange<'a>>);
+struct OverdueAttempts<'a>(Vec<ResponseFuture<'a>>);
 
-impl Overdue<'_> {
+impl OverdueAttempts<'_> {
     /// Returns the first response to an overdue attempt, or else the output of `other`.
     async fn race<T>(&mut self, mut other: impl Future<Output = T> + Unpin) -> Result<Value, T> {
         poll_fn(|cx| {
@@ -148,7 +148,7 @@ impl Overdue<'_> {
     }
 
     /// Waits until an attempt has a response, or all have failed.
-    async fn last_chance(&mut self) -> Option<Value> {
+    async fn wait_for_any(&mut self) -> Option<Value> {
         while let Some(newest) = self.0.pop() {
             match self.race(newest).await {
                 Ok(response) | Err(Ok(response)) if !is_in_progress(&response) => {
@@ -171,7 +171,7 @@ impl fmt::Debug for Client {
     }
 }
 
-fn not_executed(error: Error) -> Error {
+fn mark_not_executed(error: Error) -> Error {
     Error { outcome: Outcome::NotExecuted, ..error }
 }
 
@@ -193,12 +193,12 @@ impl Client {
     pub async fn call(
         &self,
         context: Context,
-        (method, semantics): (&str, Semantics),
+        (method, semantics): (&str, RetrySemantics),
         params: Value,
     ) -> Result<Value, Error> {
         let latest = self.transport.now() + self.policy.timeout;
         let deadline = context.deadline.map_or(latest, |deadline| deadline.min(latest));
-        self.refund(self.policy.retry_percent.into());
+        self.refund_retry_budget(self.policy.retry_percent.into());
         let mut call = Call {
             method,
             params,
@@ -208,19 +208,19 @@ impl Client {
             may_have_run: false,
         };
         let result = match semantics {
-            Semantics::Idempotent => self.retry(&mut call).await,
-            Semantics::AtMostOnce => self.once(&mut call).await,
+            RetrySemantics::Idempotent => self.call_with_retries(&mut call).await,
+            RetrySemantics::AtMostOnce => self.call_at_most_once(&mut call).await,
         };
         result.map_err(|error| Error { is_from_call: true, ..error })
     }
 
-    async fn once(&self, call: &mut Call<'_>) -> Result<Value, Error> {
+    async fn call_at_most_once(&self, call: &mut Call<'_>) -> Result<Value, Error> {
         let mut is_renewed = false;
         loop {
-            let session = self.session(call.deadline).await.map_err(not_executed)?;
+            let session = self.ensure_session(call.deadline).await.map_err(mark_not_executed)?;
             call.token = session.as_ref().map(|session| format!("{session}:{}", self.next_id()));
             call.is_repeatable = session.is_some();
-            let error = match self.retry(call).await {
+            let error = match self.call_with_retries(call).await {
                 Err(error) if error.code == Error::UNKNOWN_TOKEN && session.is_some() => error,
                 result => return result,
             };
@@ -229,17 +229,17 @@ impl Client {
             if call.may_have_run || self.transport.may_duplicate() {
                 return Err(error);
             } else if std::mem::replace(&mut is_renewed, true) {
-                return Err(not_executed(error));
+                return Err(mark_not_executed(error));
             }
         }
     }
 
     /// Returns the current session, after opening one if necessary, or `None` if the server has
     /// none.
-    async fn session(&self, deadline: Instant) -> Result<Option<String>, Error> {
+    async fn ensure_session(&self, deadline: Instant) -> Result<Option<String>, Error> {
         {
             let state = lock(&self.state);
-            if state.session.is_some() || state.is_plain {
+            if state.session.is_some() || state.lacks_sessions {
                 return Ok(state.session.clone());
             }
         }
@@ -252,23 +252,23 @@ impl Client {
             is_repeatable: true,
             may_have_run: false,
         };
-        let session = match self.retry(&mut call).await {
+        let session = match self.call_with_retries(&mut call).await {
             Ok(session) => session.as_str().map(str::to_owned),
             Err(error) if error.code == Error::METHOD_NOT_FOUND => None,
             Err(error) => return Err(error),
         };
         let mut state = lock(&self.state);
-        state.is_plain = session.is_none();
+        state.lacks_sessions = session.is_none();
         state.session.clone_from(&session);
         Ok(session)
     }
 
-    async fn retry(&self, call: &mut Call<'_>) -> Result<Value, Error> {
-        let (mut backoff, mut patience) = (self.policy.backoff, self.policy.attempt_timeout);
-        let (mut overdue, mut is_paid) = (Overdue::default(), false);
+    async fn call_with_retries(&self, call: &mut Call<'_>) -> Result<Value, Error> {
+        let (mut backoff, mut timeout) = (self.policy.backoff, self.policy.attempt_timeout);
+        let (mut overdue, mut is_paid) = (OverdueAttempts::default(), false);
         let result = loop {
             let sent = self.transport.now();
-            let error = match self.attempt(call, patience, &mut overdue).await {
+            let error = match self.attempt(call, timeout, &mut overdue).await {
                 Err(error) if matches!(error.code, Error::NO_RESPONSE | Error::IN_PROGRESS) => {
                     error
                 }
@@ -281,17 +281,17 @@ impl Client {
             // Asking a responsive server about a running call repeats no work, so it is free.
             let is_poll = error.code == Error::IN_PROGRESS;
             if is_poll && is_paid {
-                self.refund(100);
+                self.refund_retry_budget(100);
             }
             is_paid = !is_poll;
             if !(is_safe && left.as_millis() > 0 && (is_poll || self.spend_retry())) {
-                break overdue.last_chance().await.map_or(Err(error), message::result);
-            } else if call.token.is_none() && now.since(sent) >= patience {
-                patience = patience.times(2);
+                break overdue.wait_for_any().await.map_or(Err(error), message::parse_response);
+            } else if call.token.is_none() && now.since(sent) >= timeout {
+                timeout = timeout.saturating_mul(2);
             }
             match overdue.race(self.transport.sleep_up_to(backoff.min(left))).await {
-                Ok(response) => break message::result(response),
-                Err(()) => backoff = backoff.times(2).min(self.policy.backoff_max),
+                Ok(response) => break message::parse_response(response),
+                Err(()) => backoff = backoff.saturating_mul(2).min(self.policy.backoff_max),
             }
         };
         result.map_err(|error| {
@@ -307,11 +307,14 @@ impl Client {
         &'a self,
         call: &Call<'_>,
         patience: Duration,
-        overdue: &mut Overdue<'a>,
+        overdue: &mut OverdueAttempts<'a>,
     ) -> Result<Value, Error> {
         let left = call.deadline.since(self.transport.now());
         if left.as_millis() == 0 {
-            return Err(not_executed(Error::new(Error::NO_RESPONSE, "The deadline has passed")));
+            return Err(mark_not_executed(Error::new(
+                Error::NO_RESPONSE,
+                "The deadline has passed",
+            )));
         }
         let request = Request {
             id: Some(self.next_id().into()),
@@ -335,9 +338,9 @@ impl Client {
             return Err(Error::new(Error::NO_RESPONSE, "The server did not respond in time"));
         };
         match result {
-            Ok(response) => message::result(response),
+            Ok(response) => message::parse_response(response),
             Err(TransportError::NotSent(why)) => {
-                Err(not_executed(Error::new(Error::NO_RESPONSE, why)))
+                Err(mark_not_executed(Error::new(Error::NO_RESPONSE, why)))
             }
             Err(TransportError::NoResponse(why)) => Err(Error::new(Error::NO_RESPONSE, why)),
         }
@@ -350,16 +353,17 @@ impl Client {
     }
 
     /// Adds hundredths of a retry to the budget.
-    fn refund(&self, hundredths: u64) {
+    fn refund_retry_budget(&self, hundredths: u64) {
         let mut state = lock(&self.state);
-        state.spent = state.spent.saturating_sub(hundredths);
+        state.spent_retry_budget = state.spent_retry_budget.saturating_sub(hundredths);
     }
 
     /// Takes one retry from the budget. Returns false if it is used up.
     fn spend_retry(&self) -> bool {
         let mut state = lock(&self.state);
-        let is_available = state.spent + 100 <= u64::from(self.policy.retry_burst) * 100;
-        state.spent += if is_available { 100 } else { 0 };
+        let is_available =
+            state.spent_retry_budget + 100 <= u64::from(self.policy.retry_burst) * 100;
+        state.spent_retry_budget += if is_available { 100 } else { 0 };
         is_available
     }
 }

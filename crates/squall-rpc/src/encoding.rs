@@ -20,7 +20,7 @@ pub enum Encoding {
 impl Encoding {
     /// Detects a message's encoding. A MessagePack map or array never starts like JSON text.
     #[must_use]
-    pub fn of(message: &[u8]) -> Self {
+    pub fn detect(message: &[u8]) -> Self {
         match message.first() {
             Some(0x80..=0x9f | 0xdc..=0xdf) => Self::MessagePack,
             _ => Self::Json,

@@ -43,6 +43,7 @@ pub mod net;
 pub mod sim;
 
 mod client;
+mod deprecated;
 mod encoding;
 mod error;
 mod message;
@@ -55,7 +56,7 @@ use std::pin::Pin;
 pub use serde_json::Value;
 pub use squall_node::{Duration, Instant};
 
-pub use self::client::{Client, Policy, Semantics, Transport, TransportError};
+pub use self::client::{Client, Policy, RetrySemantics, Transport, TransportError};
 pub use self::encoding::Encoding;
 pub use self::error::{Error, Outcome};
 pub use self::server::Server;
@@ -75,7 +76,7 @@ pub struct Context {
 impl Context {
     /// Returns a context that ends at `deadline`, or at this one's deadline if that is earlier.
     #[must_use]
-    pub fn until(self, deadline: Instant) -> Self {
+    pub fn with_deadline(self, deadline: Instant) -> Self {
         Self { deadline: Some(self.deadline.map_or(deadline, |own| own.min(deadline))) }
     }
 }
@@ -84,3 +85,8 @@ impl Context {
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::RetrySemantics as Semantics;

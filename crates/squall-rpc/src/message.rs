@@ -18,7 +18,7 @@ pub(crate) struct Request {
     pub(crate) token: Option<String>,
 }
 
-pub(crate) fn invalid(why: &str) -> Error {
+pub(crate) fn invalid_request(why: &str) -> Error {
     Error::new(Error::INVALID_REQUEST, "Invalid Request").with_data(why)
 }
 
@@ -26,17 +26,23 @@ impl Request {
     /// Validates a request. On failure, returns the response.
     pub(crate) fn parse(message: Value) -> Result<Self, Value> {
         let Value::Object(mut members) = message else {
-            return Err(response(Value::Null, Err(invalid("a request must be an object"))));
+            return Err(build_response(
+                Value::Null,
+                Err(invalid_request("a request must be an object")),
+            ));
         };
         let id = members.remove("id");
         if matches!(id, Some(Value::Bool(_) | Value::Array(_) | Value::Object(_))) {
-            return Err(response(Value::Null, Err(invalid("id must be a string or a number"))));
+            return Err(build_response(
+                Value::Null,
+                Err(invalid_request("id must be a string or a number")),
+            ));
         }
-        Self::with_members(id.clone(), members)
-            .map_err(|why| response(id.unwrap_or_default(), Err(invalid(why))))
+        Self::from_fields(id.clone(), members)
+            .map_err(|why| build_response(id.unwrap_or_default(), Err(invalid_request(why))))
     }
 
-    fn with_members(
+    fn from_fields(
         id: Option<Value>,
         mut members: Map<String, Value>,
     ) -> Result<Self, &'static str> {
@@ -64,7 +70,7 @@ impl Request {
 
     pub(crate) fn into_json(self) -> Value {
         let timeout = self.timeout.map(|timeout| timeout.as_millis().into());
-        object([
+        json_object([
             ("id", self.id),
             ("method", Some(self.method.into())),
             ("params", Some(self.params).filter(|params| !params.is_null())),
@@ -74,22 +80,22 @@ impl Request {
     }
 }
 
-fn object<const N: usize>(members: [(&str, Option<Value>); N]) -> Value {
+fn json_object<const N: usize>(members: [(&str, Option<Value>); N]) -> Value {
     let mut object = Map::new();
     object.insert("jsonrpc".to_owned(), "2.0".into());
     object.extend(members.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))));
     object.into()
 }
 
-pub(crate) fn response(id: Value, result: Result<Value, Error>) -> Value {
+pub(crate) fn build_response(id: Value, result: Result<Value, Error>) -> Value {
     match result {
-        Ok(result) => object([("id", Some(id)), ("result", Some(result))]),
-        Err(error) => object([("id", Some(id)), ("error", Some(error.to_json()))]),
+        Ok(result) => json_object([("id", Some(id)), ("result", Some(result))]),
+        Err(error) => json_object([("id", Some(id)), ("error", Some(error.to_json()))]),
     }
 }
 
 /// Returns the result or the error in a response.
-pub(crate) fn result(mut response: Value) -> Result<Value, Error> {
+pub(crate) fn parse_response(mut response: Value) -> Result<Value, Error> {
     if !response["error"].is_null() {
         return Err(Error::from_json(&response["error"]));
     }

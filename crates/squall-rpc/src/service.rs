@@ -24,7 +24,7 @@ pub struct Params {
     taken: usize,
 }
 
-fn invalid(why: String) -> Error {
+fn invalid_params(why: String) -> Error {
     Error::new(Error::INVALID_PARAMS, "Invalid params").with_data(why)
 }
 
@@ -46,7 +46,7 @@ impl Params {
         self.taken += 1;
         let is_missing = value.is_none();
         serde_json::from_value(value.unwrap_or_default()).map_err(|error| {
-            invalid(if is_missing {
+            invalid_params(if is_missing {
                 format!("{name} is missing")
             } else {
                 format!("{name}: {error}")
@@ -60,7 +60,7 @@ impl Params {
     /// Fails if the request has further parameters.
     pub fn finish(self) -> Result<(), Error> {
         match &self.values {
-            Value::Array(values) if values.len() > self.taken => Err(invalid(format!(
+            Value::Array(values) if values.len() > self.taken => Err(invalid_params(format!(
                 "too many parameters: got {}, expected {}",
                 values.len(),
                 self.taken
@@ -68,7 +68,7 @@ impl Params {
             Value::Object(values) => values
                 .keys()
                 .next()
-                .map_or(Ok(()), |name| Err(invalid(format!("unknown parameter {name}")))),
+                .map_or(Ok(()), |name| Err(invalid_params(format!("unknown parameter {name}")))),
             _ => Ok(()),
         }
     }
@@ -94,8 +94,8 @@ pub fn from_value<T: DeserializeOwned>(result: Value) -> Result<T, Error> {
 
 /// Declares a service: a trait for servers, and a stub for clients.
 ///
-/// Each method starts with `idempotent` or `once`; see [`Semantics`](crate::Semantics). Its
-/// parameters and result may be any serde types. The trait's `dispatcher` method turns an
+/// Each method starts with `idempotent` or `once`; see [`RetrySemantics`](crate::RetrySemantics).
+/// Its parameters and result may be any serde types. The trait's `dispatcher` method turns an
 /// implementation into the argument of [`Server::new`](crate::Server::new).
 #[macro_export]
 macro_rules! service {

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde_json::Value;
 
-use crate::message::{self, invalid};
+use crate::message::{self, invalid_request};
 use crate::{Encoding, Error};
 
 /// The method that returns a new session. JSON-RPC reserves its prefix for extensions.
@@ -23,87 +23,89 @@ const BYTES_MAX: usize = 64 << 20;
 const CALL_BYTES: usize = 128;
 
 /// A session's serial number, and a call's number in that session.
-pub(crate) type Key = (u64, u64);
+pub(crate) type CallKey = (u64, u64);
 
 #[derive(Debug)]
-pub(crate) struct Tokens {
+pub(crate) struct TokenTable {
     epoch: u64,
     last_session: u64,
     /// The floor of each session.
-    floors: BTreeMap<u64, u64>,
+    low_watermarks: BTreeMap<u64, u64>,
     /// Each call's encoded response, which is empty while it runs.
-    calls: BTreeMap<Key, Vec<u8>>,
+    calls: BTreeMap<CallKey, Vec<u8>>,
     /// The keys of `calls`, oldest first.
-    order: VecDeque<Key>,
+    order: VecDeque<CallKey>,
     bytes: usize,
 }
 
 /// The decision about a request with a token.
-pub(crate) enum Claim {
+pub(crate) enum ClaimOutcome {
     /// The call is new, and must run.
-    Run(Key),
+    Run(CallKey),
     /// The call must not run; this is its result.
     Replay(Result<Value, Error>),
 }
 
-impl Tokens {
+impl TokenTable {
     pub(crate) fn new(epoch: u64) -> Self {
-        let (floors, calls, order) = Default::default();
-        Self { epoch, last_session: 0, floors, calls, order, bytes: 0 }
+        let (low_watermarks, calls, order) = Default::default();
+        Self { epoch, last_session: 0, low_watermarks, calls, order, bytes: 0 }
     }
 
     pub(crate) fn open_session(&mut self) -> String {
-        if self.floors.len() >= SESSIONS_MAX {
-            self.floors.pop_first();
+        if self.low_watermarks.len() >= SESSIONS_MAX {
+            self.low_watermarks.pop_first();
         }
         self.last_session += 1;
-        self.floors.insert(self.last_session, 0);
+        self.low_watermarks.insert(self.last_session, 0);
         format!("{:x}-{}", self.epoch, self.last_session)
     }
 
-    pub(crate) fn claim(&mut self, token: &str) -> Claim {
-        let Some((epoch, key)) = parse(token) else {
+    pub(crate) fn claim(&mut self, token: &str) -> ClaimOutcome {
+        let Some((epoch, key)) = parse_token(token) else {
             let why = "token must be SESSION:NUMBER, with a session from rpc.session";
-            return Claim::Replay(Err(invalid(why)));
+            return ClaimOutcome::Replay(Err(invalid_request(why)));
         };
-        let unknown = || Claim::Replay(Err(Error::new(Error::UNKNOWN_TOKEN, "Outcome unknown")));
+        let unknown =
+            || ClaimOutcome::Replay(Err(Error::new(Error::UNKNOWN_TOKEN, "Outcome unknown")));
         match self.calls.get(&key) {
             _ if epoch != self.epoch => unknown(),
-            Some(response) if response.is_empty() => {
-                Claim::Replay(Err(Error::new(Error::IN_PROGRESS, "The call is still running")))
-            }
-            Some(response) => {
-                Claim::Replay(Encoding::Json.decode(response).and_then(message::result))
-            }
-            None if self.floors.get(&key.0).is_some_and(|floor| key.1 >= *floor) => {
+            Some(response) if response.is_empty() => ClaimOutcome::Replay(Err(Error::new(
+                Error::IN_PROGRESS,
+                "The call is still running",
+            ))),
+            Some(response) => ClaimOutcome::Replay(
+                Encoding::Json.decode(response).and_then(message::parse_response),
+            ),
+            None if self.low_watermarks.get(&key.0).is_some_and(|floor| key.1 >= *floor) => {
                 self.calls.insert(key, Vec::new());
                 self.order.push_back(key);
-                self.grow(CALL_BYTES);
-                Claim::Run(key)
+                self.account_bytes(CALL_BYTES);
+                ClaimOutcome::Run(key)
             }
             None => unknown(),
         }
     }
 
-    pub(crate) fn finish(&mut self, key: Key, result: &Result<Value, Error>) {
+    pub(crate) fn finish(&mut self, key: CallKey, result: &Result<Value, Error>) {
         let Some(response) = self.calls.get_mut(&key) else { return };
-        Encoding::Json.encode(&message::response(Value::Null, result.clone()), response);
+        Encoding::Json.encode(&message::build_response(Value::Null, result.clone()), response);
         let bytes = response.len();
-        self.grow(bytes);
+        self.account_bytes(bytes);
     }
 
-    fn grow(&mut self, bytes: usize) {
+    fn account_bytes(&mut self, bytes: usize) {
         self.bytes += bytes;
         while self.bytes > BYTES_MAX
             && let Some(key) = self.order.pop_front()
         {
             self.bytes -= CALL_BYTES + self.calls.remove(&key).map_or(0, |response| response.len());
-            self.floors.entry(key.0).and_modify(|floor| *floor = (key.1 + 1).max(*floor));
+            self.low_watermarks.entry(key.0).and_modify(|floor| *floor = (key.1 + 1).max(*floor));
         }
     }
 }
 
-fn parse(token: &str) -> Option<(u64, Key)> {
+fn parse_token(token: &str) -> Option<(u64, CallKey)> {
     let (session, number) = token.split_once(':')?;
     let (epoch, serial) = session.split_once('-')?;
     // The floor must be able to exceed every number.

@@ -4,16 +4,16 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use squall_machines::{Change, Links, Traffic};
 use squall_node::{ActorId, Effect, Moment, View};
-use squall_world::faults::Act;
+use squall_world::faults::FaultAction;
 use squall_world::real::RealNetwork;
 use squall_world::{
-    Doorbell, EventPlan, Host, HostInput, Life, Output, Outputs, Phase, Plan, Progress,
+    EventPlan, Host, HostInput, LifecycleChange, LoopWaker, Output, Outputs, Phase, Plan, Progress,
 };
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::Servers;
-use crate::faults::leader::Leader;
-use crate::runtime::Order;
+use crate::faults::leader::LeaderTracker;
+use crate::runtime::RuntimeCommand;
 
 /// The minimum time between two updates of a node's packet counts on the page, in ns.
 const VIEW_INTERVAL_NS: u64 = 500_000_000;
@@ -24,27 +24,27 @@ pub(crate) struct Mailbox {
     outputs: Mutex<Vec<(Option<u32>, Output)>>,
     /// The node's status, if it has changed.
     status: Mutex<Option<View>>,
-    bell: OnceLock<(Doorbell, usize)>,
+    doorbell: OnceLock<(LoopWaker, usize)>,
 }
 
 impl Mailbox {
-    pub(crate) fn connect(&self, bell: Doorbell, place: usize) {
-        self.bell.get_or_init(|| (bell, place));
+    pub(crate) fn connect(&self, bell: LoopWaker, place: usize) {
+        self.doorbell.get_or_init(|| (bell, place));
     }
 
     pub(crate) fn put(&self, incarnation: Option<u32>, output: Output) {
         self.outputs.lock().unwrap_or_else(PoisonError::into_inner).push((incarnation, output));
-        self.ring();
+        self.wake();
     }
 
-    pub(crate) fn show(&self, status: View) {
+    pub(crate) fn set_status(&self, status: View) {
         *self.status.lock().unwrap_or_else(PoisonError::into_inner) = Some(status);
-        self.ring();
+        self.wake();
     }
 
-    pub(crate) fn ring(&self) {
-        if let Some((bell, place)) = self.bell.get() {
-            bell.ring(*place);
+    pub(crate) fn wake(&self) {
+        if let Some((bell, place)) = self.doorbell.get() {
+            bell.notify_output(*place);
         }
     }
 }
@@ -52,14 +52,14 @@ impl Mailbox {
 /// A node together with its clients' connections, which outlive its servers.
 pub(crate) struct ServerHost {
     actor: ActorId,
-    orders: UnboundedSender<Order>,
+    commands: UnboundedSender<RuntimeCommand>,
     mailboxes: Arc<[Mailbox]>,
     links: Links,
     has_disk: bool,
     /// The running incarnation, if any.
     incarnation: Option<u32>,
     /// The packet counts last shown, and when.
-    shown: (Traffic, u64),
+    last_traffic_report: (Traffic, u64),
     /// Whether the node reports a status, which then replaces the packet counts.
     has_status: bool,
 }
@@ -68,17 +68,17 @@ impl ServerHost {
     pub(crate) fn new(servers: &Servers, actor: ActorId) -> Self {
         Self {
             actor,
-            orders: servers.orders.clone(),
+            commands: servers.commands.clone(),
             mailboxes: Arc::clone(&servers.mailboxes),
             links: servers.links.clone(),
             has_disk: servers.has_disks,
             incarnation: None,
-            shown: (Traffic::default(), 0),
+            last_traffic_report: (Traffic::default(), 0),
             has_status: false,
         }
     }
 
-    fn show_status(&mut self, out: &mut Outputs) {
+    fn report_status(&mut self, out: &mut Outputs) {
         let status = &self.mailboxes[self.actor.index()].status;
         let status = status.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(view) = status.filter(|_| self.incarnation.is_some()) {
@@ -87,13 +87,15 @@ impl ServerHost {
         }
     }
 
-    fn show_traffic(&mut self, now_ns: u64, out: &mut Outputs) {
-        if now_ns < self.shown.1 + VIEW_INTERVAL_NS || self.incarnation.is_none() || self.has_status
+    fn report_traffic(&mut self, now_ns: u64, out: &mut Outputs) {
+        if now_ns < self.last_traffic_report.1 + VIEW_INTERVAL_NS
+            || self.incarnation.is_none()
+            || self.has_status
         {
             return;
         }
         let traffic = self.links.traffic()[self.actor.index()];
-        if std::mem::replace(&mut self.shown, (traffic, now_ns)).0 != traffic {
+        if std::mem::replace(&mut self.last_traffic_report, (traffic, now_ns)).0 != traffic {
             let mut view = View::default();
             view.set("packets", traffic.sent);
             view.set("affected", traffic.affected);
@@ -108,7 +110,7 @@ impl Host for ServerHost {
         if let HostInput::Message { envelope, src, .. } = input {
             let body = serde_json::from_slice(&envelope.body).unwrap_or_default();
             let (node, client) = (self.actor.index(), src.to_owned());
-            self.orders.send(Order::Request { node, client, body }).ok();
+            self.commands.send(RuntimeCommand::Request { node, client, body }).ok();
         }
         Progress::Busy
     }
@@ -118,28 +120,28 @@ impl Host for ServerHost {
         let outputs = std::mem::take(&mut *outputs.lock().unwrap_or_else(PoisonError::into_inner));
         let is_current = |of: &Option<u32>| of.is_none() || *of == self.incarnation;
         out.list.extend(outputs.into_iter().filter(|(of, _)| is_current(of)).map(|(_, it)| it));
-        self.show_status(out);
-        self.show_traffic(at.now.0, out);
+        self.report_status(out);
+        self.report_traffic(at.now.0, out);
         Progress::Busy
     }
 
-    fn life(&mut self, _: Moment, _: ActorId, life: Life, _: &mut Outputs) -> Progress {
+    fn life(&mut self, _: Moment, _: ActorId, life: LifecycleChange, _: &mut Outputs) -> Progress {
         let change = match life {
-            Life::Start { incarnation, .. } => {
+            LifecycleChange::Start { incarnation, .. } => {
                 self.incarnation = Some(incarnation);
                 // The first incarnation was running before the World existed.
                 (incarnation > 0).then(|| Change::Start { incarnation, launches: Vec::new() })
             }
-            Life::Kill { power } => {
+            LifecycleChange::Kill { power } => {
                 self.incarnation = None;
                 Some(Change::Kill { loses_power: power.is_some() })
             }
-            Life::Pause => Some(Change::Pause),
-            Life::Resume => Some(Change::Resume),
-            Life::CloseInput | Life::End => None,
+            LifecycleChange::Pause => Some(Change::Pause),
+            LifecycleChange::Resume => Some(Change::Resume),
+            LifecycleChange::CloseInput | LifecycleChange::End => None,
         };
         if let Some(change) = change {
-            self.orders.send(Order::Change(self.actor.index(), change)).ok();
+            self.commands.send(RuntimeCommand::Change(self.actor.index(), change)).ok();
         }
         Progress::Busy
     }
@@ -160,36 +162,38 @@ impl Host for ServerHost {
 
 pub(crate) struct Network {
     pub(crate) links: Links,
-    pub(crate) orders: UnboundedSender<Order>,
-    pub(crate) leader: Leader,
+    pub(crate) commands: UnboundedSender<RuntimeCommand>,
+    pub(crate) leader: LeaderTracker,
     pub(crate) plan: Arc<Plan>,
 }
 
 impl RealNetwork for Network {
-    fn begin(&mut self, fault: u64, act: &Act) {
-        self.links.begin(fault, act);
+    fn begin(&mut self, fault: u64, act: &FaultAction) {
+        self.links.begin_fault(fault, act);
     }
 
     fn end(&mut self, fault: u64) -> bool {
-        self.links.end(fault)
+        self.links.end_fault(fault)
     }
 
     fn enter(&mut self, phase: Phase) {
-        self.orders.send(Order::Enter(phase)).ok();
+        self.commands.send(RuntimeCommand::Enter(phase)).ok();
     }
 
-    fn aim(&mut self, event: &EventPlan) -> Option<EventPlan> {
-        self.plan.is_aimed_at_leader(event).then(|| self.leader.aim(event))?
+    fn retarget_to_leader(&mut self, event: &EventPlan) -> Option<EventPlan> {
+        self.plan.targets_leader(event).then(|| self.leader.retarget_to_leader(event))?
     }
 
-    fn announce(&mut self, event: &EventPlan, begins: bool) {
-        if self.leader.missed().contains(&event.id) {
+    fn notify_fault(&mut self, event: &EventPlan, begins: bool) {
+        if self.leader.missed_event_ids().contains(&event.id) {
             return;
         }
-        self.orders.send(Order::Fault(Box::new(self.leader.actual(event)), begins)).ok();
+        self.commands
+            .send(RuntimeCommand::Fault(Box::new(self.leader.with_actual_targets(event)), begins))
+            .ok();
     }
 
     fn disconnect(&mut self, client: &str) {
-        self.orders.send(Order::Disconnect(client.to_owned())).ok();
+        self.commands.send(RuntimeCommand::Disconnect(client.to_owned())).ok();
     }
 }

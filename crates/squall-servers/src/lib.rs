@@ -23,6 +23,7 @@
 //! - This crate gives no verdict. The additional checks for real servers are in `servers.rs` of
 //!   `squall-workbench`.
 
+mod deprecated;
 mod faults;
 mod file;
 mod host;
@@ -50,11 +51,11 @@ use squall_workload::Workload;
 use squall_world::{End, Finding, Plan, Report, World, real};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-use self::faults::leader::Leader;
+use self::faults::leader::LeaderTracker;
 pub use self::file::{ClusterFile, Overrides};
 use self::host::{Mailbox, Network, ServerHost};
 pub use self::logs::MARKER;
-use self::runtime::{Observations, Order, Setting};
+use self::runtime::{Observations, RuntimeCommand, RuntimeConfig};
 pub use squall_machines::{
     Backend, Clock, HttpMessage, Unavailable, docker_version, holder_main, published_address,
 };
@@ -62,7 +63,7 @@ pub use squall_machines::{
 /// The value of a plan's `cluster` knob.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Knob {
+pub struct ClusterKnob {
     /// The cluster file. A replay reads it again, so that it tests the current configuration.
     pub file: PathBuf,
     /// The value of `--client`, if it was given.
@@ -79,10 +80,10 @@ pub struct Knob {
     pub keep_ports: bool,
 }
 
-impl Knob {
+impl ClusterKnob {
     /// Returns a plan's knob, or `None` if the plan has no valid one.
     #[must_use]
-    pub fn of(plan: &Plan) -> Option<Self> {
+    pub fn from_plan(plan: &Plan) -> Option<Self> {
         serde_json::from_value(plan.knobs.get(real::CLUSTER)?.clone()).ok()
     }
 }
@@ -90,10 +91,10 @@ impl Knob {
 /// Running servers. Dropping this value stops them and removes their data.
 #[derive(Debug)]
 pub struct Servers {
-    orders: UnboundedSender<Order>,
+    commands: UnboundedSender<RuntimeCommand>,
     runtime: Option<JoinHandle<Option<Observations>>>,
     plan: Arc<Plan>,
-    leader: Leader,
+    leader: LeaderTracker,
     links: Links,
     mailboxes: Arc<[Mailbox]>,
     has_disks: bool,
@@ -111,8 +112,8 @@ impl Servers {
         workload: &'static Workload,
         logs: PathBuf,
     ) -> Result<Self, Failure> {
-        let knob =
-            Knob::of(plan).ok_or_else(|| Failure::data("the plan's knob cluster is invalid"))?;
+        let knob = ClusterKnob::from_plan(plan)
+            .ok_or_else(|| Failure::data("the plan's knob cluster is invalid"))?;
         let overrides = Overrides { workload: Some(workload.name), client: knob.client.as_deref() };
         let file = ClusterFile::read(&knob.file, overrides)?;
         if file.names() != plan.nodes || file.targets() != knob.targets {
@@ -131,8 +132,8 @@ impl Servers {
         let ((orders, inbox), (started, outcome)) =
             (unbounded_channel(), std::sync::mpsc::channel());
         let (has_disks, shared) = (knob.power, (links.clone(), Arc::clone(&mailboxes)));
-        let leader = Leader::default();
-        let setting = Setting {
+        let leader = LeaderTracker::default();
+        let setting = RuntimeConfig {
             file,
             knob,
             plan: plan.clone(),
@@ -144,7 +145,7 @@ impl Servers {
         let runtime = thread::spawn(move || runtime::run(setting, shared.1, inbox, &started));
         let (runtime, addresses) = (Some(runtime), Vec::new());
         let mut servers = Self {
-            orders,
+            commands: orders,
             runtime,
             plan: Arc::new(plan.clone()),
             leader,
@@ -155,7 +156,7 @@ impl Servers {
         };
         let started =
             outcome.recv().map_err(|_| Failure::environment("the servers did not start"))??;
-        restrict(plan, workload, &started.abilities);
+        record_abilities(plan, workload, &started.abilities);
         if !started.followers.is_empty() {
             plan.knobs.insert(real::FOLLOWERS.to_owned(), started.followers.into());
         }
@@ -176,15 +177,15 @@ impl Servers {
     }
 
     /// Makes the servers the nodes of a World.
-    pub fn settle(&self, world: &mut World) {
+    pub fn attach_to_world(&self, world: &mut World) {
         for node in 0..self.mailboxes.len() {
             let actor = ActorId(u32::try_from(node).expect("the number of nodes is limited"));
-            self.mailboxes[node].connect(world.doorbell(), world.next_place());
-            world.settle(actor, Box::new(ServerHost::new(self, actor)));
+            self.mailboxes[node].connect(world.doorbell(), world.next_host_index());
+            world.assign_host(actor, Box::new(ServerHost::new(self, actor)));
         }
         world.attach(Box::new(Network {
             links: self.links.clone(),
-            orders: self.orders.clone(),
+            commands: self.commands.clone(),
             leader: self.leader.clone(),
             plan: Arc::clone(&self.plan),
         }));
@@ -192,7 +193,7 @@ impl Servers {
 
     /// Records in a plan which nodes its faults hit, if they were aimed at the leader.
     pub fn record_targets(&self, plan: &mut Plan) {
-        plan.events.iter_mut().for_each(|event| *event = self.leader.actual(event));
+        plan.events.iter_mut().for_each(|event| *event = self.leader.with_actual_targets(event));
     }
 
     /// Checks that the servers still accept writes, stops them, and adds the observations about
@@ -211,7 +212,7 @@ impl Servers {
     }
 
     fn stop(&mut self, is_complete: bool) -> Option<Observations> {
-        self.orders.send(Order::Stop { is_complete }).ok();
+        self.commands.send(RuntimeCommand::Stop { is_complete }).ok();
         self.runtime.take()?.join().ok()?
     }
 }
@@ -223,7 +224,7 @@ impl Drop for Servers {
 }
 
 /// Records the client's abilities in the knobs that workloads read.
-fn restrict(plan: &mut Plan, workload: &Workload, abilities: &Abilities) {
+fn record_abilities(plan: &mut Plan, workload: &Workload, abilities: &Abilities) {
     let all = workload.functions.iter().map(|function| function.name);
     let supports =
         |name: &&str| abilities.functions.as_ref().is_none_or(|it| it.iter().any(|f| f == name));
@@ -237,6 +238,11 @@ fn restrict(plan: &mut Plan, workload: &Workload, abilities: &Abilities) {
     }
 }
 
-fn finding(code: &'static str, node: String, what: String, raw: String, help: &str) -> Finding {
+fn new_finding(code: &'static str, node: String, what: String, raw: String, help: &str) -> Finding {
     Finding { code, node, line_no: None, column: None, raw, what, help: help.to_owned() }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::ClusterKnob as Knob;

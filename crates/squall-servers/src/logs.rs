@@ -11,7 +11,7 @@ use squall_world::{Line, Output};
 use tokio::time::Instant;
 
 use crate::host::Mailbox;
-use crate::runtime::actor;
+use crate::runtime::actor_id;
 
 /// The start of the lines that squall adds to a log.
 pub const MARKER: &str = "--- squall";
@@ -26,64 +26,68 @@ const LINE_CHARS_MAX: usize = 400;
 const BURST_LINES: u32 = 1_000;
 
 pub(crate) struct Logs {
-    files: Vec<RefCell<Follower>>,
+    files: Vec<RefCell<LogTailer>>,
     mailboxes: Arc<[Mailbox]>,
     /// The start of the load, from which reports measure time.
-    begun: Cell<Option<Instant>>,
+    load_started_at: Cell<Option<Instant>>,
 }
 
-struct Follower {
+struct LogTailer {
     path: PathBuf,
     offset: u64,
     /// Whether the file ends in the middle of a line.
     is_mid_line: bool,
-    allowance: u32,
+    line_budget: u32,
 }
 
 impl Logs {
     pub(crate) fn new(paths: impl Iterator<Item = PathBuf>, mailboxes: Arc<[Mailbox]>) -> Self {
-        let follower = |path| Follower { path, offset: 0, is_mid_line: false, allowance: 0 };
+        let follower = |path| LogTailer { path, offset: 0, is_mid_line: false, line_budget: 0 };
         let files = paths.take(mailboxes.len()).map(follower).map(RefCell::new).collect();
-        Self { files, mailboxes, begun: Cell::new(None) }
+        Self { files, mailboxes, load_started_at: Cell::new(None) }
     }
 
     pub(crate) fn begin_load(&self) {
         for file in &self.files {
             let mut file = file.borrow_mut();
             file.offset = file.path.metadata().map_or(0, |it| it.len());
-            file.allowance = BURST_LINES;
+            file.line_budget = BURST_LINES;
         }
-        self.begun.set(Some(Instant::now()));
+        self.load_started_at.set(Some(Instant::now()));
         self.mark_all("the load begins");
     }
 
     /// Passes new lines on to the World.
     pub(crate) fn poll(&self) {
-        (0..self.files.len()).filter(|_| self.begun.get().is_some()).for_each(|it| self.read(it));
+        (0..self.files.len())
+            .filter(|_| self.load_started_at.get().is_some())
+            .for_each(|it| self.read_node_log(it));
     }
 
-    fn read(&self, node: usize) {
+    fn read_node_log(&self, node: usize) {
         let mut file = self.files[node].borrow_mut();
-        file.allowance = BURST_LINES.min(file.allowance + 1);
-        let text = file.new_lines().unwrap_or_default();
+        file.line_budget = BURST_LINES.min(file.line_budget + 1);
+        let text = file.read_new_lines().unwrap_or_default();
         for line in text.lines().filter(|it| !it.trim().is_empty() && !it.starts_with(MARKER)) {
-            let Some(left) = file.allowance.checked_sub(1) else { break };
-            file.allowance = left;
-            self.trace(node, line);
+            let Some(left) = file.line_budget.checked_sub(1) else { break };
+            file.line_budget = left;
+            self.trace_line(node, line);
         }
     }
 
     /// Adds a line about a node to the trace.
-    pub(crate) fn trace(&self, node: usize, text: &str) {
+    pub(crate) fn trace_line(&self, node: usize, text: &str) {
         let text = text.chars().take(LINE_CHARS_MAX).collect();
-        let line = Line { actor: actor(node), text, finding: None };
+        let line = Line { actor: actor_id(node), text, finding: None };
         self.mailboxes[node].put(None, Output::Line(line));
     }
 
     /// Appends a marker to a node's log.
     pub(crate) fn mark(&self, node: usize, text: &str) {
-        let (Some(begun), Some(file)) = (self.begun.get(), self.files.get(node)) else { return };
-        self.read(node);
+        let (Some(begun), Some(file)) = (self.load_started_at.get(), self.files.get(node)) else {
+            return;
+        };
+        self.read_node_log(node);
         let (file, seconds) = (file.borrow(), begun.elapsed().as_secs_f64());
         let line_break = if file.is_mid_line { "\n" } else { "" };
         let line = format!("{line_break}{MARKER}, {seconds:.3} s: {text}\n");
@@ -96,9 +100,9 @@ impl Logs {
     }
 }
 
-impl Follower {
+impl LogTailer {
     /// Returns the complete lines that have been added since the previous call.
-    fn new_lines(&mut self) -> Option<String> {
+    fn read_new_lines(&mut self) -> Option<String> {
         let length = self.path.metadata().ok().filter(|it| it.len() != self.offset)?.len();
         // A log that grows too large is emptied.
         let start = if length < self.offset { 0 } else { self.offset };

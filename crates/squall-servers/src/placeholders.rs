@@ -4,12 +4,12 @@ use std::rc::Rc;
 
 use squall_config::{Error, template};
 use squall_machines::{Machine, Machines};
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 
 use crate::file::{ClientChoice, ClusterFile, Node, Script};
 
 /// Returns the placeholders for the commands of a node, or for `setup` and adapters.
-fn names(file: &ClusterFile, node: Option<&Node>) -> Vec<String> {
+fn placeholder_names(file: &ClusterFile, node: Option<&Node>) -> Vec<String> {
     let mut own = vec!["peers", "members", "addresses"];
     if let Some(Node { machine, .. }) = node {
         own.extend(["name", "index", "ip", "dir"]);
@@ -27,16 +27,16 @@ fn names(file: &ClusterFile, node: Option<&Node>) -> Vec<String> {
     names
 }
 
-pub(crate) fn scripts(node: &Node) -> impl Iterator<Item = &Script> {
+pub(crate) fn node_scripts(node: &Node) -> impl Iterator<Item = &Script> {
     node.first.iter().chain(&node.run).chain(node.env.iter().map(|(_, value)| value))
 }
 
 /// Returns the placeholders for a command about a node that runs outside it.
-fn names_about(file: &ClusterFile) -> Vec<String> {
+fn external_placeholder_names(file: &ClusterFile) -> Vec<String> {
     ["name", "index", "ip", "port"]
         .map(str::to_owned)
         .into_iter()
-        .chain(names(file, None))
+        .chain(placeholder_names(file, None))
         .collect()
 }
 
@@ -46,13 +46,19 @@ pub(crate) fn check(file: &ClusterFile) -> Result<(), Error> {
         ClientChoice::Adapter(command) => Some(command),
         ClientChoice::BuiltIn(_) => None,
     };
-    let of_nodes = file.nodes.iter().map(|node| (scripts(node).collect(), names(file, Some(node))));
+    let of_nodes = file
+        .nodes
+        .iter()
+        .map(|node| (node_scripts(node).collect(), placeholder_names(file, Some(node))));
     let mut groups: Vec<(Vec<&Script>, _)> = of_nodes.collect();
-    groups.push((file.setup.iter().chain(adapter).collect(), names(file, None)));
-    groups.push((file.leader.iter().collect(), names_about(file)));
+    groups.push((file.setup.iter().chain(adapter).collect(), placeholder_names(file, None)));
+    groups.push((file.leader.iter().collect(), external_placeholder_names(file)));
     let commands = file.commands.values().flat_map(|it| [&it.begin].into_iter().chain(&it.end));
     let on_node = file.nodes.iter().find(|it| it.machine.port.is_some() && file.compose.is_none());
-    let known = on_node.map_or_else(|| names_about(file), |node| names(file, Some(node)));
+    let known = on_node.map_or_else(
+        || external_placeholder_names(file),
+        |node| placeholder_names(file, Some(node)),
+    );
     groups.push((commands.collect(), known));
     for (script, known) in
         groups.iter().flat_map(|(all, known)| all.iter().map(move |it| (it, known)))
@@ -63,7 +69,7 @@ pub(crate) fn check(file: &ClusterFile) -> Result<(), Error> {
         if let Err(name) = filled {
             let known: Vec<_> =
                 known.iter().map(String::as_str).filter(|it| !it.contains('.')).collect();
-            let text = unknown("placeholder", &name, &known);
+            let text = unknown_name_message("placeholder", &name, &known);
             let text = format!("{text}; for the text {{{name}}}, write {{{{{name}}}}}");
             return Err(Error { line: script.line, text });
         }
@@ -74,7 +80,7 @@ pub(crate) fn check(file: &ClusterFile) -> Result<(), Error> {
 /// Checks that all servers listen on ports that squall chooses, as the proxies require.
 pub(crate) fn check_ports(file: &ClusterFile) -> Result<(), Error> {
     for node in file.nodes.iter().filter(|node| node.machine.port.is_some()) {
-        if !scripts(node).any(|script| script.text.contains("{port}")) {
+        if !node_scripts(node).any(|script| script.text.contains("{port}")) {
             let name = &node.machine.name;
             let text = format!(
                 "with proxies, all nodes share this computer's ports, so {name} must listen on \
@@ -88,7 +94,7 @@ pub(crate) fn check_ports(file: &ClusterFile) -> Result<(), Error> {
 
 /// Fills in a command that runs on machine `src`, which is a node or the guest. Placeholders such
 /// as `{name}` describe `subject`.
-pub(crate) fn fill(
+pub(crate) fn expand(
     script: &Script,
     file: &ClusterFile,
     machines: &Rc<Machines>,
@@ -101,7 +107,7 @@ pub(crate) fn fill(
         let port = if is_client { port.or(peer_port) } else { peer_port.or(port) };
         machines.address(src, dest, port?).ok()
     };
-    let peer = |dest| address(dest, src == machines.guest());
+    let peer = |dest| address(dest, src == machines.client_machine());
     let all = || (0..nodes.len()).filter(|node| !file.nodes[*node].is_helper);
     let mut value = |name: &str| {
         let list = |items: Vec<String>, separator| Some(items.join(separator));

@@ -14,8 +14,8 @@ use squall_world::Finding;
 use squall_world::real::{FOLLOWER_DOWN, REFUSES_WRITES};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::finding;
-use crate::sessions::{Connector, POLL, timed_out};
+use crate::new_finding;
+use crate::sessions::{Connector, POLL, timeout_refusal};
 
 /// How long a node must refuse requests that another one serves before it counts as a follower.
 const FOLLOWER_GRACE: Duration = Duration::from_secs(3);
@@ -40,20 +40,22 @@ impl Connector {
                 Sent::Pipelined(response) => response.await,
             }
         };
-        timeout(self.setting.timeout("rpc_timeout_ms"), response).await.unwrap_or(Err(timed_out()))
+        timeout(self.config.timeout("rpc_timeout_ms"), response)
+            .await
+            .unwrap_or(Err(timeout_refusal()))
     }
 
-    async fn readiness(&self, node: usize, request: Option<&Request>) -> Readiness {
-        let mut session = self.session(node, "c0");
-        let prepared = timeout(self.setting.timeout("rpc_timeout_ms"), session.prepare()).await;
-        let response = match (prepared.unwrap_or(Err(timed_out())), request) {
+    async fn probe_readiness(&self, node: usize, request: Option<&Request>) -> Readiness {
+        let mut session = self.new_session(node, "c0");
+        let prepared = timeout(self.config.timeout("rpc_timeout_ms"), session.prepare()).await;
+        let response = match (prepared.unwrap_or(Err(timeout_refusal())), request) {
             (Err(error), _) => return Readiness::Starting(error.text),
             (Ok(()), Some(request)) => self.send(&mut *session, request).await,
             (Ok(()), None) => Ok(Value::Null),
         };
         match response {
             Ok(fields) => Readiness::Serves(fields),
-            Err(it) if it.is_of_the_state() || it.code == code::NOT_YET => {
+            Err(it) if it.is_state_error() || it.code == code::NOT_YET => {
                 Readiness::Serves(Value::Null)
             }
             Err(error) if error.code == code::TIMEOUT => Readiness::Starting(error.text),
@@ -67,12 +69,12 @@ impl Connector {
         request: Option<&Request>,
         states: &RefCell<BTreeMap<usize, Readiness>>,
     ) {
-        let (file, mut served_at) = (&self.setting.file, None);
-        let grace = FOLLOWER_GRACE.min(self.setting.timeout("init_timeout_ms") / 2);
+        let (file, mut served_at) = (&self.config.file, None);
+        let grace = FOLLOWER_GRACE.min(self.config.timeout("init_timeout_ms") / 2);
         loop {
             for node in self.targets() {
                 if !matches!(states.borrow().get(&node), Some(Readiness::Serves(_))) {
-                    let state = self.readiness(node, request).await;
+                    let state = self.probe_readiness(node, request).await;
                     states.borrow_mut().insert(node, state);
                 }
             }
@@ -95,7 +97,7 @@ impl Connector {
     }
 
     /// Returns a response that contains the data of an earlier run, given a node's first response.
-    pub(crate) async fn find_data(
+    pub(crate) async fn find_leftover_data(
         &self,
         node: usize,
         first: Value,
@@ -103,7 +105,7 @@ impl Connector {
     ) -> Option<Value> {
         let mut responses = vec![first];
         for read in &probes.reads {
-            responses.extend(self.send(&mut *self.session(node, "c0"), read).await);
+            responses.extend(self.send(&mut *self.new_session(node, "c0"), read).await);
         }
         responses.into_iter().find(probes.has_data)
     }
@@ -112,13 +114,13 @@ impl Connector {
     ///
     /// # Errors
     /// Fails with a finding if one is still refused after the start-up timeout.
-    pub(crate) async fn write_again(&self, writes: &[Request]) -> Result<u64, Finding> {
+    pub(crate) async fn retry_final_writes(&self, writes: &[Request]) -> Result<u64, Finding> {
         let (targets, mut turn) = (self.targets(), 0);
         for write in writes {
-            let deadline = Instant::now() + self.setting.timeout("init_timeout_ms");
+            let deadline = Instant::now() + self.config.timeout("init_timeout_ms");
             loop {
                 let node = targets[turn % targets.len()];
-                let error = match self.send(&mut *self.session(node, "c0"), write).await {
+                let error = match self.send(&mut *self.new_session(node, "c0"), write).await {
                     // A full queue or an empty account is a regular result.
                     Err(error) if error.code != code::PRECONDITION_FAILED => error.text,
                     _ => break,
@@ -126,11 +128,11 @@ impl Connector {
                 turn += 1;
                 if turn % targets.len() != 0 {
                     continue;
-                } else if Instant::now() >= deadline || stop::is_asked() {
+                } else if Instant::now() >= deadline || stop::is_requested() {
                     let what = format!("no {} succeeded after the final reads: {error}", write.f);
                     let help = "the cluster has become read-only, or has lost a shard";
-                    let name = self.setting.plan.nodes[node].clone();
-                    return Err(finding(REFUSES_WRITES, name, what, String::new(), help));
+                    let name = self.config.plan.nodes[node].clone();
+                    return Err(new_finding(REFUSES_WRITES, name, what, String::new(), help));
                 }
                 sleep(5 * POLL).await;
             }
@@ -140,15 +142,15 @@ impl Connector {
 
     /// Checks that a node is back, in a cluster whose followers cannot show that by serving a read.
     pub(crate) async fn find_closed_port(&self) -> Option<Finding> {
-        let plan = &self.setting.plan;
-        for node in self.targets().into_iter().filter(|it| !plan.may_lose(&plan.nodes[*it])) {
-            if timeout(self.setting.timeout("init_timeout_ms"), self.port_opens(node))
+        let plan = &self.config.plan;
+        for node in self.targets().into_iter().filter(|it| !plan.may_lose_node(&plan.nodes[*it])) {
+            if timeout(self.config.timeout("init_timeout_ms"), self.wait_for_port(node))
                 .await
                 .is_err()
             {
                 let name = plan.nodes[node].clone();
                 let what = format!("{name} accepted no connection after the last fault");
-                return Some(finding(FOLLOWER_DOWN, name, what, String::new(), "read its log"));
+                return Some(new_finding(FOLLOWER_DOWN, name, what, String::new(), "read its log"));
             }
         }
         None

@@ -12,7 +12,7 @@ use squall_clients::Abilities;
 use squall_machines::{Change, Exit, Links, Status};
 use squall_node::ActorId;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{plain, remark};
+use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_workload::{Request, Workload};
 use squall_world::{EventPlan, Finding, Line, Output, Phase, Plan, real};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -20,11 +20,11 @@ use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use crate::faults::Nemesis;
-use crate::faults::leader::Leader;
+use crate::faults::leader::LeaderTracker;
 use crate::host::Mailbox;
 use crate::logs::tail;
 use crate::sessions::{Connector, Sessions};
-use crate::{ClusterFile, Knob, finding, startup, status};
+use crate::{ClusterFile, ClusterKnob, new_finding, startup, status};
 
 /// The pause between two searches for traffic that bypasses the proxies.
 const BYPASS_INTERVAL: Duration = Duration::from_secs(5);
@@ -36,17 +36,17 @@ const TICK: Duration = Duration::from_millis(25);
 const STALL: Duration = Duration::from_millis(400);
 
 /// Everything that the runtime needs in order to start.
-pub(crate) struct Setting {
+pub(crate) struct RuntimeConfig {
     pub(crate) file: ClusterFile,
-    pub(crate) knob: Knob,
+    pub(crate) knob: ClusterKnob,
     pub(crate) plan: Plan,
     pub(crate) workload: &'static Workload,
     pub(crate) logs: PathBuf,
     pub(crate) links: Links,
-    pub(crate) leader: Leader,
+    pub(crate) leader: LeaderTracker,
 }
 
-impl Setting {
+impl RuntimeConfig {
     pub(crate) fn command_log(&self) -> PathBuf {
         self.logs.join("commands.log")
     }
@@ -60,7 +60,7 @@ impl Setting {
 
 /// A message from the World's thread.
 #[derive(Debug)]
-pub(crate) enum Order {
+pub(crate) enum RuntimeCommand {
     Request {
         node: usize,
         client: String,
@@ -86,7 +86,7 @@ pub(crate) struct Observations {
 }
 
 /// The result of a successful start.
-pub(crate) struct Started {
+pub(crate) struct StartupInfo {
     pub(crate) abilities: Abilities,
     /// The names and addresses of the nodes that other programs may connect to.
     pub(crate) addresses: Vec<(String, SocketAddr)>,
@@ -106,10 +106,10 @@ pub(crate) struct Cluster {
 
 /// Starts the cluster, reports the outcome to `started`, and executes orders until it is stopped.
 pub(crate) fn run(
-    setting: Setting,
+    setting: RuntimeConfig,
     mailboxes: Arc<[Mailbox]>,
-    orders: UnboundedReceiver<Order>,
-    started: &mpsc::Sender<Result<Started, Failure>>,
+    orders: UnboundedReceiver<RuntimeCommand>,
+    started: &mpsc::Sender<Result<StartupInfo, Failure>>,
 ) -> Option<Observations> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
     let setting = Rc::new(setting);
@@ -125,7 +125,7 @@ pub(crate) fn run(
                     })
                     .collect();
                 let followers = cluster.followers.clone();
-                started.send(Ok(Started { abilities, addresses, followers })).ok();
+                started.send(Ok(StartupInfo { abilities, addresses, followers })).ok();
                 Some(cluster.serve(orders, exits).await)
             }
             Err(failure) => started.send(Err(failure)).ok().and(None),
@@ -138,16 +138,16 @@ pub(crate) fn run(
 impl Cluster {
     async fn serve(
         mut self,
-        mut orders: UnboundedReceiver<Order>,
+        mut orders: UnboundedReceiver<RuntimeCommand>,
         mut exits: UnboundedReceiver<Exit>,
     ) -> Observations {
-        let Connector { setting, machines, mailboxes, .. } = self.connector.clone();
+        let Connector { config, machines, mailboxes, .. } = self.connector.clone();
         let (mut ticks, mut traffic) = (interval(TICK), interval(TRAFFIC_INTERVAL));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         let stall = Rc::new(Cell::new(Duration::ZERO));
-        spawn_local(watch_timers(Rc::clone(&stall)));
+        spawn_local(track_timer_delay(Rc::clone(&stall)));
         // With `--keep-ports`, connections from other programs are expected.
-        let is_closed = !setting.knob.keep_ports;
+        let is_closed = !config.knob.keep_ports;
         spawn_local(async move {
             while is_closed && machines.find_bypass().await.is_none() {
                 sleep(BYPASS_INTERVAL).await;
@@ -155,46 +155,55 @@ impl Cluster {
         });
         let is_complete = loop {
             tokio::select! {
-                order = orders.recv() => match order.unwrap_or(Order::Stop { is_complete: false }) {
-                    Order::Request { node, client, body } => {
+                order = orders.recv() => match order
+                    .unwrap_or(RuntimeCommand::Stop { is_complete: false })
+                {
+                    RuntimeCommand::Request { node, client, body } => {
                         self.sessions.submit(node, client, body);
                     }
-                    Order::Change(node, change) => self.nemesis.change(node, change),
-                    Order::Disconnect(client) => self.sessions.disconnect(&client),
-                    Order::Fault(event, begins) => self.nemesis.announce(*event, begins),
-                    Order::Enter(phase) => self.enter(phase).await,
-                    Order::Stop { is_complete } => break is_complete,
+                    RuntimeCommand::Change(node, change) => self.nemesis.apply_change(node, change),
+                    RuntimeCommand::Disconnect(client) => self.sessions.disconnect(&client),
+                    RuntimeCommand::Fault(event, begins) => {
+                        self.nemesis.apply_fault_event(*event, begins);
+                    }
+                    RuntimeCommand::Enter(phase) => self.enter_phase(phase).await,
+                    RuntimeCommand::Stop { is_complete } => break is_complete,
                 },
                 Some(exit) = exits.recv() => self.handle_exit(&exit),
                 _ = ticks.tick() => {
                     self.nemesis.logs.poll();
                     self.nemesis.clocks.tick(&self.nemesis.effects);
                     // Lets the World's thread fetch the HTTP messages between the nodes.
-                    mailboxes.first().filter(|_| !is_closed).into_iter().for_each(Mailbox::ring);
+                    mailboxes.first().filter(|_| !is_closed).into_iter().for_each(Mailbox::wake);
                 }
-                _ = traffic.tick() => mailboxes.iter().for_each(Mailbox::ring),
+                _ = traffic.tick() => mailboxes.iter().for_each(Mailbox::wake),
             }
         };
         let mut observations = Observations::default();
         if is_closed {
-            self.probe(is_complete, &mut observations).await;
+            self.run_final_checks(is_complete, &mut observations).await;
         }
-        let idle = self.nemesis.effects.idle().into_iter().chain(setting.leader.missed());
+        let idle = self
+            .nemesis
+            .effects
+            .ineffective_fault_ids()
+            .into_iter()
+            .chain(config.leader.missed_event_ids());
         observations.marks.extend(idle.map(|id| (format!("{}{id}", real::IDLE_FAULT), 1)));
         let stall_ms = u64::try_from(stall.get().as_millis()).ok().filter(|_| stall.get() >= STALL);
         observations.marks.extend(stall_ms.map(|ms| (real::STALL_MS.to_owned(), ms)));
         observations
     }
 
-    async fn enter(&mut self, phase: Phase) {
+    async fn enter_phase(&mut self, phase: Phase) {
         match phase {
             Phase::Main => {
                 self.nemesis.logs.begin_load();
-                spawn_local(self.connector.setting.leader.clone().track(self.connector.clone()));
-                let Connector { setting, mailboxes, .. } = &self.connector;
-                let has_port = |node: &usize| setting.file.nodes[*node].machine.port.is_some();
+                spawn_local(self.connector.config.leader.clone().track(self.connector.clone()));
+                let Connector { config, mailboxes, .. } = &self.connector;
+                let has_port = |node: &usize| config.file.nodes[*node].machine.port.is_some();
                 for node in (0..mailboxes.len()).filter(has_port) {
-                    if let Some(path) = setting.file.status.clone() {
+                    if let Some(path) = config.file.status.clone() {
                         spawn_local(status::poll(self.connector.clone(), node, path));
                     }
                 }
@@ -202,7 +211,7 @@ impl Cluster {
             Phase::Heal => self.nemesis.logs.mark_all("the load and the faults end"),
             Phase::Final => {
                 for node in 0..self.connector.mailboxes.len() {
-                    self.connector.settle(node).await;
+                    self.connector.wait_for_changes(node).await;
                 }
                 self.nemesis.logs.mark_all("the final requests begin");
                 self.sessions.begin_final_phase();
@@ -211,10 +220,14 @@ impl Cluster {
     }
 
     /// Makes the checks that follow the final reads.
-    async fn probe(&self, is_complete: bool, Observations { findings, marks }: &mut Observations) {
+    async fn run_final_checks(
+        &self,
+        is_complete: bool,
+        Observations { findings, marks }: &mut Observations,
+    ) {
         let connector = &self.connector;
         if is_complete && !self.final_writes.is_empty() {
-            let written = connector.write_again(&self.final_writes).await;
+            let written = connector.retry_final_writes(&self.final_writes).await;
             let count = written.map_err(|finding| findings.push(finding)).unwrap_or(0);
             marks.push((real::FINAL_WRITES.to_owned(), count));
         }
@@ -225,14 +238,14 @@ impl Cluster {
             let help = "nodes must reach each other only at the addresses from placeholders such \
                         as {peers}; otherwise use the namespaces back end or a Compose file";
             let name = connector.machines.nodes()[node].machine.name.clone();
-            findings.push(finding(real::BYPASS, name, what, String::new(), help));
+            findings.push(new_finding(real::BYPASS, name, what, String::new(), help));
         }
     }
 
     /// Handles a server that has exited. Unless that was expected, it kills the rest of its node.
     fn handle_exit(&mut self, exit: &Exit) {
-        let Connector { setting, machines, mailboxes, .. } = &self.connector;
-        if is_job_done(setting, exit) {
+        let Connector { config, machines, mailboxes, .. } = &self.connector;
+        if is_expected_exit(config, exit) {
             self.nemesis.finished.insert(exit.node);
             return;
         } else if self.nemesis.running[exit.node] != Some(exit.incarnation) {
@@ -241,29 +254,30 @@ impl Cluster {
         let (node, mailbox) = (&machines.nodes()[exit.node], &mailboxes[exit.node]);
         let log = tail(&node.log);
         self.nemesis.logs.mark(exit.node, &format!("ended with {}", exit.status));
-        self.nemesis.change(exit.node, Change::Kill { loses_power: false });
+        self.nemesis.apply_change(exit.node, Change::Kill { loses_power: false });
         if self.nemesis.damaged.borrow().contains(&exit.node) {
             let text =
                 format!("the server exited, as a corrupted or removed one may ({})", exit.status);
-            return self.nemesis.logs.trace(exit.node, &text);
+            return self.nemesis.logs.trace_line(exit.node, &text);
         }
         let what = format!("the server exited unexpectedly: {}", exit.status);
         // Such a run has no end at which to report it, and its clients see only closed connections.
-        if setting.knob.keep_ports {
-            let lines: Vec<_> = log.lines().map(|line| format!("\n  {}", plain(line))).collect();
+        if config.knob.keep_ports {
+            let lines: Vec<_> =
+                log.lines().map(|line| format!("\n  {}", escape_for_display(line))).collect();
             let (name, status) = (&node.machine.name, &exit.status);
-            remark(&format!("squall: {name} has crashed ({status}):{}", lines.concat()));
+            print_stderr(&format!("squall: {name} has crashed ({status}):{}", lines.concat()));
         }
         let help = "read the end of its log above; the rest is in node-logs";
-        let found = finding("SQ06", node.machine.name.clone(), what, log, help);
-        let (actor, status) = (actor(exit.node), exit.status.to_string());
-        mailbox.put(Some(exit.incarnation), report(exit.node, found));
+        let found = new_finding("SQ06", node.machine.name.clone(), what, log, help);
+        let (actor, status) = (actor_id(exit.node), exit.status.to_string());
+        mailbox.put(Some(exit.incarnation), finding_output(exit.node, found));
         mailbox.put(Some(exit.incarnation), Output::Exit { actor, status });
     }
 }
 
 /// Keeps track of the longest delay of a timer.
-async fn watch_timers(longest: Rc<Cell<Duration>>) {
+async fn track_timer_delay(longest: Rc<Cell<Duration>>) {
     loop {
         let begun = Instant::now();
         sleep(TICK).await;
@@ -272,17 +286,17 @@ async fn watch_timers(longest: Rc<Cell<Duration>>) {
 }
 
 /// Returns whether an exit is harmless: that of a helper, or of a container that has done its job.
-pub(crate) fn is_job_done(setting: &Setting, exit: &Exit) -> bool {
+pub(crate) fn is_expected_exit(setting: &RuntimeConfig, exit: &Exit) -> bool {
     let node = &setting.file.nodes[exit.node];
     let is_job = setting.file.compose.is_some() && node.machine.port.is_none();
     node.is_helper || is_job && exit.status == Status::Code(0)
 }
 
-pub(crate) fn actor(node: usize) -> ActorId {
+pub(crate) fn actor_id(node: usize) -> ActorId {
     ActorId(u32::try_from(node).expect("the number of nodes is limited"))
 }
 
 /// Returns the output that reports a finding about a node.
-pub(crate) fn report(node: usize, finding: Finding) -> Output {
-    Output::Line(Line { actor: actor(node), text: finding.what.clone(), finding: Some(finding) })
+pub(crate) fn finding_output(node: usize, finding: Finding) -> Output {
+    Output::Line(Line { actor: actor_id(node), text: finding.what.clone(), finding: Some(finding) })
 }

@@ -12,10 +12,10 @@ use serde_json::{Value, json};
 use squall_clients::adapter::Adapter;
 use squall_clients::{Sent, Session, Target, refusal};
 use squall_config::Error;
-use squall_machines::{Launch, Machines};
+use squall_machines::{LaunchSpec, Machines};
 use squall_node::{Bytes, Form, Refusal, code};
 use squall_workload::Machine;
-use squall_world::{Output, Spoken};
+use squall_world::{Output, PrintedMessage};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -24,7 +24,7 @@ use crate::file::{ClientChoice, Script};
 use crate::host::Mailbox;
 use crate::placeholders;
 use crate::queues::Queues;
-use crate::runtime::{Setting, actor};
+use crate::runtime::{RuntimeConfig, actor_id};
 
 /// How often to try a port that is not open yet.
 pub(crate) const POLL: Duration = Duration::from_millis(50);
@@ -32,7 +32,7 @@ pub(crate) const POLL: Duration = Duration::from_millis(50);
 /// Creates sessions and responds on their behalf.
 #[derive(Clone)]
 pub(crate) struct Connector {
-    pub(crate) setting: Rc<Setting>,
+    pub(crate) config: Rc<RuntimeConfig>,
     pub(crate) machines: Rc<Machines>,
     pub(crate) mailboxes: Arc<[Mailbox]>,
     pub(crate) queues: Rc<Queues>,
@@ -62,7 +62,7 @@ impl Sessions {
         if kind == "init" {
             spawn_local(async move {
                 // A server that never comes back is reported after the final requests.
-                timeout(connector.setting.timeout("init_timeout_ms"), connector.port_opens(node))
+                timeout(connector.config.timeout("init_timeout_ms"), connector.wait_for_port(node))
                     .await
                     .ok();
                 connector.respond((node, &client), &request, Ok(Value::Null));
@@ -74,7 +74,7 @@ impl Sessions {
             let fields = serde_json::from_str(fields).unwrap_or_default();
             connector.respond((node, &client), &request, Ok(fields));
         } else {
-            let deadline = Instant::now() + connector.setting.timeout("rpc_timeout_ms");
+            let deadline = Instant::now() + connector.config.timeout("rpc_timeout_ms");
             let queue = self.queues.entry((client.clone(), node)).or_insert_with(|| {
                 let (queue, requests) = unbounded_channel();
                 spawn_local(connector.serve(node, client, requests));
@@ -95,13 +95,13 @@ impl Sessions {
     }
 }
 
-pub(crate) fn timed_out() -> Refusal {
+pub(crate) fn timeout_refusal() -> Refusal {
     refusal(code::TIMEOUT, "the server did not respond in time")
 }
 
 impl Connector {
-    pub(crate) fn session(&self, node: usize, client: &str) -> Box<dyn Session> {
-        let ClientChoice::BuiltIn(protocol) = &self.setting.file.client else {
+    pub(crate) fn new_session(&self, node: usize, client: &str) -> Box<dyn Session> {
+        let ClientChoice::BuiltIn(protocol) = &self.config.file.client else {
             return self.adapters[&node].session(client);
         };
         protocol.session(self.target(node, client))
@@ -111,9 +111,9 @@ impl Connector {
         Target {
             machines: Rc::clone(&self.machines),
             node,
-            workload: self.setting.workload.name,
+            workload: self.config.workload.name,
             client: client.to_owned(),
-            pipelines: self.setting.plan.knobs.contains_key("pipeline"),
+            pipelines: self.config.plan.knobs.contains_key("pipeline"),
             is_final: self.is_final,
             tokens: Rc::clone(&self.tokens),
         }
@@ -126,14 +126,14 @@ impl Connector {
     }
 
     /// Prepares a command that runs on `machine`, and whose placeholders describe `subject`.
-    pub(crate) fn launch(
+    pub(crate) fn prepare_launch(
         &self,
         script: &Script,
         (machine, subject): (usize, usize),
         log: &Path,
-    ) -> Result<Launch, Error> {
-        let file = &self.setting.file;
-        let fill = |script| placeholders::fill(script, file, &self.machines, (machine, subject));
+    ) -> Result<LaunchSpec, Error> {
+        let file = &self.config.file;
+        let fill = |script| placeholders::expand(script, file, &self.machines, (machine, subject));
         // Commands can run `squall` even if it is not installed.
         let own =
             env::current_exe().ok().and_then(|path| Some(path.parent()?.display().to_string()));
@@ -143,19 +143,19 @@ impl Connector {
         for (name, value) in file.nodes.get(machine).into_iter().flat_map(|node| &node.env) {
             env.push((name.clone(), fill(value)?));
         }
-        Ok(Launch { command: fill(script)?, env, cwd: file.directory(), log: log.to_owned() })
+        Ok(LaunchSpec { command: fill(script)?, env, cwd: file.directory(), log: log.to_owned() })
     }
 
     /// Waits until all earlier changes to a node have taken effect.
-    pub(crate) async fn settle(&self, node: usize) {
+    pub(crate) async fn wait_for_changes(&self, node: usize) {
         self.queues.drain(node).await;
-        self.machines.settle(node).await;
+        self.machines.wait_for_changes(node).await;
     }
 
     /// Waits until a node accepts connections. A node without a port is always ready.
-    pub(crate) async fn port_opens(&self, node: usize) {
+    pub(crate) async fn wait_for_port(&self, node: usize) {
         // Until a kill has taken effect, the previous server still has the port open.
-        self.settle(node).await;
+        self.wait_for_changes(node).await;
         let Some(port) = self.machines.nodes()[node].machine.port else { return };
         while self.machines.connect(node, port).await.is_err() {
             sleep(POLL).await;
@@ -169,7 +169,7 @@ impl Connector {
         client: String,
         mut requests: UnboundedReceiver<(Value, Instant)>,
     ) {
-        let mut session = self.session(node, &client);
+        let mut session = self.new_session(node, &client);
         while let Some((request, deadline)) = requests.recv().await {
             let result = if Instant::now() >= deadline {
                 Err(refusal(
@@ -186,15 +186,15 @@ impl Connector {
                             this.respond(
                                 (node, &client),
                                 &request,
-                                result.unwrap_or(Err(timed_out())),
+                                result.unwrap_or(Err(timeout_refusal())),
                             );
                         });
                         continue;
                     }
                     Ok(Err(error)) => Err(error),
                     Err(_) => {
-                        session = self.session(node, &client);
-                        Err(timed_out())
+                        session = self.new_session(node, &client);
+                        Err(timeout_refusal())
                     }
                 }
             };
@@ -214,8 +214,8 @@ impl Connector {
             body["type"] = format!("{}_ok", request["type"].as_str().unwrap_or_default()).into();
         }
         body["in_reply_to"] = request["msg_id"].clone();
-        let response = Spoken {
-            by: actor(node),
+        let response = PrintedMessage {
+            by: actor_id(node),
             src: self.machines.nodes()[node].machine.name.clone(),
             dest: client.to_owned(),
             name: body["type"].as_str().unwrap_or_default().to_owned(),

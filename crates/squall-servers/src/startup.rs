@@ -13,9 +13,9 @@ use serde_json::json;
 use squall_clients::Abilities;
 use squall_clients::adapter::Adapter;
 use squall_config::Error;
-use squall_machines::{Blueprint, Change, ComposeStep, Exit, Launch, Machines, Status};
+use squall_machines::{Change, ComposeStep, Exit, LaunchSpec, Machines, MachinesConfig, Status};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::plain;
+use squall_terminal::out::escape_for_display;
 use squall_terminal::stop;
 use squall_workload::{Machine, Probes, Turn};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
@@ -27,27 +27,27 @@ use crate::host::Mailbox;
 use crate::logs::tail;
 use crate::probes::Readiness;
 use crate::queues::Queues;
-use crate::runtime::{Cluster, Setting, is_job_done, report};
+use crate::runtime::{Cluster, RuntimeConfig, finding_output, is_expected_exit};
 use crate::sessions::{Connector, POLL, Sessions};
-use crate::{finding, restrict};
+use crate::{new_finding, record_abilities};
 
 /// Maximum number of characters shown from a line of a log.
 const LINE_CHARS_MAX: usize = 240;
 
 /// A reason why the cluster did not start, and the log that may explain it.
-struct Problem {
+struct StartupError {
     error: Error,
     log: Option<PathBuf>,
 }
 
-impl From<Error> for Problem {
+impl From<Error> for StartupError {
     fn from(error: Error) -> Self {
         Self { error, log: None }
     }
 }
 
-fn problem(line: usize, text: String, log: &Path) -> Problem {
-    Problem { error: Error { line, text }, log: Some(log.to_owned()) }
+fn startup_error(line: usize, text: String, log: &Path) -> StartupError {
+    StartupError { error: Error { line, text }, log: Some(log.to_owned()) }
 }
 
 struct Startup<'a> {
@@ -57,14 +57,14 @@ struct Startup<'a> {
 }
 
 pub(crate) async fn start(
-    setting: &Rc<Setting>,
+    setting: &Rc<RuntimeConfig>,
     mailboxes: &Arc<[Mailbox]>,
     (sender, exits): (UnboundedSender<Exit>, &mut UnboundedReceiver<Exit>),
 ) -> Result<(Cluster, Abilities), Failure> {
     let preferred_port = |node: &Node| {
         node.machine.port.filter(|_| setting.knob.keep_ports)?.checked_add(node.index - 1)
     };
-    let blueprint = Blueprint {
+    let blueprint = MachinesConfig {
         backend: setting.knob.network,
         nodes: setting.file.nodes.iter().map(|node| node.machine.clone()).collect(),
         compose: setting.file.compose.clone(),
@@ -78,7 +78,7 @@ pub(crate) async fn start(
         Failure::environment(format!("the {name} back end failed: {error}; see squall doctor"))
     })?;
     let connector = Connector {
-        setting: Rc::clone(setting),
+        config: Rc::clone(setting),
         machines: Rc::clone(&machines),
         mailboxes: Arc::clone(mailboxes),
         queues: Rc::new(Queues::new(machines.nodes().len())),
@@ -87,7 +87,7 @@ pub(crate) async fn start(
         is_final: false,
     };
     Startup { connector, exits, finished: BTreeSet::new() }.run().await.map_err(|problem| {
-        let mut text = setting.file.describe(&problem.error);
+        let mut text = setting.file.format_error(&problem.error);
         if let Some(log) = problem.log {
             machines
                 .nodes()
@@ -103,11 +103,11 @@ pub(crate) async fn start(
             for line in tail.lines() {
                 text.push_str(&format!(
                     "\n  {}",
-                    plain(&line.chars().take(LINE_CHARS_MAX).collect::<String>())
+                    escape_for_display(&line.chars().take(LINE_CHARS_MAX).collect::<String>())
                 ));
             }
         }
-        text.extend(setting.file.guess().map(|guess| format!("\n{guess}")));
+        text.extend(setting.file.guess_warning().map(|guess| format!("\n{guess}")));
         if setting.plan.events.iter().any(|event| event.what == CLOCK_SKEW) {
             text.push_str(
                 "\nclock-skew loads libfaketime into the servers, which hangs some, such as Redis",
@@ -118,29 +118,34 @@ pub(crate) async fn start(
 }
 
 impl Startup<'_> {
-    async fn run(mut self) -> Result<(Cluster, Abilities), Problem> {
-        let Connector { setting, machines, .. } = self.connector.clone();
-        let clocks = Clocks::create(&setting.plan, &machines);
+    async fn run(mut self) -> Result<(Cluster, Abilities), StartupError> {
+        let Connector { config, machines, .. } = self.connector.clone();
+        let clocks = Clocks::create(&config.plan, &machines);
         let clocks = clocks.map_err(|it| Error { line: 0, text: format!("clock-skew: {it}") })?;
         let launches = self.start_servers(&clocks).await?;
         for (node, placed) in machines.nodes().iter().enumerate() {
             let (connector, name) = (self.connector.clone(), &placed.machine.name);
             let text = format!("{name} did not open port {}", placed.machine.port.unwrap_or(0));
-            let late = || problem(setting.file.nodes[node].line, text, &placed.log);
-            self.wait(connector.port_opens(node), late).await?;
+            let late = || startup_error(config.file.nodes[node].line, text, &placed.log);
+            self.wait(connector.wait_for_port(node), late).await?;
         }
         self.await_back_ends().await?;
-        for script in &setting.file.setup {
-            self.run_script(script, machines.guest(), "setup", &setting.logs.join("setup.log"))
-                .await?;
+        for script in &config.file.setup {
+            self.run_script(
+                script,
+                machines.client_machine(),
+                "setup",
+                &config.logs.join("setup.log"),
+            )
+            .await?;
         }
-        let abilities = match &setting.file.client {
+        let abilities = match &config.file.client {
             ClientChoice::BuiltIn(protocol) => protocol.abilities(),
             ClientChoice::Adapter(command) => self.start_adapters(command).await?,
         };
-        let mut plan = setting.plan.clone();
-        restrict(&mut plan, setting.workload, &abilities);
-        let mut workload = (setting.workload.machine)(&plan);
+        let mut plan = config.plan.clone();
+        record_abilities(&mut plan, config.workload, &abilities);
+        let mut workload = (config.workload.machine)(&plan);
         let probes = workload.probes();
         let followers = self.probe(&mut *workload, probes.as_ref()).await?;
         self.await_leader().await?;
@@ -157,7 +162,7 @@ impl Startup<'_> {
 
     /// Waits for the nodes that only other nodes connect to. Their port may be a UDP port, so the
     /// test starts anyway if one does not open in time.
-    async fn await_back_ends(&mut self) -> Result<(), Problem> {
+    async fn await_back_ends(&mut self) -> Result<(), StartupError> {
         let machines = Rc::clone(&self.connector.machines);
         let all_open = async {
             for (node, placed) in machines.nodes().iter().enumerate() {
@@ -168,7 +173,7 @@ impl Startup<'_> {
                 }
             }
         };
-        let all_open = timeout(self.connector.setting.timeout("init_timeout_ms") / 2, all_open);
+        let all_open = timeout(self.connector.config.timeout("init_timeout_ms") / 2, all_open);
         let late = || Error { line: 0, text: "the servers did not start".to_owned() }.into();
         self.wait(all_open, late).await.map(drop)
     }
@@ -177,9 +182,9 @@ impl Startup<'_> {
     async fn wait<T>(
         &mut self,
         step: impl Future<Output = T>,
-        late: impl FnOnce() -> Problem,
-    ) -> Result<T, Problem> {
-        let limit_ms = self.connector.setting.plan.number_knob("init_timeout_ms").unwrap_or(0);
+        late: impl FnOnce() -> StartupError,
+    ) -> Result<T, StartupError> {
+        let limit_ms = self.connector.config.plan.number_knob("init_timeout_ms").unwrap_or(0);
         self.wait_up_to(limit_ms, step, late).await
     }
 
@@ -187,23 +192,23 @@ impl Startup<'_> {
         &mut self,
         limit_ms: u64,
         step: impl Future<Output = T>,
-        late: impl FnOnce() -> Problem,
-    ) -> Result<T, Problem> {
-        let Connector { setting, machines, .. } = &self.connector;
+        late: impl FnOnce() -> StartupError,
+    ) -> Result<T, StartupError> {
+        let Connector { config, machines, .. } = &self.connector;
         let (begun, mut step) = (Instant::now(), Box::pin(step));
         while begun.elapsed().as_millis() < limit_ms.into() {
             if let Ok(result) = timeout(POLL, &mut step).await {
                 return Ok(result);
             }
-            if stop::is_asked() {
+            if stop::is_requested() {
                 return Err(Error { line: 0, text: "interrupted while starting".to_owned() }.into());
             }
             let Ok(exit) = self.exits.try_recv() else { continue };
-            if is_job_done(setting, &exit) {
+            if is_expected_exit(config, &exit) {
                 self.finished.insert(exit.node);
                 continue;
             }
-            let node = &setting.file.nodes[exit.node];
+            let node = &config.file.nodes[exit.node];
             let line = node.run.get(exit.command).map_or(node.line, |command| command.line);
             let hint = if exit.status == Status::Code(0) {
                 ", but must stay in the foreground"
@@ -211,7 +216,7 @@ impl Startup<'_> {
                 ""
             };
             let text = format!("{} ended with {}{hint}", node.machine.name, exit.status);
-            return Err(problem(line, text, &machines.nodes()[exit.node].log));
+            return Err(startup_error(line, text, &machines.nodes()[exit.node].log));
         }
         let mut problem = late();
         let seconds = std::time::Duration::from_millis(limit_ms).as_secs_f64();
@@ -219,8 +224,13 @@ impl Startup<'_> {
         Err(problem)
     }
 
-    fn launch(&self, script: &Script, machine: usize, log: &Path) -> Result<Launch, Error> {
-        self.connector.launch(script, (machine, machine), log)
+    fn prepare_launch(
+        &self,
+        script: &Script,
+        machine: usize,
+        log: &Path,
+    ) -> Result<LaunchSpec, Error> {
+        self.connector.prepare_launch(script, (machine, machine), log)
     }
 
     async fn run_script(
@@ -229,38 +239,50 @@ impl Startup<'_> {
         machine: usize,
         what: &str,
         log: &Path,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), StartupError> {
         let (machines, launch) =
-            (Rc::clone(&self.connector.machines), self.launch(script, machine, log)?);
-        let late = || problem(script.line, format!("{what} did not finish"), log);
+            (Rc::clone(&self.connector.machines), self.prepare_launch(script, machine, log)?);
+        let late = || startup_error(script.line, format!("{what} did not finish"), log);
         let result = self.wait(machines.run(machine, launch), late).await?;
-        result.map_err(|status| problem(script.line, format!("{what} failed with {status}"), log))
+        result.map_err(|status| {
+            startup_error(script.line, format!("{what} failed with {status}"), log)
+        })
     }
 
     /// Starts the nodes in the order of the file, and returns the servers of each.
-    async fn start_servers(&mut self, clocks: &Clocks) -> Result<Vec<Vec<Launch>>, Problem> {
-        let Connector { setting, machines, .. } = self.connector.clone();
-        let log = setting.logs.join("docker-compose.log");
-        let late = || problem(0, "Compose did not start all services".to_owned(), &log);
-        let failed = |error: std::io::Error| problem(0, error.to_string(), &log);
+    async fn start_servers(
+        &mut self,
+        clocks: &Clocks,
+    ) -> Result<Vec<Vec<LaunchSpec>>, StartupError> {
+        let Connector { config, machines, .. } = self.connector.clone();
+        let log = config.logs.join("docker-compose.log");
+        let late = || startup_error(0, "Compose did not start all services".to_owned(), &log);
+        let failed = |error: std::io::Error| startup_error(0, error.to_string(), &log);
         // Building and pulling images may take any amount of time.
         for step in [ComposeStep::Build, ComposeStep::Pull] {
-            self.wait_up_to(u64::MAX, machines.compose(step, &log), late).await?.map_err(failed)?;
+            self.wait_up_to(u64::MAX, machines.run_compose_step(step, &log), late)
+                .await?
+                .map_err(failed)?;
         }
-        self.wait(machines.compose(ComposeStep::Start, &log), late).await?.map_err(failed)?;
+        self.wait(machines.run_compose_step(ComposeStep::Start, &log), late)
+            .await?
+            .map_err(failed)?;
         let mut all = Vec::new();
-        for (index, node) in setting.file.nodes.iter().enumerate() {
+        for (index, node) in config.file.nodes.iter().enumerate() {
             let log = &machines.nodes()[index].log;
             for script in &node.first {
                 self.run_script(script, index, &format!("first on {}", node.machine.name), log)
                     .await?;
             }
-            let launches = node.run.iter().map(|script| self.launch(script, index, log));
+            let launches = node.run.iter().map(|script| self.prepare_launch(script, index, log));
             let mut launches = launches.collect::<Result<Vec<_>, _>>()?;
-            launches.iter_mut().for_each(|launch| launch.env.extend(clocks.env(index)));
+            launches.iter_mut().for_each(|launch| launch.env.extend(clocks.env_vars(index)));
             if !launches.is_empty() {
                 machines
-                    .change(index, Change::Start { incarnation: 0, launches: launches.clone() })
+                    .apply_change(
+                        index,
+                        Change::Start { incarnation: 0, launches: launches.clone() },
+                    )
                     .await;
             }
             all.push(launches);
@@ -269,8 +291,8 @@ impl Startup<'_> {
     }
 
     /// Starts an adapter for each node that has a port. They all have the same abilities.
-    async fn start_adapters(&mut self, command: &Script) -> Result<Abilities, Problem> {
-        let Connector { setting, machines, mailboxes, .. } = self.connector.clone();
+    async fn start_adapters(&mut self, command: &Script) -> Result<Abilities, StartupError> {
+        let Connector { config, machines, mailboxes, .. } = self.connector.clone();
         let (mut addresses, mut abilities) = (BTreeMap::new(), Abilities::default());
         for node in self.connector.targets() {
             addresses.insert(
@@ -280,29 +302,32 @@ impl Startup<'_> {
         }
         for node in self.connector.targets() {
             let name = &machines.nodes()[node].machine.name;
-            let log = setting.logs.join(format!("{name}-adapter.log"));
-            let failed = |why: &dyn std::fmt::Display| problem(command.line, why.to_string(), &log);
-            let stream = machines.attach(self.launch(command, machines.guest(), &log)?).await;
+            let log = config.logs.join(format!("{name}-adapter.log"));
+            let failed =
+                |why: &dyn std::fmt::Display| startup_error(command.line, why.to_string(), &log);
+            let stream = machines
+                .spawn_attached(self.prepare_launch(command, machines.client_machine(), &log)?)
+                .await;
             let (mailboxes, context) = (Arc::clone(&mailboxes), (name.clone(), log.clone()));
             let on_failure = move |why: &str| {
                 let help = "an adapter must keep running, and print only responses to stdout";
-                let found = finding("SQ06", context.0, why.to_owned(), tail(&context.1), help);
-                mailboxes[node].put(None, report(node, found));
+                let found = new_finding("SQ06", context.0, why.to_owned(), tail(&context.1), help);
+                mailboxes[node].put(None, finding_output(node, found));
             };
             let adapter =
                 Adapter::new(name, stream.map_err(|error| failed(&error))?, Box::new(on_failure));
-            let timeout_ms = u64::try_from(setting.timeout("rpc_timeout_ms").as_millis()).ok();
+            let timeout_ms = u64::try_from(config.timeout("rpc_timeout_ms").as_millis()).ok();
             let init = json!({
-                "type": "init", "node_id": name, "node_ids": setting.plan.nodes,
+                "type": "init", "node_id": name, "node_ids": config.plan.nodes,
                 "address": addresses[name], "addresses": addresses, "timeout_ms": timeout_ms,
             });
             let late = || failed(&"the adapter did not answer init");
             abilities =
                 self.wait(adapter.init(&init), late).await?.map_err(|error| failed(&error.text))?;
-            let known: Vec<_> = setting.workload.functions.iter().map(|it| it.name).collect();
+            let known: Vec<_> = config.workload.functions.iter().map(|it| it.name).collect();
             let is_known = |name: &String| known.contains(&name.as_str());
             if abilities.functions.as_ref().is_some_and(|names| !names.iter().any(is_known)) {
-                let (workload, known) = (setting.workload.name, known.join(", "));
+                let (workload, known) = (config.workload.name, known.join(", "));
                 let text = format!("the adapter supports none of {workload}'s requests: {known}");
                 return Err(Error { line: command.line, text }.into());
             }
@@ -312,8 +337,8 @@ impl Startup<'_> {
     }
 
     async fn address_for_adapter(&self, node: usize) -> Result<String, Error> {
-        let Connector { setting, machines, .. } = &self.connector;
-        let (placed, line) = (&machines.nodes()[node], setting.file.nodes[node].line);
+        let Connector { config, machines, .. } = &self.connector;
+        let (placed, line) = (&machines.nodes()[node], config.file.nodes[node].line);
         let (name, port) = (&placed.machine.name, placed.machine.port.unwrap_or(0));
         if machines.connect_to(node, placed.ip, port).await.is_err() {
             let text =
@@ -321,7 +346,7 @@ impl Startup<'_> {
             return Err(Error { line, text });
         }
         machines
-            .address(machines.guest(), node, port)
+            .address(machines.client_machine(), node, port)
             .map_err(|it| Error { line, text: it.to_string() })
     }
 
@@ -331,14 +356,14 @@ impl Startup<'_> {
         &mut self,
         workload: &mut dyn Machine,
         probes: Option<&Probes>,
-    ) -> Result<Vec<String>, Problem> {
+    ) -> Result<Vec<String>, StartupError> {
         // The first final request changes nothing in a cluster that has no data yet.
         let request = workload.last(Turn { slot: 0, worker: 0, process: 0, is_down: false });
         let (connector, states) = (self.connector.clone(), RefCell::default());
         let blame = |node: usize, text: String| {
             let placed = &connector.machines.nodes()[node];
             let text = format!("{} {text}", placed.machine.name);
-            problem(connector.setting.file.nodes[node].line, text, &placed.log)
+            startup_error(connector.config.file.nodes[node].line, text, &placed.log)
         };
         let last_error = RefCell::new(None);
         let late = || {
@@ -358,7 +383,7 @@ impl Startup<'_> {
         ready.map_err(|mut problem| {
             let why = last_error
                 .take()
-                .map(|it| format!("; the client's last error was: {}", plain(&it)));
+                .map(|it| format!("; the client's last error was: {}", escape_for_display(&it)));
             problem.error.text.extend(why);
             problem
         })?;
@@ -366,28 +391,28 @@ impl Startup<'_> {
         for (node, state) in states.take() {
             match (state, probes) {
                 (Readiness::Serves(first), Some(probes)) => {
-                    if let Some(data) = connector.find_data(node, first, probes).await {
+                    if let Some(data) = connector.find_leftover_data(node, first, probes).await {
                         let data: String = data.to_string().chars().take(LINE_CHARS_MAX).collect();
                         let text = format!(
                             "has data before the test has written any: {}; remove what an earlier \
                              run left, or keep the data in {{dir}} or in a volume",
-                            plain(&data)
+                            escape_for_display(&data)
                         );
                         return Err(blame(node, text).error.into());
                     }
                 }
                 (Readiness::Serves(_), None) => {}
-                _ => followers.push(connector.setting.plan.nodes[node].clone()),
+                _ => followers.push(connector.config.plan.nodes[node].clone()),
             }
         }
         Ok(followers)
     }
 
     /// Waits until some node is the leader, if a fault is aimed at it.
-    async fn await_leader(&mut self) -> Result<(), Problem> {
+    async fn await_leader(&mut self) -> Result<(), StartupError> {
         let connector = self.connector.clone();
-        let Setting { plan, file, leader, .. } = &*connector.setting;
-        let is_needed = plan.events.iter().any(|event| plan.is_aimed_at_leader(event));
+        let RuntimeConfig { plan, file, leader, .. } = &*connector.config;
+        let is_needed = plan.events.iter().any(|event| plan.targets_leader(event));
         let claimants = std::cell::Cell::new(0);
         // Such a command cannot tell the leader from the followers.
         let is_undiscerning =
@@ -395,7 +420,7 @@ impl Startup<'_> {
         let found = async {
             while is_needed && (claimants.get() == 0 || is_undiscerning()) {
                 sleep(2 * POLL).await;
-                claimants.set(leader.find_first(&connector).await);
+                claimants.set(leader.find_initial_leader(&connector).await);
             }
         };
         let late = || {
@@ -405,7 +430,9 @@ impl Startup<'_> {
                 (_, false) => "the leader command succeeded on no node",
             };
             match &file.leader {
-                Some(it) => problem(it.line, text.to_owned(), &connector.setting.command_log()),
+                Some(it) => {
+                    startup_error(it.line, text.to_owned(), &connector.config.command_log())
+                }
                 None => Error { line: 0, text: text.to_owned() }.into(),
             }
         };

@@ -27,7 +27,7 @@ pub(crate) async fn poll(connector: Connector, node: usize, path: String) {
         let request = http_get(connector.target(node, "status"), &path);
         match timeout(TIMEOUT, request).await {
             Ok(Some(Value::Object(fields))) if fields != shown => {
-                connector.mailboxes[node].show(view(&fields));
+                connector.mailboxes[node].set_status(status_to_view(&fields));
                 shown = fields;
             }
             Ok(Some(_)) => {}
@@ -38,7 +38,7 @@ pub(crate) async fn poll(connector: Connector, node: usize, path: String) {
     }
 }
 
-fn view(fields: &Map<String, Value>) -> View {
+fn status_to_view(fields: &Map<String, Value>) -> View {
     let short = |text: &str| text.chars().take(CHARS_MAX).collect::<String>();
     let mut view = View::default();
     let shown = fields.iter().filter(|(name, _)| !REDUNDANT.contains(&name.as_str()));

@@ -41,23 +41,24 @@
 //!   provides one.
 //! - No check of `dest`: every message on stdin is assumed to be for this node.
 
+mod deprecated;
 mod options;
-mod outside;
 mod process;
+mod process_io;
 
 mod assertions;
+mod harness_clock;
 mod json;
-mod remark;
-mod told_time;
+mod log;
 
 use squall_disk::{FileDevice, MemoryDevice, Store};
 use squall_node::{Driver, Launcher, Node, Rules};
 
+pub use harness_clock::HarnessClock;
 pub use json::Json;
 pub use options::{Options, ServeError};
-pub use outside::{Outside, Stdio};
-use process::{Process, Start, Storage};
-pub use told_time::ToldTime;
+use process::{DriverFactory, Process, Storage};
+pub use process_io::{ProcessIo, Stdio};
 
 /// Runs a node on stdin and stdout until stdin is closed.
 ///
@@ -75,28 +76,31 @@ pub fn serve_launcher(launcher: &Launcher, options: &Options) -> Result<(), Serv
     serve_stdio(&|identity| launcher.start(identity, Rules::default()), options)
 }
 
-fn serve_stdio(start: Start<'_>, options: &Options) -> Result<(), ServeError> {
+fn serve_stdio(start: DriverFactory<'_>, options: &Options) -> Result<(), ServeError> {
     let is_virtual = options.timer && std::env::var_os("SQUALL_TURNS").is_some_and(|it| it == "1");
     // In virtual time, a kill loses nothing that has reached the OS, so skip the fsyncs.
     let process = Process::new(start, options, open_disk(options, !is_virtual)?);
     match (options.timer, is_virtual) {
-        (true, true) => turn(&mut ToldTime::new(Stdio::new()).saying_turns(), process),
-        (true, false) => turn(&mut ToldTime::new(Stdio::new()), process),
-        (false, _) => turn(&mut Stdio::new(), process),
+        (true, true) => {
+            run_turns(&mut HarnessClock::new(Stdio::new()).with_turn_reports(), process)
+        }
+        (true, false) => run_turns(&mut HarnessClock::new(Stdio::new()), process),
+        (false, _) => run_turns(&mut Stdio::new(), process),
     }
 }
 
-/// Like [`serve`], but with a custom [`Outside`].
+/// Like [`serve`], but with a custom [`ProcessIo`].
 ///
 /// # Errors
 /// Returns an error if the disk or `outside` fails.
-pub fn serve_in<N: Node>(
-    outside: &mut dyn Outside,
+pub fn serve_with_io<N: Node>(
+    outside: &mut dyn ProcessIo,
     factory: impl Fn() -> N,
     options: &Options,
 ) -> Result<(), ServeError> {
-    let start: Start<'_> = &|identity| Box::new(Driver::new(factory(), identity, Rules::default()));
-    turn(outside, Process::new(start, options, open_disk(options, true)?))
+    let start: DriverFactory<'_> =
+        &|identity| Box::new(Driver::new(factory(), identity, Rules::default()));
+    run_turns(outside, Process::new(start, options, open_disk(options, true)?))
 }
 
 fn open_disk(options: &Options, outlasts_power: bool) -> Result<Box<dyn Storage>, ServeError> {
@@ -104,25 +108,25 @@ fn open_disk(options: &Options, outlasts_power: bool) -> Result<Box<dyn Storage>
         return Ok(Box::new(Store::new(MemoryDevice::new())));
     };
     let device = FileDevice::open(directory)?;
-    Ok(Box::new(Store::new(if outlasts_power { device } else { device.only_writing() })))
+    Ok(Box::new(Store::new(if outlasts_power { device } else { device.without_fsync() })))
 }
 
 /// Runs turns until the input ends. Each turn waits, steps the node, syncs and writes.
-fn turn(outside: &mut dyn Outside, mut process: Process<'_>) -> Result<(), ServeError> {
-    let mut input = Lines::default();
+fn run_turns(outside: &mut dyn ProcessIo, mut process: Process<'_>) -> Result<(), ServeError> {
+    let mut input = LineBuffer::default();
     loop {
         let is_open = outside.wait(process.next_due(), &mut input.bytes)?;
-        while let Some(line) = input.next() {
-            process.take_line(outside, line);
+        while let Some(line) = input.next_line() {
+            process.handle_line(outside, line);
         }
         if !is_open {
-            process.take_line(outside, input.rest());
+            process.handle_line(outside, input.remainder());
             process.stop(outside);
         }
         process.fire_timers(outside);
         let ended = process.end_turn(outside);
-        outside.say(process.lines())?;
-        process.clear();
+        outside.say(process.output())?;
+        process.clear_output();
         ended?;
         if !is_open {
             return Ok(());
@@ -132,33 +136,38 @@ fn turn(outside: &mut dyn Outside, mut process: Process<'_>) -> Result<(), Serve
 
 /// An input buffer that splits bytes into lines, scanning each byte only once.
 #[derive(Default)]
-struct Lines {
+struct LineBuffer {
     bytes: Vec<u8>,
     /// The start of the next line, and the offset up to which no newline has been found.
     start: usize,
-    seen: usize,
+    scanned: usize,
 }
 
-impl Lines {
+impl LineBuffer {
     /// Returns the next complete line. If there is none, drops the lines already returned from the
     /// buffer.
-    fn next(&mut self) -> Option<&[u8]> {
-        match self.bytes[self.seen..].iter().position(|&b| b == b'\n') {
+    fn next_line(&mut self) -> Option<&[u8]> {
+        match self.bytes[self.scanned..].iter().position(|&b| b == b'\n') {
             Some(length) => {
-                let (start, end) = (self.start, self.seen + length);
-                (self.start, self.seen) = (end + 1, end + 1);
+                let (start, end) = (self.start, self.scanned + length);
+                (self.start, self.scanned) = (end + 1, end + 1);
                 Some(&self.bytes[start..end])
             }
             None => {
                 self.bytes.drain(..self.start);
-                (self.start, self.seen) = (0, self.bytes.len());
+                (self.start, self.scanned) = (0, self.bytes.len());
                 None
             }
         }
     }
 
     /// Returns the unterminated last line at the end of the input, which may be empty.
-    fn rest(&self) -> &[u8] {
+    fn remainder(&self) -> &[u8] {
         &self.bytes[self.start..]
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{HarnessClock as ToldTime, ProcessIo as Outside, serve_with_io as serve_in};

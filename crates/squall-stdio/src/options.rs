@@ -18,7 +18,8 @@ pub struct Options {
     pub seed: u64,
     /// Whether the node's notes are written to stderr (`SQUALL_NOTES=1`).
     pub notes: bool,
-    /// Whether the harness provides the time (`SQUALL_TIMER=1`); see [`ToldTime`](crate::ToldTime).
+    /// Whether the harness provides the time (`SQUALL_TIMER=1`); see
+    /// [`HarnessClock`](crate::HarnessClock).
     pub timer: bool,
 }
 
@@ -30,7 +31,7 @@ impl Options {
     pub fn from_environment() -> Result<Self, ServeError> {
         let seed = match env::var("SQUALL_SEED") {
             Ok(text) => parse_seed(&text).ok_or(ServeError::Environment { seed: text })?,
-            Err(VarError::NotPresent) => time_of_day(),
+            Err(VarError::NotPresent) => unix_time_ns(),
             Err(VarError::NotUnicode(text)) => {
                 let seed = text.to_string_lossy().into_owned();
                 return Err(ServeError::Environment { seed });
@@ -51,7 +52,7 @@ fn parse_seed(text: &str) -> Option<u64> {
 
 /// Returns the current time in nanoseconds since 1970.
 #[allow(clippy::disallowed_methods, reason = "this is where the wall clock is read")]
-pub(crate) fn time_of_day() -> u64 {
+pub(crate) fn unix_time_ns() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use serde::Deserialize;
 use squall_disk::{Device, Store};
 use squall_node::{
-    Arrival, Check, Disk, DiskError, Drive, DriverInput, Effect, Effects, EventNo, Form, Identity,
-    Instant, Lineage, Moment, Outgoing, Position, Refusal, Roster, Timers, code, draw_key,
-    error_body, hash_text, splice_ids,
+    Check, Disk, DiskError, DriverInput, DynDriver, Effect, Effects, EventNo, Form, Identity,
+    IncomingMessage, Instant, Lineage, Moment, Outgoing, Position, Refusal, Roster, Timers, code,
+    draw_key, hash_text, splice_ids, write_error_body,
 };
 use squall_wire::{BINARY_NAME, Line, decode_binary, parse_line, write_binary, write_node_line};
 
 use crate::assertions;
-use crate::{Options, Outside, ServeError, remark};
+use crate::{Options, ProcessIo, ServeError, log};
 
 /// The services that a node can address without first receiving a message from them.
 const SERVICES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
@@ -27,15 +27,15 @@ const DOMAIN_STDIO: u64 = 0x7374_6469_6f5f_6e6f;
 /// The disk of a process, backed by files or memory.
 pub(crate) trait Storage: Disk {
     /// Records a new incarnation and returns its number, starting at 0.
-    fn count_life(&mut self) -> Result<u32, DiskError>;
+    fn next_incarnation(&mut self) -> Result<u32, DiskError>;
 
     /// Makes all writes so far durable.
     fn sync(&mut self) -> Result<(), DiskError>;
 }
 
 impl<D: Device> Storage for Store<D> {
-    fn count_life(&mut self) -> Result<u32, DiskError> {
-        self.count_life()
+    fn next_incarnation(&mut self) -> Result<u32, DiskError> {
+        self.next_incarnation()
     }
 
     fn sync(&mut self) -> Result<(), DiskError> {
@@ -44,30 +44,30 @@ impl<D: Device> Storage for Store<D> {
 }
 
 /// Creates the node's driver once `init` has arrived.
-pub(crate) type Start<'n> = &'n dyn Fn(Identity) -> Box<dyn Drive + 'n>;
+pub(crate) type DriverFactory<'n> = &'n dyn Fn(Identity) -> Box<dyn DynDriver + 'n>;
 
 /// A process, before and after `init`.
 pub(crate) struct Process<'n> {
-    start: Start<'n>,
+    start: DriverFactory<'n>,
     seed: u64,
     disk: Box<dyn Storage>,
     /// Whether the disk outlives the process.
     is_durable: bool,
-    life: Option<RunningNode<'n>>,
+    node: Option<RunningNode<'n>>,
     /// Lines that arrived before `init`.
-    early: Vec<Vec<u8>>,
-    fx: Effects,
+    pre_init_lines: Vec<Vec<u8>>,
+    effects: Effects,
     out: Vec<u8>,
     body: Vec<u8>,
     /// The position of the latest sync that has been requested but not yet performed.
-    sync: Option<Position>,
+    pending_sync: Option<Position>,
     failure: Option<DiskError>,
     has_warned: bool,
 }
 
 /// An initialized node.
 struct RunningNode<'n> {
-    driver: Box<dyn Drive + 'n>,
+    driver: Box<dyn DynDriver + 'n>,
     name: String,
     key: Lineage,
     events: u64,
@@ -75,22 +75,22 @@ struct RunningNode<'n> {
 }
 
 impl<'n> Process<'n> {
-    pub(crate) fn new(start: Start<'n>, options: &Options, disk: Box<dyn Storage>) -> Self {
+    pub(crate) fn new(start: DriverFactory<'n>, options: &Options, disk: Box<dyn Storage>) -> Self {
         Self {
             start,
             seed: options.seed,
             disk,
             is_durable: options.data.is_some(),
-            life: None,
-            early: Vec::new(),
-            fx: Effects {
+            node: None,
+            pre_init_lines: Vec::new(),
+            effects: Effects {
                 observing: options.notes,
-                agreeing: assertions::are_checked(options),
+                agreeing: assertions::are_enabled(options),
                 ..Effects::default()
             },
             out: Vec::new(),
             body: Vec::new(),
-            sync: None,
+            pending_sync: None,
             failure: None,
             has_warned: false,
         }
@@ -98,26 +98,26 @@ impl<'n> Process<'n> {
 
     /// Returns the deadline of the next timer.
     pub(crate) fn next_due(&self) -> Option<Instant> {
-        self.life.as_ref().and_then(|life| life.timers.next_due())
+        self.node.as_ref().and_then(|incarnation| incarnation.timers.next_due())
     }
 
-    /// Returns the output produced since the last [`Process::clear`].
-    pub(crate) fn lines(&self) -> &[u8] {
+    /// Returns the output produced since the last [`Process::clear_output`].
+    pub(crate) fn output(&self) -> &[u8] {
         &self.out
     }
 
     /// Clears the output after it has been written.
-    pub(crate) fn clear(&mut self) {
+    pub(crate) fn clear_output(&mut self) {
         self.out.clear();
     }
 
     /// Handles one line, which may contain several messages if newlines are missing.
-    pub(crate) fn take_line(&mut self, outside: &mut dyn Outside, line: &[u8]) {
+    pub(crate) fn handle_line(&mut self, outside: &mut dyn ProcessIo, line: &[u8]) {
         let mut rest = line.trim_ascii();
         while !rest.is_empty() {
             match parse_line(rest) {
                 Ok(message) => {
-                    self.take_message(outside, &message);
+                    self.handle_message(outside, &message);
                     rest = message.rest;
                 }
                 Err(error) => {
@@ -129,15 +129,17 @@ impl<'n> Process<'n> {
     }
 
     /// Fires all timers that are due.
-    pub(crate) fn fire_timers(&mut self, outside: &mut dyn Outside) {
+    pub(crate) fn fire_timers(&mut self, outside: &mut dyn ProcessIo) {
         let now = outside.now();
-        while let Some(token) = self.life.as_mut().and_then(|life| life.timers.pop(now)) {
+        while let Some(token) =
+            self.node.as_mut().and_then(|incarnation| incarnation.timers.pop(now))
+        {
             self.step(outside, DriverInput::Timer(token));
         }
     }
 
     /// Stops the node at the end of the input.
-    pub(crate) fn stop(&mut self, outside: &mut dyn Outside) {
+    pub(crate) fn stop(&mut self, outside: &mut dyn ProcessIo) {
         self.step(outside, DriverInput::Stop);
     }
 
@@ -145,13 +147,13 @@ impl<'n> Process<'n> {
     ///
     /// # Errors
     /// Returns an error if a sync failed. The node has then halted.
-    pub(crate) fn end_turn(&mut self, outside: &mut dyn Outside) -> Result<(), ServeError> {
+    pub(crate) fn end_turn(&mut self, outside: &mut dyn ProcessIo) -> Result<(), ServeError> {
         loop {
-            if let Some(life) = &mut self.life {
-                life.driver.flush(&mut self.fx);
+            if let Some(incarnation) = &mut self.node {
+                incarnation.driver.flush(&mut self.effects);
             }
-            self.carry_out(outside);
-            let Some(upto) = self.sync.take() else { break };
+            self.execute_effects(outside);
+            let Some(upto) = self.pending_sync.take() else { break };
             self.warn_once(outside);
             match self.disk.sync() {
                 Ok(()) => self.step(outside, DriverInput::Synced(upto)),
@@ -164,18 +166,18 @@ impl<'n> Process<'n> {
         self.failure.take().map_or(Ok(()), |error| Err(ServeError::Disk(error)))
     }
 
-    fn take_message(&mut self, outside: &mut dyn Outside, line: &Line<'_>) {
+    fn handle_message(&mut self, outside: &mut dyn ProcessIo, line: &Line<'_>) {
         let is_init = line.head.name.as_deref() == Some("init");
-        match (&self.life, is_init) {
+        match (&self.node, is_init) {
             (None, true) => self.init(outside, line),
-            (None, false) if self.early.len() < EARLY_MAX => {
+            (None, false) if self.pre_init_lines.len() < EARLY_MAX => {
                 let mut kept = Vec::new();
                 write_node_line(&mut kept, &line.src, &line.dest, line.body.as_bytes());
-                self.early.push(kept);
+                self.pre_init_lines.push(kept);
             }
             (None, false) => outside.remark("dropped a message: too many arrived before init"),
-            (Some(life), true) => {
-                let name = life.name.clone();
+            (Some(incarnation), true) => {
+                let name = incarnation.name.clone();
                 let text = "this node has been initialised".to_owned();
                 self.refuse(&name, line, Refusal { code: code::PRECONDITION_FAILED, text });
             }
@@ -184,7 +186,7 @@ impl<'n> Process<'n> {
     }
 
     /// Creates the node from the `init` message.
-    fn init(&mut self, outside: &mut dyn Outside, line: &Line<'_>) {
+    fn init(&mut self, outside: &mut dyn ProcessIo, line: &Line<'_>) {
         let init: Init<'_> = match serde_json::from_str(line.body) {
             Ok(init) => init,
             Err(error) => {
@@ -193,8 +195,8 @@ impl<'n> Process<'n> {
                 return self.refuse(&line.dest, line, refusal);
             }
         };
-        match self.begin(&init) {
-            Ok(life) => self.life = Some(life),
+        match self.start_node(&init) {
+            Ok(incarnation) => self.node = Some(incarnation),
             Err(error) => {
                 self.failure = Some(error);
                 return;
@@ -205,14 +207,14 @@ impl<'n> Process<'n> {
         let reply_to = line.head.msg_id.number();
         splice_ids(br#"{"type":"init_ok"}"#, None, reply_to, &mut self.body);
         write_node_line(&mut self.out, &init.node_id, &line.src, &self.body);
-        for line in std::mem::take(&mut self.early) {
-            self.take_line(outside, &line);
+        for line in std::mem::take(&mut self.pre_init_lines) {
+            self.handle_line(outside, &line);
         }
     }
 
-    fn begin(&mut self, init: &Init<'_>) -> Result<RunningNode<'n>, DiskError> {
+    fn start_node(&mut self, init: &Init<'_>) -> Result<RunningNode<'n>, DiskError> {
         // With an in-memory disk, there is never a previous incarnation.
-        let incarnation = if self.is_durable { self.disk.count_life()? } else { 0 };
+        let incarnation = if self.is_durable { self.disk.next_incarnation()? } else { 0 };
         let mut roster = Roster::new();
         let mut members: Vec<_> = init.node_ids.iter().map(|name| roster.add(name)).collect();
         members.sort_unstable();
@@ -237,17 +239,17 @@ impl<'n> Process<'n> {
         })
     }
 
-    fn deliver(&mut self, outside: &mut dyn Outside, line: &Line<'_>) {
-        let Some(life) = &mut self.life else { return };
-        let from = life.driver.meet(&line.src);
+    fn deliver(&mut self, outside: &mut dyn ProcessIo, line: &Line<'_>) {
+        let Some(incarnation) = &mut self.node else { return };
+        let from = incarnation.driver.meet(&line.src);
         let name = line.head.name.as_deref().unwrap_or_default();
         let (msg_id, in_reply_to) = (line.head.msg_id.number(), line.head.in_reply_to.number());
         let body = line.body.as_bytes();
-        let arrival = Arrival { from, msg_id, in_reply_to, name, form: Form::Json, body };
+        let arrival = IncomingMessage { from, msg_id, in_reply_to, name, form: Form::Json, body };
         let binary = (name == BINARY_NAME).then(|| decode_binary(body));
         match &binary {
             Some(Ok((name, body))) => {
-                let arrival = Arrival { name, form: Form::Binary, body, ..arrival };
+                let arrival = IncomingMessage { name, form: Form::Binary, body, ..arrival };
                 self.step(outside, DriverInput::Message(arrival));
             }
             // A malformed binary message is passed on as is, and rejected as an unknown type.
@@ -259,37 +261,41 @@ impl<'n> Process<'n> {
     fn refuse(&mut self, name: &str, line: &Line<'_>, refusal: Refusal) {
         let Some(reply_to) = line.head.msg_id.number() else { return };
         let mut error = Vec::new();
-        error_body(&refusal, &mut error);
+        write_error_body(&refusal, &mut error);
         self.body.clear();
         splice_ids(&error, None, Some(reply_to), &mut self.body);
         write_node_line(&mut self.out, name, &line.src, &self.body);
     }
 
     /// Passes one input to the node and executes its effects.
-    fn step(&mut self, outside: &mut dyn Outside, input: DriverInput<'_>) {
-        let Some(life) = &mut self.life else { return };
-        life.events += 1;
+    fn step(&mut self, outside: &mut dyn ProcessIo, input: DriverInput<'_>) {
+        let Some(incarnation) = &mut self.node else { return };
+        incarnation.events += 1;
         let at = Moment {
             now: outside.now(),
             wall: outside.wall(),
-            event: EventNo(life.events),
-            lineage: life.key.child(life.events),
+            event: EventNo(incarnation.events),
+            lineage: incarnation.key.child(incarnation.events),
         };
-        life.driver.step(at, input, &mut *self.disk, &mut self.fx);
-        self.carry_out(outside);
+        incarnation.driver.step(at, input, &mut *self.disk, &mut self.effects);
+        self.execute_effects(outside);
     }
 
-    fn carry_out(&mut self, outside: &mut dyn Outside) {
-        let Some(life) = &mut self.life else { return };
-        for effect in self.fx.list.drain(..) {
+    fn execute_effects(&mut self, outside: &mut dyn ProcessIo) {
+        let Some(incarnation) = &mut self.node else { return };
+        for effect in self.effects.list.drain(..) {
             match effect {
-                Effect::Send(message) => life.write(&message, &mut self.body, &mut self.out),
-                Effect::Arm { token, after, .. } => life.timers.arm(outside.now(), after, token),
-                Effect::Sync { upto, .. } => self.sync = Some(upto),
-                Effect::Note { name, fields } if self.fx.observing => {
-                    outside.remark(&remark::note(name, &fields));
+                Effect::Send(message) => {
+                    incarnation.write_message(&message, &mut self.body, &mut self.out);
                 }
-                Effect::Check { check, name } if self.fx.agreeing => {
+                Effect::Arm { token, after, .. } => {
+                    incarnation.timers.arm(outside.now(), after, token);
+                }
+                Effect::Sync { upto, .. } => self.pending_sync = Some(upto),
+                Effect::Note { name, fields } if self.effects.observing => {
+                    outside.remark(&log::format_note(name, &fields));
+                }
+                Effect::Check { check, name } if self.effects.agreeing => {
                     assertions::write_check(&mut self.out, check, name);
                 }
                 Effect::Agree { name, key, value } => {
@@ -299,7 +305,7 @@ impl<'n> Process<'n> {
                     outside.remark(&format!("assertion violated: {name}"));
                 }
                 Effect::Undecodable { from, name, error } => {
-                    let from = life.driver.name(from).unwrap_or_default();
+                    let from = incarnation.driver.name(from).unwrap_or_default();
                     outside.remark(&format!("cannot decode message {name:?} from {from}: {error}"));
                 }
                 Effect::Halt { reason } => outside.remark(&format!("halted: {reason}")),
@@ -312,7 +318,7 @@ impl<'n> Process<'n> {
         }
     }
 
-    fn warn_once(&mut self, outside: &mut dyn Outside) {
+    fn warn_once(&mut self, outside: &mut dyn ProcessIo) {
         if !self.is_durable && !std::mem::replace(&mut self.has_warned, true) {
             outside
                 .remark("SQUALL_DATA is not set: written data will be lost when the process exits");
@@ -322,7 +328,7 @@ impl<'n> Process<'n> {
 
 impl RunningNode<'_> {
     /// Appends a message as a line.
-    fn write(&self, message: &Outgoing, body: &mut Vec<u8>, out: &mut Vec<u8>) {
+    fn write_message(&self, message: &Outgoing, body: &mut Vec<u8>, out: &mut Vec<u8>) {
         let to = self.driver.name(message.to).unwrap_or_default();
         match message.form {
             Form::Json => write_node_line(out, &self.name, to, &message.body),

@@ -27,29 +27,33 @@ impl<S: System> Group<S> {
     /// # Errors
     /// Fails if [`System::apply`] rejects the command or the group is unavailable. The HTTP
     /// response for the error states whether the command may have taken effect.
-    pub async fn change(&self, command: S::Command) -> Result<S::Answer, Error> {
-        let text = serde_json::to_vec(&command).map_err(wrong)?;
-        self.ask(RouteMessage::Change(text)).await
+    pub async fn apply(&self, command: S::Command) -> Result<S::Answer, Error> {
+        let text = serde_json::to_vec(&command).map_err(indefinite_error)?;
+        self.send_request(RouteMessage::Change(text)).await
     }
 
     /// Returns the current state, which includes every change acknowledged before the call.
     ///
     /// # Errors
     /// Fails if the group is unavailable.
-    pub async fn look(&self) -> Result<S, Error> {
-        self.ask(RouteMessage::Look).await
+    pub async fn read(&self) -> Result<S, Error> {
+        self.send_request(RouteMessage::Look).await
     }
 
-    async fn ask<T: DeserializeOwned>(&self, word: RouteMessage) -> Result<T, Error> {
+    async fn send_request<T: DeserializeOwned>(&self, word: RouteMessage) -> Result<T, Error> {
         match self.member.request(word).await? {
-            RouteMessage::Answer(text) => Ok(serde_json::from_slice(&text).map_err(wrong)?),
-            other => Err(wrong(format!("expected a response, but received {other:?}")).into()),
+            RouteMessage::Answer(text) => {
+                Ok(serde_json::from_slice(&text).map_err(indefinite_error)?)
+            }
+            other => {
+                Err(indefinite_error(format!("expected a response, but received {other:?}")).into())
+            }
         }
     }
 }
 
 /// Returns an indefinite error: the request may or may not have taken effect.
-fn wrong(why: impl fmt::Display) -> Refusal {
+fn indefinite_error(why: impl fmt::Display) -> Refusal {
     Refusal { code: code::CRASH, text: why.to_string() }
 }
 

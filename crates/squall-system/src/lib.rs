@@ -37,6 +37,7 @@
 //!
 //! Everything is serialized as JSON, so the state needs no codec.
 
+mod deprecated;
 mod state;
 
 mod descriptor;
@@ -51,7 +52,7 @@ use serde::de::DeserializeOwned;
 pub use axum;
 pub use squall_cluster::{Client, Descriptor, Panel};
 pub use squall_node::{Refusal, code};
-pub use squall_replica::Applied;
+pub use squall_replica::ApplyContext;
 pub use squall_web::{Error, Json};
 
 pub use self::descriptor::descriptor;
@@ -85,7 +86,8 @@ pub trait System: Clone + Default + Serialize + DeserializeOwned + Send + Sync +
     /// # Errors
     /// Use [`refuse`] to return an error to the client. Any changes made by the command are then
     /// discarded.
-    fn apply(&mut self, at: Applied, command: &Self::Command) -> Result<Self::Answer, Refusal>;
+    fn apply(&mut self, at: ApplyContext, command: &Self::Command)
+    -> Result<Self::Answer, Refusal>;
 
     /// Returns the HTTP routes that every member serves.
     fn routes(group: Group<Self>) -> Router;
@@ -100,3 +102,8 @@ pub trait System: Clone + Default + Serialize + DeserializeOwned + Send + Sync +
         true
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::ApplyContext as Applied;

@@ -7,10 +7,10 @@ use std::sync::atomic::AtomicBool;
 use axum::Router;
 use squall_node::Node;
 use squall_replica::Replicated;
-use squall_tcp::{Closed, Door, Handle, Member, Options, ServeError};
-use squall_web::{Entry, Limits};
+use squall_tcp::{Handle, Member, NoProtocol, Options, Protocol, ServeError};
+use squall_web::{AccessControl, Limits};
 
-use crate::state::Clients;
+use crate::state::RouteService;
 use crate::{Group, System};
 
 /// Runs a member of system `S` until `stop` is set, serving clients at `options.clients`. `ready`
@@ -21,13 +21,14 @@ use crate::{Group, System};
 /// [`ServeError`] if the member fails to start or has to stop.
 pub fn serve<S: System>(
     options: Options,
-    entry: Entry,
+    entry: AccessControl,
     stop: &AtomicBool,
     ready: impl FnOnce(Handle),
 ) -> Result<(), ServeError> {
     let address = options.clients;
-    let node = |recovers| Replicated::<Clients<S>>::new(squall_replica::Options::local(recovers));
-    let member = Member::open_as(S::NAME, options, node, Closed::default())?;
+    let node =
+        |recovers| Replicated::<RouteService<S>>::new(squall_replica::Options::local(recovers));
+    let member = Member::open_as(S::NAME, options, node, NoProtocol::default())?;
     let routes = S::routes(Group::new(member.requests()));
     serve_web(member, address, routes, entry, stop, ready)
 }
@@ -36,11 +37,11 @@ pub fn serve<S: System>(
 ///
 /// # Errors
 /// See [`serve`].
-pub fn serve_web<N: Node, D: Door<Message = N::Message>>(
+pub fn serve_web<N: Node, D: Protocol<Message = N::Message>>(
     member: Member<N, D>,
     address: SocketAddr,
     routes: Router,
-    entry: Entry,
+    entry: AccessControl,
     stop: &AtomicBool,
     ready: impl FnOnce(Handle),
 ) -> Result<(), ServeError> {
@@ -52,11 +53,11 @@ pub fn serve_web<N: Node, D: Door<Message = N::Message>>(
 ///
 /// # Errors
 /// See [`serve`].
-pub fn serve_web_with_public<N: Node, D: Door<Message = N::Message>>(
+pub fn serve_web_with_public<N: Node, D: Protocol<Message = N::Message>>(
     member: Member<N, D>,
     address: SocketAddr,
     routers: (Router, Router),
-    entry: Entry,
+    entry: AccessControl,
     stop: &AtomicBool,
     ready: impl FnOnce(Handle),
 ) -> Result<(), ServeError> {

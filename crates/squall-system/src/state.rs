@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use squall_node::binary::put_bytes;
 use squall_node::{Form, Refusal, Wire, WireError, code, hash_bytes};
-use squall_replica::{Applied, Ask, Service, Source, State};
+use squall_replica::{ApplyContext, Service, SnapshotSource, State, StateOperation};
 
 use crate::System;
 
@@ -25,7 +25,7 @@ pub(crate) enum RouteMessage {
 }
 
 impl RouteMessage {
-    fn answer(value: &impl Serialize) -> Result<Self, Refusal> {
+    fn from_response(value: &impl Serialize) -> Result<Self, Refusal> {
         let text = serde_json::to_vec(value);
         text.map(Self::Answer)
             .map_err(|error| Refusal { code: code::ABORT, text: error.to_string() })
@@ -80,11 +80,11 @@ impl<C: Serialize + DeserializeOwned> Wire for Entry<C> {
     }
 
     fn decode(_: &str, _: Form, body: &[u8]) -> Result<Self, WireError> {
-        serde_json::from_slice(body).map(Self).map_err(malformed)
+        serde_json::from_slice(body).map(Self).map_err(to_wire_error)
     }
 }
 
-fn malformed(error: serde_json::Error) -> WireError {
+fn to_wire_error(error: serde_json::Error) -> WireError {
     WireError::Malformed(error.to_string())
 }
 
@@ -102,14 +102,14 @@ impl<S: System> State for SharedState<S> {
     /// member replays the command at startup and must be able to get past it.
     fn apply(
         &mut self,
-        at: Applied,
+        at: ApplyContext,
         Entry(command): &Self::Command,
     ) -> Result<RouteMessage, Refusal> {
         let mut next = S::clone(&self.0);
         let done = panic::catch_unwind(AssertUnwindSafe(|| next.apply(at, command)));
         let text = format!("{} panicked while applying this command", S::NAME);
         let answer =
-            RouteMessage::answer(&done.map_err(|_| Refusal { code: code::ABORT, text })??)?;
+            RouteMessage::from_response(&done.map_err(|_| Refusal { code: code::ABORT, text })??)?;
         self.0 = Arc::new(next);
         Ok(answer)
     }
@@ -119,21 +119,23 @@ impl<S: System> State for SharedState<S> {
     }
 
     fn query(view: &Arc<S>, (): &()) -> Result<RouteMessage, Refusal> {
-        RouteMessage::answer(&**view)
+        RouteMessage::from_response(&**view)
     }
 
     fn snapshot(view: &Arc<S>, sink: &mut dyn FnMut(&[u8])) {
         let mut text = Vec::new();
-        put_bytes(&mut text, &written(&**view));
+        put_bytes(&mut text, &to_json_bytes(&**view));
         sink(&text);
     }
 
-    fn restore(from: &mut Source<'_>) -> Result<Self, WireError> {
-        serde_json::from_slice(&from.bytes()?).map(|state| Self(Arc::new(state))).map_err(malformed)
+    fn restore(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
+        serde_json::from_slice(&from.bytes()?)
+            .map(|state| Self(Arc::new(state)))
+            .map_err(to_wire_error)
     }
 
     fn digest(&self) -> u64 {
-        hash_bytes(&written(&*self.0))
+        hash_bytes(&to_json_bytes(&*self.0))
     }
 
     fn bytes(&self) -> usize {
@@ -141,14 +143,14 @@ impl<S: System> State for SharedState<S> {
     }
 }
 
-fn written(state: &impl Serialize) -> Vec<u8> {
+fn to_json_bytes(state: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(state).expect("all map keys in a state are strings")
 }
 
 /// The service that handles requests from the routes.
-pub(crate) struct Clients<S>(PhantomData<S>);
+pub(crate) struct RouteService<S>(PhantomData<S>);
 
-impl<S: System> Service for Clients<S> {
+impl<S: System> Service for RouteService<S> {
     type Message = RouteMessage;
     type State = SharedState<S>;
 
@@ -156,13 +158,13 @@ impl<S: System> Service for Clients<S> {
         SharedState::default()
     }
 
-    fn ask(request: &RouteMessage) -> Result<Ask<SharedState<S>>, Refusal> {
+    fn ask(request: &RouteMessage) -> Result<StateOperation<SharedState<S>>, Refusal> {
         let refused = |text: String| Refusal { code: code::MALFORMED_REQUEST, text };
         match request {
             RouteMessage::Change(text) => serde_json::from_slice(text)
-                .map(|command| Ask::Change(Entry(command)))
+                .map(|command| StateOperation::Change(Entry(command)))
                 .map_err(|error| refused(error.to_string())),
-            RouteMessage::Look => Ok(Ask::Read(())),
+            RouteMessage::Look => Ok(StateOperation::Read(())),
             RouteMessage::Answer(_) => {
                 Err(refused("expected a request, but received a response".to_owned()))
             }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustls::{Connection as Tls, Stream};
 
 use crate::frame;
-use crate::secure::Security;
+use crate::tls::TlsConfig;
 
 /// The first frame, and the member's response. The blank line makes an HTTP or Redis server respond
 /// at once if it is contacted by mistake.
@@ -30,12 +30,12 @@ impl Channel {
     ///
     /// # Errors
     /// Returns [`ErrorKind::InvalidData`] if something else listens there or the handshake fails.
-    pub fn connect(address: &str, security: Option<&Security>) -> io::Result<Self> {
+    pub fn connect(address: &str, security: Option<&TlsConfig>) -> io::Result<Self> {
         let mut socket = Err(io::Error::other("host not found"));
         for address in address.to_socket_addrs()? {
             socket = socket.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT));
         }
-        let tls = security.map(|it| it.link(address)).transpose()?.map(Box::new);
+        let tls = security.map(|it| it.client_session(address)).transpose()?.map(Box::new);
         let mut channel = Self { socket: socket?, tls, input: Vec::new() };
         channel.set_timeout(CONNECT_TIMEOUT)?;
         let why = match channel.send(GREETING).and_then(|()| channel.receive()) {
@@ -56,7 +56,7 @@ impl Channel {
     }
 
     /// Takes over a connection whose greeting has been read.
-    pub(crate) fn accepted(socket: TcpStream, tls: Option<Box<Tls>>) -> io::Result<Self> {
+    pub(crate) fn from_accepted(socket: TcpStream, tls: Option<Box<Tls>>) -> io::Result<Self> {
         socket.set_nonblocking(false)?;
         let mut channel = Self { socket, tls, input: Vec::new() };
         channel.set_timeout(TIMEOUT)?;
@@ -70,7 +70,7 @@ impl Channel {
         self.socket.set_write_timeout(Some(timeout))
     }
 
-    fn with<T>(&mut self, act: impl FnOnce(&mut dyn Duplex) -> T) -> T {
+    fn with_stream<T>(&mut self, act: impl FnOnce(&mut dyn Duplex) -> T) -> T {
         match self.tls.as_deref_mut() {
             None => act(&mut self.socket),
             Some(Tls::Client(tls)) => act(&mut Stream::new(tls, &mut self.socket)),
@@ -84,11 +84,11 @@ impl Channel {
     /// Fails if the connection does, or if the frame is too long.
     pub fn send(&mut self, payload: &[u8]) -> io::Result<()> {
         let mut bytes = Vec::new();
-        frame::put(&mut bytes, |out| out.extend_from_slice(payload));
+        frame::put_frame(&mut bytes, |out| out.extend_from_slice(payload));
         if bytes.is_empty() {
             return Err(io::Error::other("the frame is too long"));
         }
-        self.with(|stream| stream.write_all(&bytes).and_then(|()| stream.flush()))
+        self.with_stream(|stream| stream.write_all(&bytes).and_then(|()| stream.flush()))
     }
 
     /// Waits for the next frame.
@@ -98,12 +98,14 @@ impl Channel {
     pub fn receive(&mut self) -> io::Result<Vec<u8>> {
         let mut buffer = vec![0; READ_BYTES];
         loop {
-            if let Some((payload, used)) = frame::next(&self.input).map_err(io::Error::other)? {
+            if let Some((payload, used)) =
+                frame::parse_frame(&self.input).map_err(io::Error::other)?
+            {
                 let payload = payload.to_vec();
                 self.input.drain(..used);
                 return Ok(payload);
             }
-            match self.with(|stream| stream.read(&mut buffer)) {
+            match self.with_stream(|stream| stream.read(&mut buffer)) {
                 Ok(0) => return Err(io::Error::other("the member closed the connection")),
                 Ok(count) => self.input.extend_from_slice(&buffer[..count]),
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}

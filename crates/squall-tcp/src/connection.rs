@@ -21,7 +21,7 @@ pub(crate) struct Connection {
     tls: Option<Box<Tls>>,
     input: Vec<u8>,
     /// Number of bytes of `input` that have been consumed.
-    used: usize,
+    consumed: usize,
     output: Vec<u8>,
     /// Number of bytes of `output` that have been written.
     written: usize,
@@ -29,7 +29,7 @@ pub(crate) struct Connection {
 
 /// The state of a socket after reading from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Filled {
+pub(crate) enum ReadStatus {
     /// No more data is available for now.
     Drained,
     /// More data may be available.
@@ -42,11 +42,11 @@ impl Connection {
     pub(crate) fn new(stream: TcpStream) -> Self {
         // Nagle's algorithm would delay small responses. Failing to disable it is harmless.
         stream.set_nodelay(true).ok();
-        Self { stream, tls: None, input: Vec::new(), used: 0, output: Vec::new(), written: 0 }
+        Self { stream, tls: None, input: Vec::new(), consumed: 0, output: Vec::new(), written: 0 }
     }
 
     /// Creates a connection that is encrypted if `tls` is given.
-    pub(crate) fn secured(stream: TcpStream, tls: Option<Tls>) -> Self {
+    pub(crate) fn with_tls(stream: TcpStream, tls: Option<Tls>) -> Self {
         Self { tls: tls.map(Box::new), ..Self::new(stream) }
     }
 
@@ -56,35 +56,37 @@ impl Connection {
     }
 
     /// Reads the available input, using `buffer` as scratch space.
-    pub(crate) fn fill(&mut self, buffer: &mut [u8]) -> io::Result<Filled> {
-        self.input.drain(..std::mem::take(&mut self.used));
+    pub(crate) fn fill_input(&mut self, buffer: &mut [u8]) -> io::Result<ReadStatus> {
+        self.input.drain(..std::mem::take(&mut self.consumed));
         let enough = self.input.len() + TURN_BYTES_MAX;
         if self.tls.is_some() {
-            return self.decrypt(buffer, enough);
+            return self.read_tls(buffer, enough);
         }
         loop {
             let read = self.stream.read(buffer);
             self.input.extend_from_slice(&buffer[..*read.as_ref().unwrap_or(&0)]);
             match read {
-                Ok(0) => return Ok(Filled::Closed),
+                Ok(0) => return Ok(ReadStatus::Closed),
                 // A short read has drained the socket; new data will trigger another event.
-                Ok(count) if count < buffer.len() => return Ok(Filled::Drained),
-                Ok(_) if self.input.len() >= enough => return Ok(Filled::More),
+                Ok(count) if count < buffer.len() => return Ok(ReadStatus::Drained),
+                Ok(_) if self.input.len() >= enough => return Ok(ReadStatus::More),
                 Ok(_) => {}
-                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(Filled::Drained),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                    return Ok(ReadStatus::Drained);
+                }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
             }
         }
     }
 
-    fn decrypt(&mut self, buffer: &mut [u8], enough: usize) -> io::Result<Filled> {
-        let Some(tls) = &mut self.tls else { return Ok(Filled::Drained) };
+    fn read_tls(&mut self, buffer: &mut [u8], enough: usize) -> io::Result<ReadStatus> {
+        let Some(tls) = &mut self.tls else { return Ok(ReadStatus::Drained) };
         let filled = loop {
             match tls.read_tls(&mut self.stream) {
-                Ok(0) => return Ok(Filled::Closed),
+                Ok(0) => return Ok(ReadStatus::Closed),
                 Ok(_) => {}
-                Err(error) if error.kind() == ErrorKind::WouldBlock => break Filled::Drained,
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break ReadStatus::Drained,
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 Err(error) => return Err(error),
             }
@@ -98,7 +100,7 @@ impl Connection {
                 self.input.extend_from_slice(&buffer[..count]);
             }
             if self.input.len() >= enough {
-                break Filled::More;
+                break ReadStatus::More;
             }
         };
         // The handshake may need a reply, and buffered output can be sent once it completes.
@@ -108,21 +110,21 @@ impl Connection {
 
     /// Returns the input that has not been consumed yet.
     pub(crate) fn unread(&self) -> &[u8] {
-        &self.input[self.used..]
+        &self.input[self.consumed..]
     }
 
     /// Marks `used` bytes of input as consumed.
-    pub(crate) const fn take(&mut self, used: usize) {
-        self.used += used;
+    pub(crate) const fn consume(&mut self, used: usize) {
+        self.consumed += used;
     }
 
     /// Returns the output buffer.
-    pub(crate) const fn output(&mut self) -> &mut Vec<u8> {
+    pub(crate) const fn output_mut(&mut self) -> &mut Vec<u8> {
         &mut self.output
     }
 
     /// Returns the number of bytes waiting to be sent.
-    pub(crate) fn waiting(&self) -> usize {
+    pub(crate) fn unsent_bytes(&self) -> usize {
         let encrypted = self.tls.as_ref().is_some_and(|tls| tls.wants_write());
         self.output.len() - self.written + usize::from(encrypted)
     }
@@ -137,7 +139,7 @@ impl Connection {
     /// Writes as much output as possible without blocking.
     pub(crate) fn flush(&mut self) -> io::Result<()> {
         if self.tls.is_some() {
-            return self.encrypt();
+            return self.write_tls();
         }
         while self.written < self.output.len() {
             match self.stream.write(&self.output[self.written..]) {
@@ -153,7 +155,7 @@ impl Connection {
         Ok(())
     }
 
-    fn encrypt(&mut self) -> io::Result<()> {
+    fn write_tls(&mut self) -> io::Result<()> {
         let Some(tls) = &mut self.tls else { return Ok(()) };
         loop {
             while tls.wants_write() {

@@ -37,10 +37,10 @@ use squall_node::{Disk, DiskError, draw_key};
 
 pub(crate) use self::admission::Admission;
 pub(crate) use self::fence::{check_fence, fence};
-use crate::frame::{Hello, Notice};
-use crate::list::{MemberList, Stored};
+use crate::frame::{ClusterNotice, Hello};
+use crate::member_list::{MemberList, MemberListFile};
 use crate::options::{Options, ServeError};
-use crate::system::wall_ns;
+use crate::os::wall_ns;
 
 /// The cell that names the member and its cluster: `n1 of n1,n2,n3`, or `n1 of n1,n2,n3 and n4` if
 /// n4 is not a founding member.
@@ -71,8 +71,8 @@ const DOMAIN_GROUP: u64 = 0x6772_6f75_705f_6964;
 const DOMAIN_LIFE: u64 = 0x6c69_6665_5f69_6400;
 
 /// Locks the data directory for this process.
-pub(crate) fn take(data: &Path) -> Result<DirectoryLock, ServeError> {
-    DirectoryLock::take(data).map_err(|error| match error {
+pub(crate) fn lock_directory(data: &Path) -> Result<DirectoryLock, ServeError> {
+    DirectoryLock::acquire(data).map_err(|error| match error {
         LockError::Taken(holder) => ServeError::Taken(data.to_owned(), holder),
         LockError::Foreign(file) => ServeError::Foreign(format!(
             "{}: found {file}, which is not a squall file; --data must be a dedicated directory. \
@@ -87,52 +87,52 @@ pub(crate) fn take(data: &Path) -> Result<DirectoryLock, ServeError> {
 
 /// The identity of a member's data directory, and its records of the other members' directories.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Directory {
+pub(crate) struct DirectoryIdentity {
     names: Vec<String>,
     /// Number of founding members, which come first in `names`.
     founders: usize,
     me: usize,
     /// Number of members that the `member` cell names.
-    named: usize,
+    named_count: usize,
     /// Whether a member list decides which directories may join.
-    has_list: bool,
+    has_member_list: bool,
     /// The ID of the backup that the cluster was restored from, or 0.
-    pub(crate) origin: u64,
+    pub(crate) backup_id: u64,
     /// The only group that this directory may join, or 0 if `--join` has not named one.
-    pub(crate) invited_by: u64,
+    pub(crate) expected_group: u64,
     /// Whether founding a group is postponed, so that former peers can object.
-    pub(crate) is_on_probation: bool,
+    pub(crate) is_in_grace_period: bool,
     /// The latest durable checkpoint number.
     pub(crate) checkpoint: u64,
     /// The highest checkpoint number that each peer's directory has reported, by directory ID.
     checkpoints: BTreeMap<u64, u64>,
-    pub(crate) number: u64,
+    pub(crate) id: u64,
     /// Whether this directory replaces a lost one.
-    pub(crate) recovers: bool,
+    pub(crate) is_replacement: bool,
     /// The group ID, or 0 until this member belongs to a group.
     pub(crate) group: u64,
     /// Each member's directory ID, or 0 if unknown. Before the group is founded, these come from
     /// the hellos received so far.
-    pub(crate) disks: Vec<u64>,
+    pub(crate) directory_ids: Vec<u64>,
     /// The IDs of directories that have been replaced.
     replaced: Vec<u64>,
     /// Members that have reported that they do not belong to a group yet.
     ungrouped_members: BTreeSet<usize>,
     /// This directory's recent incarnation IDs, ending with the current one.
-    lives: Vec<u64>,
+    incarnation_ids: Vec<u64>,
     /// The ID (0 for none) and number of the latest incarnation seen from each member.
-    pub(crate) heard: Vec<(u64, u32)>,
+    pub(crate) peer_incarnations: Vec<(u64, u32)>,
     /// Number of incarnations before the current one.
     pub(crate) incarnation: u32,
 }
 
-impl Directory {
+impl DirectoryIdentity {
     /// Opens the member's data directory, and initializes it if it is new. If `system` is given,
     /// the directory must belong to that system. `founders` is the number of founding members.
     pub(crate) fn open(
         options: &Options,
         system: Option<&str>,
-        (founders, stored): (usize, &Stored),
+        (founders, stored): (usize, &MemberListFile),
     ) -> Result<(Store<FileDevice>, Self), ServeError> {
         let names: Vec<String> = options.members.iter().map(|peer| peer.name.clone()).collect();
         let me = options.me;
@@ -142,178 +142,187 @@ impl Directory {
         if let Some(system) = system {
             check_system(&mut store, system, owner.is_none(), options)?;
         }
-        let has_list = stored.list.is_some();
+        let has_member_list = stored.list.is_some();
         let is_named = |count: &usize| {
-            let member = identity(&names[me], &names[..*count], founders);
+            let member = identity_text(&names[me], &names[..*count], founders);
             owner.as_ref().is_none_or(|owner| owner == member.as_bytes())
         };
-        let named = (founders..=names.len()).find(is_named).filter(|_| has_list);
-        let named = named.unwrap_or(names.len());
-        let known = check_member(&mut store, owner, (&names[..named], founders), options)?;
-        let mut group = numbers(store.get(GROUP)?).into_iter();
-        let (number, disks) = (group.next().unwrap_or(0), group.by_ref().take(known));
-        let mut disks: Vec<u64> = disks.collect();
-        disks.resize(names.len(), 0);
+        let named_count = (founders..=names.len()).find(is_named).filter(|_| has_member_list);
+        let named_count = named_count.unwrap_or(names.len());
+        let known = check_member(&mut store, owner, (&names[..named_count], founders), options)?;
+        let mut group = decode_u64s(store.get(GROUP)?).into_iter();
+        let (number, directory_ids) = (group.next().unwrap_or(0), group.by_ref().take(known));
+        let mut directory_ids: Vec<u64> = directory_ids.collect();
+        directory_ids.resize(names.len(), 0);
         let disk = store.get(DISK)?.unwrap_or_default();
-        let lives = numbers(store.get(LIVES)?);
-        let (heard, lives) = lives.split_at(lives.len().min(2 * known));
-        let mut heard: Vec<(u64, u32)> = heard
+        let incarnations = decode_u64s(store.get(LIVES)?);
+        let (peer_incarnations, incarnations) =
+            incarnations.split_at(incarnations.len().min(2 * known));
+        let mut peer_incarnations: Vec<(u64, u32)> = peer_incarnations
             .as_chunks()
             .0
             .iter()
-            .map(|&[life, at]| (life, at.try_into().unwrap_or(0)))
+            .map(|&[incarnation, at]| (incarnation, at.try_into().unwrap_or(0)))
             .collect();
-        heard.resize(names.len(), (0, 0));
+        peer_incarnations.resize(names.len(), (0, 0));
         let mut directory = Self {
-            number: numbers(Some(disk.clone())).first().copied().unwrap_or(0),
-            recovers: disk.last() == Some(&1),
+            id: decode_u64s(Some(disk.clone())).first().copied().unwrap_or(0),
+            is_replacement: disk.last() == Some(&1),
             group: number,
-            disks,
+            directory_ids,
             replaced: group.collect(),
             ungrouped_members: BTreeSet::new(),
             names,
             founders,
             me,
-            named,
-            has_list,
-            origin: first_number(&mut store, ORIGIN)?,
-            invited_by: stored.cluster,
-            is_on_probation: false,
-            checkpoint: first_number(&mut store, CHECKPOINT)?,
+            named_count,
+            has_member_list,
+            backup_id: read_first_u64(&mut store, ORIGIN)?,
+            expected_group: stored.cluster,
+            is_in_grace_period: false,
+            checkpoint: read_first_u64(&mut store, CHECKPOINT)?,
             checkpoints: BTreeMap::new(),
-            lives: lives.to_vec(),
-            heard,
+            incarnation_ids: incarnations.to_vec(),
+            peer_incarnations,
             incarnation: 0,
         };
-        directory.begin_life(&mut store)?;
+        directory.begin_incarnation(&mut store)?;
         let is_ungrouped = directory.group == 0;
         if is_ungrouped {
             directory.await_group(stored.disk, options.recovers)?;
         }
-        if is_ungrouped || known < named {
-            directory.keep(&mut store)?;
+        if is_ungrouped || known < named_count {
+            directory.persist_ids(&mut store)?;
         }
-        stored.list.iter().for_each(|list| directory.follow(list));
+        stored.list.iter().for_each(|list| directory.apply_member_list(list));
         Ok((store, directory))
     }
 
     /// Loads the records of the members that joined later, and adds an incarnation ID.
-    fn begin_life(&mut self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
-        for &[at, disk, life, incarnation] in numbers(store.get(JOINED)?).as_chunks().0 {
+    fn begin_incarnation(&mut self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
+        for &[at, disk, life, incarnation] in decode_u64s(store.get(JOINED)?).as_chunks().0 {
             if let Some(at) = usize::try_from(at).ok().filter(|at| *at < self.names.len()) {
-                (self.disks[at], self.heard[at]) =
+                (self.directory_ids[at], self.peer_incarnations[at]) =
                     (disk, (life, incarnation.try_into().unwrap_or(0)));
             }
         }
-        self.lives.push(draw(DOMAIN_LIFE));
-        let surplus = self.lives.len().saturating_sub(LIVES_MAX);
-        self.lives.drain(..surplus);
-        self.keep_lives(store)
+        self.incarnation_ids.push(random_id(DOMAIN_LIFE));
+        let surplus = self.incarnation_ids.len().saturating_sub(LIVES_MAX);
+        self.incarnation_ids.drain(..surplus);
+        self.persist_incarnations(store)
     }
 
     /// Prepares a directory that has no group. `chosen` is its ID if it has already announced one.
     fn await_group(&mut self, chosen: u64, recovers: bool) -> Result<(), ServeError> {
-        if self.number == 0 {
-            self.number = if chosen == 0 { new_disk_id() } else { chosen };
+        if self.id == 0 {
+            self.id = if chosen == 0 { new_disk_id() } else { chosen };
         }
-        self.recovers |= recovers;
-        if self.recovers && self.origin != 0 {
+        self.is_replacement |= recovers;
+        if self.is_replacement && self.backup_id != 0 {
             return Err(ServeError::Foreign(format!(
                 "{} holds a restored backup, which can only start a new cluster. To replace a \
                  lost disk, use --recover with an empty directory",
                 self.names[self.me]
             )));
         }
-        if let Some(why) = self.has_nothing_to_recover() {
+        if let Some(why) = self.recovery_error() {
             return Err(ServeError::Foreign(why));
         }
-        self.disks[self.me] = self.number;
-        self.is_on_probation = !self.has_list && (self.founders == 1 || self.origin != 0);
-        self.maybe_found();
+        self.directory_ids[self.me] = self.id;
+        self.is_in_grace_period =
+            !self.has_member_list && (self.founders == 1 || self.backup_id != 0);
+        self.maybe_bootstrap();
         Ok(())
     }
 
     /// Founds the group if it was only waiting for objections.
-    pub(crate) fn end_probation(&mut self) {
-        self.is_on_probation = false;
+    pub(crate) fn end_grace_period(&mut self) {
+        self.is_in_grace_period = false;
         if self.group == 0 {
-            self.maybe_found();
+            self.maybe_bootstrap();
         }
     }
 
     /// Records the checkpoint number in a member's heartbeat.
     pub(crate) fn record_checkpoint(&mut self, member: usize, checkpoint: u64) {
-        self.checkpoints.insert(self.disks[member], checkpoint);
+        self.checkpoints.insert(self.directory_ids[member], checkpoint);
     }
 
-    fn checkpoint_of(&self, member: usize) -> u64 {
-        self.disks.get(member).and_then(|disk| self.checkpoints.get(disk)).map_or(0, |it| *it)
+    fn peer_checkpoint(&self, member: usize) -> u64 {
+        self.directory_ids
+            .get(member)
+            .and_then(|disk| self.checkpoints.get(disk))
+            .map_or(0, |it| *it)
     }
 
     /// Adds the new members of a list, and the directories with which they joined.
-    pub(crate) fn follow(&mut self, list: &MemberList) {
-        self.has_list = true;
+    pub(crate) fn apply_member_list(&mut self, list: &MemberList) {
+        self.has_member_list = true;
         self.names = list.members.iter().map(|member| member.name.clone()).collect();
-        self.disks.resize(self.names.len(), 0);
-        self.heard.resize(self.names.len(), (0, 0));
+        self.directory_ids.resize(self.names.len(), 0);
+        self.peer_incarnations.resize(self.names.len(), (0, 0));
         if self.group != 0 {
-            let unknown = self.disks.iter_mut().zip(&list.members).filter(|(disk, _)| **disk == 0);
+            let unknown =
+                self.directory_ids.iter_mut().zip(&list.members).filter(|(disk, _)| **disk == 0);
             unknown.for_each(|(disk, member)| *disk = member.disk);
         }
     }
 
-    fn keep_joined(&self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
+    fn persist_joined_members(&self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
         let mut joined = Vec::new();
-        for at in self.named..self.names.len() {
-            let (life, incarnation) = self.heard[at];
-            let numbers = [at as u64, self.disks[at], life, incarnation.into()];
+        for at in self.named_count..self.names.len() {
+            let (life, incarnation) = self.peer_incarnations[at];
+            let numbers = [at as u64, self.directory_ids[at], life, incarnation.into()];
             numbers.into_iter().for_each(|number| put_u64(&mut joined, number));
         }
         if joined.is_empty() { Ok(()) } else { store.put(JOINED, &joined) }
     }
 
     /// Writes the directory and group IDs. They become durable with the next sync.
-    pub(crate) fn keep(&self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
-        let mut disk = self.number.to_le_bytes().to_vec();
-        disk.push(u8::from(self.recovers));
+    pub(crate) fn persist_ids(&self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
+        let mut disk = self.id.to_le_bytes().to_vec();
+        disk.push(u8::from(self.is_replacement));
         store.put(DISK, &disk)?;
         if self.group == 0 {
             return Ok(());
         }
-        if self.origin != 0 {
-            store.put(ORIGIN, &self.origin.to_le_bytes())?;
+        if self.backup_id != 0 {
+            store.put(ORIGIN, &self.backup_id.to_le_bytes())?;
         }
         let mut group = Vec::new();
-        let numbers = [&[self.group][..], &self.disks[..self.named], &self.replaced];
+        let numbers = [&[self.group][..], &self.directory_ids[..self.named_count], &self.replaced];
         numbers.into_iter().flatten().for_each(|&number| put_u64(&mut group, number));
-        self.keep_joined(store)?;
+        self.persist_joined_members(store)?;
         store.put(GROUP, &group)
     }
 
     /// Records a peer's current incarnation, and returns whether it has changed.
-    pub(crate) fn hear(&mut self, hello: &Hello) -> bool {
-        let Some(&life) = hello.lives.last() else { return false };
-        let heard = (life, hello.incarnation);
-        std::mem::replace(&mut self.heard[hello.from as usize], heard) != heard
+    pub(crate) fn record_peer_incarnation(&mut self, hello: &Hello) -> bool {
+        let Some(&incarnation) = hello.incarnation_ids.last() else { return false };
+        let heard = (incarnation, hello.incarnation);
+        std::mem::replace(&mut self.peer_incarnations[hello.from as usize], heard) != heard
     }
 
     /// Writes the incarnation IDs. They become durable with the next sync.
-    pub(crate) fn keep_lives(&self, store: &mut Store<FileDevice>) -> Result<(), DiskError> {
-        let mut lives = Vec::new();
-        for &(life, incarnation) in &self.heard[..self.named] {
-            put_u64(&mut lives, life);
-            put_u64(&mut lives, u64::from(incarnation));
+    pub(crate) fn persist_incarnations(
+        &self,
+        store: &mut Store<FileDevice>,
+    ) -> Result<(), DiskError> {
+        let mut incarnations = Vec::new();
+        for &(life, incarnation) in &self.peer_incarnations[..self.named_count] {
+            put_u64(&mut incarnations, life);
+            put_u64(&mut incarnations, u64::from(incarnation));
         }
-        self.lives.iter().for_each(|&life| put_u64(&mut lives, life));
-        self.keep_joined(store)?;
-        store.put(LIVES, &lives)
+        self.incarnation_ids.iter().for_each(|&life| put_u64(&mut incarnations, life));
+        self.persist_joined_members(store)?;
+        store.put(LIVES, &incarnations)
     }
 
     /// Returns an error message if this member is recovering but no other founder has a group.
-    fn has_nothing_to_recover(&self) -> Option<String> {
+    fn recovery_error(&self) -> Option<String> {
         let is_alone =
             (0..self.founders).all(|at| at == self.me || self.ungrouped_members.contains(&at));
-        (self.recovers && is_alone && !self.has_list).then(|| {
+        (self.is_replacement && is_alone && !self.has_member_list).then(|| {
             format!(
                 "{} has nothing to recover, because no member in --members belongs to a group. If \
                  members were added later, replace --members with --join and the address of one \
@@ -324,19 +333,22 @@ impl Directory {
     }
 
     /// Founds the group if this is the first member and all founders have connected.
-    fn maybe_found(&mut self) {
-        let is_founder = self.me == 0 && !self.recovers && !self.has_list;
-        if is_founder && !self.is_on_probation && !self.disks[..self.founders].contains(&0) {
-            self.group = draw(DOMAIN_GROUP);
+    fn maybe_bootstrap(&mut self) {
+        let is_founder = self.me == 0 && !self.is_replacement && !self.has_member_list;
+        if is_founder
+            && !self.is_in_grace_period
+            && !self.directory_ids[..self.founders].contains(&0)
+        {
+            self.group = random_id(DOMAIN_GROUP);
         }
     }
 
     /// Returns a message that lists the missing founders, if the group is still waiting for any.
-    pub(crate) fn missing(&self) -> Option<String> {
-        if self.group != 0 || self.has_list {
+    pub(crate) fn describe_missing_founders(&self) -> Option<String> {
+        if self.group != 0 || self.has_member_list {
             return None;
         }
-        let founders = self.names.iter().zip(&self.disks).take(self.founders);
+        let founders = self.names.iter().zip(&self.directory_ids).take(self.founders);
         let missing = founders.filter(|(_, disk)| **disk == 0);
         let missing: Vec<_> = missing.map(|(name, _)| name.as_str()).collect();
         (!missing.is_empty()).then(|| {
@@ -348,35 +360,35 @@ impl Directory {
     }
 
     /// Returns the hello to send to member `to`.
-    pub(crate) fn hello(&self, cluster: u64, to: usize) -> Hello {
+    pub(crate) fn build_hello(&self, cluster: u64, to: usize) -> Hello {
         let place = |at: usize| u32::try_from(at).expect("the member count fits in u32");
         Hello {
             cluster,
             from: place(self.me),
             to: place(to),
             incarnation: self.incarnation,
-            disk: self.number,
-            recovers: self.recovers,
+            directory_id: self.id,
+            is_replacement: self.is_replacement,
             group: self.group,
-            disks: self.disks.clone(),
+            directory_ids: self.directory_ids.clone(),
             replaced: self.replaced.clone(),
-            lives: self.lives.clone(),
-            heard: self.heard.clone(),
-            notice: Notice {
-                origin: self.origin,
+            incarnation_ids: self.incarnation_ids.clone(),
+            peer_incarnations: self.peer_incarnations.clone(),
+            notice: ClusterNotice {
+                origin: self.backup_id,
                 recipient: self.names.get(to).cloned(),
                 checkpoint: Some(self.checkpoint),
-                recipient_checkpoint: Some(self.checkpoint_of(to)),
-                ..Notice::default()
+                recipient_checkpoint: Some(self.peer_checkpoint(to)),
+                ..ClusterNotice::default()
             },
         }
     }
 
     /// Records a member's new directory and marks its old one as replaced.
-    fn replace(&mut self, member: usize, disk: u64) {
-        let former = std::mem::replace(&mut self.disks[member], disk);
+    fn replace_peer_directory(&mut self, member: usize, disk: u64) {
+        let former = std::mem::replace(&mut self.directory_ids[member], disk);
         if former != disk {
-            self.heard[member] = (0, 0);
+            self.peer_incarnations[member] = (0, 0);
             self.replaced.extend(Some(former).filter(|&former| former != 0));
             let surplus = self.replaced.len().saturating_sub(REPLACED_MAX);
             self.replaced.drain(..surplus);
@@ -393,7 +405,7 @@ fn check_member(
     options: &Options,
 ) -> Result<usize, ServeError> {
     let name = &options.members[options.me].name;
-    let member = identity(name, names, founders);
+    let member = identity_text(name, names, founders);
     let Some(owner) = owner else {
         store.put(IDENTITY, member.as_bytes())?;
         return Ok(names.len());
@@ -401,7 +413,7 @@ fn check_member(
     if owner == member.as_bytes() {
         return Ok(names.len());
     }
-    if let Some(count) = grown(&owner, name, names, founders) {
+    if let Some(count) = previous_member_count(&owner, name, names, founders) {
         store.put(IDENTITY, member.as_bytes())?;
         return Ok(count);
     }
@@ -411,30 +423,35 @@ fn check_member(
 }
 
 /// Returns the text stored in the [`IDENTITY`] cell.
-pub(crate) fn identity(name: &str, names: &[String], founders: usize) -> String {
+pub(crate) fn identity_text(name: &str, names: &[String], founders: usize) -> String {
     let (first, later) = names.split_at(founders);
     let later = if later.is_empty() { String::new() } else { format!(" and {}", later.join(",")) };
     format!("{name} of {}{later}", first.join(","))
 }
 
 /// If `owner` names the same member in a shorter member list, returns the length of that list.
-fn grown(owner: &[u8], name: &str, names: &[String], founders: usize) -> Option<usize> {
+fn previous_member_count(
+    owner: &[u8],
+    name: &str,
+    names: &[String],
+    founders: usize,
+) -> Option<usize> {
     let mut counts = founders..names.len();
-    counts.find(|&count| owner == identity(name, &names[..count], founders).as_bytes())
+    counts.find(|&count| owner == identity_text(name, &names[..count], founders).as_bytes())
 }
 
-fn numbers(cell: Option<Vec<u8>>) -> Vec<u64> {
+fn decode_u64s(cell: Option<Vec<u8>>) -> Vec<u64> {
     let cell = cell.unwrap_or_default();
     cell.as_chunks().0.iter().map(|number| u64::from_le_bytes(*number)).collect()
 }
 
 /// Returns the number at the start of a cell, or 0 if there is none.
-pub(crate) fn first_number(store: &mut Store<FileDevice>, cell: &str) -> Result<u64, DiskError> {
-    Ok(numbers(store.get(cell)?).first().copied().unwrap_or(0))
+pub(crate) fn read_first_u64(store: &mut Store<FileDevice>, cell: &str) -> Result<u64, DiskError> {
+    Ok(decode_u64s(store.get(cell)?).first().copied().unwrap_or(0))
 }
 
 pub(crate) fn new_disk_id() -> u64 {
-    draw(DOMAIN_DISK)
+    random_id(DOMAIN_DISK)
 }
 
 /// Checks that the directory belongs to this system, or claims it if it is new.
@@ -459,7 +476,7 @@ fn check_system(
     )))
 }
 
-fn draw(domain: u64) -> u64 {
+fn random_id(domain: u64) -> u64 {
     draw_key(wall_ns(), domain, u64::from(std::process::id()), 0).max(1)
 }
 

@@ -12,8 +12,8 @@ use squall_node::clock::Hybrid;
 use squall_node::{Form, Outgoing, WireError};
 use squall_wire::{FRAME_BYTES_MAX, read_frame};
 
-use crate::list::MemberList;
-use crate::roll_call::DiskCondition;
+use crate::health::DiskCondition;
+use crate::member_list::MemberList;
 
 const MAGIC: u64 = u64::from_le_bytes(*b"squalltc");
 /// The prefix of a frame that rejects a hello.
@@ -41,26 +41,26 @@ pub(crate) struct Hello {
     /// The sender's incarnation number.
     pub(crate) incarnation: u32,
     /// The ID of the sender's data directory.
-    pub(crate) disk: u64,
+    pub(crate) directory_id: u64,
     /// Whether the sender's directory replaces a lost one.
-    pub(crate) recovers: bool,
+    pub(crate) is_replacement: bool,
     /// The sender's group ID, or 0 if it has none yet.
     pub(crate) group: u64,
     /// Each member's directory ID as known to the sender, or 0 if unknown.
-    pub(crate) disks: Vec<u64>,
+    pub(crate) directory_ids: Vec<u64>,
     /// The IDs of directories that have been replaced.
     pub(crate) replaced: Vec<u64>,
     /// The sender's recent incarnation IDs, oldest first. Older releases omit them.
-    pub(crate) lives: Vec<u64>,
+    pub(crate) incarnation_ids: Vec<u64>,
     /// The ID (0 for none) and number of the latest incarnation seen from each member.
-    pub(crate) heard: Vec<(u64, u32)>,
+    pub(crate) peer_incarnations: Vec<(u64, u32)>,
     /// Older releases omit the notice, which amounts to feature level 0.
-    pub(crate) notice: Notice,
+    pub(crate) notice: ClusterNotice,
 }
 
-/// The name of the message that carries an updated [`Notice`].
+/// The name of the message that carries an updated [`ClusterNotice`].
 pub(crate) const NOTICE: &str = "squall-notice";
-/// The name of a message with a door's [shared data](crate::Door::share).
+/// The name of a message with a door's [shared data](crate::Protocol::share).
 pub(crate) const SHARED: &str = "squall-shared";
 /// The name of the message that carries a [`Heartbeat`].
 pub(crate) const HEARTBEAT: &str = "squall-heartbeat";
@@ -75,7 +75,7 @@ pub(crate) struct Heartbeat {
 
 /// The sender's knowledge of its cluster, as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Notice {
+pub(crate) struct ClusterNotice {
     /// The sender's feature level, and the highest that it knows all members to support.
     pub(crate) level: u32,
     pub(crate) common_level: u32,
@@ -92,7 +92,7 @@ pub(crate) struct Notice {
     pub(crate) recipient_checkpoint: Option<u64>,
 }
 
-impl Notice {
+impl ClusterNotice {
     pub(crate) fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("strings and numbers always serialize")
     }
@@ -116,7 +116,7 @@ pub(crate) struct MessageFrame<'b> {
 
 /// Returns the next frame's payload and the number of bytes consumed, or `None` if it is
 /// incomplete.
-pub(crate) fn next(bytes: &[u8]) -> Result<Option<(&[u8], usize)>, String> {
+pub(crate) fn parse_frame(bytes: &[u8]) -> Result<Option<(&[u8], usize)>, String> {
     let Some(frame) = read_frame(bytes).map_err(|error| error.to_string())? else {
         return Ok(None);
     };
@@ -131,7 +131,7 @@ pub(crate) fn next(bytes: &[u8]) -> Result<Option<(&[u8], usize)>, String> {
 
 /// Returns the length of the shortest run of whole frames that reaches `about` bytes, or of all
 /// `frames` if they are shorter.
-pub(crate) fn portion(frames: &[u8], about: usize) -> usize {
+pub(crate) fn whole_frames_len(frames: &[u8], about: usize) -> usize {
     let mut end = 0;
     while end < about
         && let Some(length) = frames[end..].first_chunk()
@@ -143,7 +143,7 @@ pub(crate) fn portion(frames: &[u8], about: usize) -> usize {
 
 /// Appends a frame whose payload is written by `fill`. An oversized frame is dropped, since no peer
 /// would accept it; the limits on client requests keep frames well below that size.
-pub(crate) fn put(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
+pub(crate) fn put_frame(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
     let start = out.len();
     out.extend_from_slice(&[0; 8]);
     fill(out);
@@ -158,23 +158,26 @@ pub(crate) fn put(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
 
 impl Hello {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        put(out, |out| {
+        put_frame(out, |out| {
             put_u64(out, MAGIC);
             put_u32(out, VERSION);
             put_u64(out, self.cluster);
             put_u32(out, self.from);
             put_u32(out, self.to);
             put_u32(out, self.incarnation);
-            put_u64(out, self.disk);
-            out.push(u8::from(self.recovers));
+            put_u64(out, self.directory_id);
+            out.push(u8::from(self.is_replacement));
             put_u64(out, self.group);
-            for numbers in [&self.disks, &self.replaced] {
+            for numbers in [&self.directory_ids, &self.replaced] {
                 put_u32(out, u32::try_from(numbers.len()).expect("the member count fits in u32"));
                 numbers.iter().for_each(|&number| put_u64(out, number));
             }
-            put_u32(out, u32::try_from(self.lives.len()).expect("the incarnation list is bounded"));
-            self.lives.iter().for_each(|&life| put_u64(out, life));
-            for &(life, incarnation) in &self.heard {
+            put_u32(
+                out,
+                u32::try_from(self.incarnation_ids.len()).expect("the incarnation list is bounded"),
+            );
+            self.incarnation_ids.iter().for_each(|&life| put_u64(out, life));
+            for &(life, incarnation) in &self.peer_incarnations {
                 put_u64(out, life);
                 put_u32(out, incarnation);
             }
@@ -185,7 +188,9 @@ impl Hello {
     pub(crate) fn decode(frame: &[u8]) -> Result<Self, String> {
         let mut reader = Reader::new(frame);
         match (reader.u64(), reader.u32()) {
-            (Ok(MAGIC), Ok(VERSION)) => Self::read(&mut reader).map_err(|error| error.to_string()),
+            (Ok(MAGIC), Ok(VERSION)) => {
+                Self::decode_fields(&mut reader).map_err(|error| error.to_string())
+            }
             (Ok(MAGIC), Ok(version)) => {
                 Err(format!("the peer uses protocol version {version}, not {VERSION}"))
             }
@@ -193,7 +198,7 @@ impl Hello {
         }
     }
 
-    fn read(from: &mut Reader<'_>) -> Result<Self, WireError> {
+    fn decode_fields(from: &mut Reader<'_>) -> Result<Self, WireError> {
         let numbers = |from: &mut Reader<'_>| -> Result<Vec<u64>, WireError> {
             let count = (from.u32()? as usize).min(DISKS_MAX);
             (0..count).map(|_| from.u64()).collect()
@@ -203,22 +208,23 @@ impl Hello {
             from: from.u32()?,
             to: from.u32()?,
             incarnation: from.u32()?,
-            disk: from.u64()?,
-            recovers: from.u8()? == 1,
+            directory_id: from.u64()?,
+            is_replacement: from.u8()? == 1,
             group: from.u64()?,
-            disks: numbers(from)?,
+            directory_ids: numbers(from)?,
             replaced: numbers(from)?,
-            lives: Vec::new(),
-            heard: Vec::new(),
-            notice: Notice::default(),
+            incarnation_ids: Vec::new(),
+            peer_incarnations: Vec::new(),
+            notice: ClusterNotice::default(),
         };
         if !from.rest().is_empty() {
-            hello.lives = numbers(from)?;
+            hello.incarnation_ids = numbers(from)?;
             let mut heard = || Ok((from.u64()?, from.u32()?));
-            hello.heard = hello.disks.iter().map(|_| heard()).collect::<Result<_, WireError>>()?;
+            hello.peer_incarnations =
+                hello.directory_ids.iter().map(|_| heard()).collect::<Result<_, WireError>>()?;
         }
         if !from.rest().is_empty() {
-            hello.notice = Notice::decode(from.bytes()?)?;
+            hello.notice = ClusterNotice::decode(from.bytes()?)?;
         }
         Ok(hello)
     }
@@ -227,14 +233,14 @@ impl Hello {
 /// Appends the reason for rejecting a hello. This is the only frame that the accepting side of a
 /// connection ever sends.
 pub(crate) fn put_refusal(out: &mut Vec<u8>, reason: &str) {
-    put(out, |out| {
+    put_frame(out, |out| {
         put_u64(out, REFUSAL_MAGIC);
         out.extend(reason.bytes().take(REASON_BYTES_MAX));
     });
 }
 
 /// Decodes a frame written by [`put_refusal`].
-pub(crate) fn refusal(frame: &[u8]) -> Option<String> {
+pub(crate) fn decode_refusal(frame: &[u8]) -> Option<String> {
     let (magic, reason) = frame.split_first_chunk()?;
     let reason = &reason[..reason.len().min(REASON_BYTES_MAX)];
     let is_one = u64::from_le_bytes(*magic) == REFUSAL_MAGIC;
@@ -243,7 +249,7 @@ pub(crate) fn refusal(frame: &[u8]) -> Option<String> {
 
 /// Appends a message frame with the send time `stamp`.
 pub(crate) fn put_message(out: &mut Vec<u8>, message: &Outgoing, stamp: Hybrid) {
-    put(out, |out| {
+    put_frame(out, |out| {
         put_u64(out, stamp.wall_ns);
         put_u32(out, stamp.count);
         let flags = [
@@ -263,7 +269,7 @@ pub(crate) fn put_message(out: &mut Vec<u8>, message: &Outgoing, stamp: Hybrid) 
 }
 
 /// Decodes a message frame.
-pub(crate) fn message(frame: &[u8]) -> Result<MessageFrame<'_>, String> {
+pub(crate) fn decode_message(frame: &[u8]) -> Result<MessageFrame<'_>, String> {
     let mut reader = Reader::new(frame);
     let mut stamp = Hybrid::default();
     let mut head = || -> Result<(u8, Option<u64>, Option<u64>, usize), WireError> {
@@ -289,23 +295,23 @@ mod tests {
     #[test]
     fn what_was_put_is_read_and_nothing_else_is() {
         let mut bytes = Vec::new();
-        let (disks, replaced) = (vec![5, 6, 0], vec![4]);
-        let (group, disk, recovers) = (3, 6, true);
+        let (directory_ids, replaced) = (vec![5, 6, 0], vec![4]);
+        let (group, directory_id, is_replacement) = (3, 6, true);
         let (cluster, from, to, incarnation) = (7, 2, 1, 9);
-        let (lives, heard) = (vec![8, 9], vec![(0, 0), (7, 2), (9, 9)]);
+        let (incarnation_ids, peer_incarnations) = (vec![8, 9], vec![(0, 0), (7, 2), (9, 9)]);
         let hello = Hello {
             cluster,
             from,
             to,
             incarnation,
-            disk,
-            recovers,
+            directory_id,
+            is_replacement,
             group,
-            disks,
+            directory_ids,
             replaced,
-            lives,
-            heard,
-            notice: Notice { level: 1, ..Notice::default() },
+            incarnation_ids,
+            peer_incarnations,
+            notice: ClusterNotice { level: 1, ..ClusterNotice::default() },
         };
         hello.encode(&mut bytes);
         let said = Outgoing {
@@ -321,32 +327,32 @@ mod tests {
         };
         let stamp = Hybrid { wall_ns: 3, count: 4 };
         put_message(&mut bytes, &said, stamp);
-        let (frame, used) = next(&bytes).unwrap().unwrap();
+        let (frame, used) = parse_frame(&bytes).unwrap().unwrap();
         assert_eq!(Hello::decode(frame), Ok(hello));
-        let (frame, last) = next(&bytes[used..]).unwrap().unwrap();
-        let carried = message(frame).unwrap();
+        let (frame, last) = parse_frame(&bytes[used..]).unwrap().unwrap();
+        let carried = decode_message(frame).unwrap();
         assert_eq!((&*carried.name, carried.body), ("append", &b"body"[..]));
         assert_eq!(carried.stamp, stamp);
         assert_eq!((carried.msg_id, carried.in_reply_to), (Some(5), None));
         assert_eq!(used + last, bytes.len());
         // A truncated frame is incomplete, and a corrupted one is an error.
         for cut in 0..used {
-            assert_eq!(next(&bytes[..cut]), Ok(None), "{cut}");
+            assert_eq!(parse_frame(&bytes[..cut]), Ok(None), "{cut}");
         }
         for at in 4..used {
             let mut changed = bytes.clone();
             changed[at] ^= 1;
-            assert!(next(&changed).is_err(), "{at}");
+            assert!(parse_frame(&changed).is_err(), "{at}");
         }
-        assert!(next(b"GET / HTTP/1.1\r\n\r\n").is_err());
+        assert!(parse_frame(b"GET / HTTP/1.1\r\n\r\n").is_err());
     }
 
     #[test]
     fn a_reason_is_a_single_line() {
         let mut bytes = Vec::new();
         put_refusal(&mut bytes, "n2 is\n outdated");
-        let (frame, _) = next(&bytes).unwrap().unwrap();
-        assert_eq!(refusal(frame).as_deref(), Some("n2 is outdated"));
-        assert_eq!(refusal(b"squalltc"), None);
+        let (frame, _) = parse_frame(&bytes).unwrap().unwrap();
+        assert_eq!(decode_refusal(frame).as_deref(), Some("n2 is outdated"));
+        assert_eq!(decode_refusal(b"squalltc"), None);
     }
 }

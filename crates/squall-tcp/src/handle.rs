@@ -10,10 +10,10 @@ use squall_node::{ActorId, View, Wire};
 
 use crate::MemberHandle;
 use crate::channel::Channel;
-use crate::list::MemberList;
+use crate::health::ClusterHealth;
+use crate::member_list::MemberList;
 use crate::requests::Mailbox;
-use crate::roll_call::RollCall;
-use crate::secure::Security;
+use crate::tls::TlsConfig;
 
 /// Maximum number of queued control requests; at the limit, callers block.
 const REQUESTS_MAX: usize = 64;
@@ -37,7 +37,7 @@ pub struct Status {
 
 /// A member's knowledge of the other members.
 #[derive(Clone, Debug)]
-pub struct Overview {
+pub struct ClusterOverview {
     /// The member list, with the addresses and directories that this member uses.
     pub list: MemberList,
     /// This member's position in the list.
@@ -53,11 +53,11 @@ pub(crate) enum Request {
     Status(Sender<Status>),
     Follow,
     Deafen(Vec<String>),
-    Secure(Security),
+    Secure(TlsConfig),
     LimitMemory(usize),
     Operators(SyncSender<Channel>),
-    Overview(Sender<Overview>),
-    RollCall(Sender<RollCall>),
+    Overview(Sender<ClusterOverview>),
+    RollCall(Sender<ClusterHealth>),
     Publish(serde_json::Value),
     LimitBacklog(usize),
     Adopt(MemberList, Sender<()>),
@@ -66,27 +66,35 @@ pub(crate) enum Request {
 
 /// The receiving end of a member's handles.
 #[derive(Debug)]
-pub(crate) struct Handles {
-    pub(crate) first: Handle,
+pub(crate) struct HandleReceiver {
+    pub(crate) handle: Handle,
     pub(crate) requests: Receiver<Request>,
-    pub(crate) is_followed: bool,
+    pub(crate) is_status_polled: bool,
     /// Number of messages sent to each member in this incarnation.
-    pub(crate) sent: Vec<u64>,
-    /// Members whose messages are dropped; see [`Handle::deafen`].
-    pub(crate) silenced: BTreeSet<ActorId>,
-    /// See [`Handle::secure`].
-    pub(crate) security: Option<Security>,
-    /// See [`Handle::operators`].
+    pub(crate) sent_counts: Vec<u64>,
+    /// Members whose messages are dropped; see [`Handle::drop_messages_from`].
+    pub(crate) blocked_peers: BTreeSet<ActorId>,
+    /// See [`Handle::enable_tls`].
+    pub(crate) security: Option<TlsConfig>,
+    /// See [`Handle::accept_operators`].
     pub(crate) operators: Option<SyncSender<Channel>>,
 }
 
-impl Handles {
+impl HandleReceiver {
     pub(crate) fn new(waker: Arc<Waker>, mailbox: Arc<Mailbox>, members_count: usize) -> Self {
         let (requests, inbox) = mpsc::sync_channel(REQUESTS_MAX);
-        let first = Handle { requests, waker, mailbox };
-        let (sent, silenced) = (vec![0; members_count], BTreeSet::new());
+        let handle = Handle { requests, waker, mailbox };
+        let (sent_counts, blocked_peers) = (vec![0; members_count], BTreeSet::new());
         let (security, operators) = (None, None);
-        Self { first, requests: inbox, is_followed: false, sent, silenced, security, operators }
+        Self {
+            handle,
+            requests: inbox,
+            is_status_polled: false,
+            sent_counts,
+            blocked_peers,
+            security,
+            operators,
+        }
     }
 }
 
@@ -102,82 +110,82 @@ impl Handle {
     #[must_use]
     pub fn status(&self) -> Option<Status> {
         let (answer, status) = mpsc::channel();
-        self.ask(Request::Status(answer))?;
+        self.send_request(Request::Status(answer))?;
         status.recv().ok()
     }
 
     /// Declares that the caller polls the status, so the member stops logging changes of leadership
     /// and connectivity.
-    pub fn follow(&self) {
+    pub fn suppress_status_logs(&self) {
         // Ignore failure: a stopped member logs nothing.
-        self.ask(Request::Follow);
+        self.send_request(Request::Follow);
     }
 
     /// Drops all incoming messages from the named members, replacing any earlier list. Connections
     /// stay open and outgoing messages are unaffected, which simulates a one-way partition.
-    pub fn deafen(&self, to: Vec<String>) {
+    pub fn drop_messages_from(&self, to: Vec<String>) {
         // Ignore failure: a stopped member receives nothing.
-        self.ask(Request::Deafen(to));
+        self.send_request(Request::Deafen(to));
     }
 
     /// Enables mutual TLS between members. It applies only to new connections, so every member must
     /// call this before it runs.
-    pub fn secure(&self, security: Security) {
+    pub fn enable_tls(&self, security: TlsConfig) {
         // Ignore failure: a stopped member opens no connections.
-        self.ask(Request::Secure(security));
+        self.send_request(Request::Secure(security));
     }
 
     /// Makes the node refuse writes once its data takes this many bytes.
     pub fn limit_memory(&self, bytes: usize) {
         // Ignore failure: a stopped member accepts no writes.
-        self.ask(Request::LimitMemory(bytes));
+        self.send_request(Request::LimitMemory(bytes));
     }
 
     /// Limits the total size of the announcements that subscribers have not read yet. Above it,
     /// those with the largest backlog are disconnected.
     pub fn limit_backlog(&self, bytes: usize) {
         // Ignore failure: a stopped member has no subscribers.
-        self.ask(Request::LimitBacklog(bytes));
+        self.send_request(Request::LimitBacklog(bytes));
     }
 
     /// Sets a small value that the member's heartbeats carry to the others.
     pub fn publish(&self, value: serde_json::Value) {
         // Ignore failure: a stopped member sends no heartbeats.
-        self.ask(Request::Publish(value));
+        self.send_request(Request::Publish(value));
     }
 
     /// Returns the condition of all members, or `None` if this one has stopped.
     #[must_use]
-    pub fn roll_call(&self) -> Option<RollCall> {
+    pub fn cluster_health(&self) -> Option<ClusterHealth> {
         let (answer, roll_call) = mpsc::channel();
-        self.ask(Request::RollCall(answer))?;
+        self.send_request(Request::RollCall(answer))?;
         roll_call.recv().ok()
     }
 
     /// Accepts operators' connections, and returns the queue in which they arrive. A connection is
     /// closed if that queue is full.
     #[must_use]
-    pub fn operators(&self) -> Receiver<Channel> {
+    pub fn accept_operators(&self) -> Receiver<Channel> {
         let (accepted, operators) = mpsc::sync_channel(REQUESTS_MAX);
         // On failure, the queue is already closed.
-        self.ask(Request::Operators(accepted));
+        self.send_request(Request::Operators(accepted));
         operators
     }
 
     /// Returns the member's knowledge of the others, or `None` if it has stopped.
     #[must_use]
-    pub fn overview(&self) -> Option<Overview> {
+    pub fn overview(&self) -> Option<ClusterOverview> {
         let (answer, overview) = mpsc::channel();
-        self.ask(Request::Overview(answer))?;
+        self.send_request(Request::Overview(answer))?;
         overview.recv().ok()
     }
 
     /// Stores and spreads a member list, unless the member has a later version. Returns `None` if
     /// the member has stopped or cannot store it.
     #[must_use]
-    pub fn adopt(&self, list: MemberList) -> Option<()> {
+    pub fn adopt_member_list(&self, list: MemberList) -> Option<()> {
         let (answer, done) = mpsc::channel();
-        self.ask(Request::Adopt(list, answer))?;
+        self.send_request(Request::Adopt(list, answer))?;
         done.recv().ok()
     }
 
@@ -186,11 +194,11 @@ impl Handle {
     #[must_use]
     pub fn control<T: Any + Send>(&self, request: T) -> Option<T> {
         let (answer, done) = mpsc::channel();
-        self.ask(Request::Control(Box::new(request), answer))?;
+        self.send_request(Request::Control(Box::new(request), answer))?;
         done.recv().ok()?.downcast().ok().map(|request| *request)
     }
 
-    fn ask(&self, request: Request) -> Option<()> {
+    fn send_request(&self, request: Request) -> Option<()> {
         self.requests.send(request).ok()?;
         self.waker.wake().ok()
     }

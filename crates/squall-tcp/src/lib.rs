@@ -20,11 +20,11 @@
 //! sends a hello that identifies its group, name, data directory and incarnation. Broken
 //! connections are reopened, and messages in flight are lost, as protocols expect of a network. See
 //! `docs/formats.md` for the frames. One-way messages take priority; requests and responses keep
-//! their order. Heartbeats tell each member which others are responsive; see [`RollCall`].
+//! their order. Heartbeats tell each member which others are responsive; see [`ClusterHealth`].
 //!
 //! # Clients
 //!
-//! A [`Door`] decodes a client's bytes into messages for the node, and encodes the responses.
+//! A [`Protocol`] decodes a client's bytes into messages for the node, and encodes the responses.
 //! Responses are sent in request order, even if the node produces them out of order.
 //!
 //! # Other threads
@@ -41,8 +41,8 @@
 //!
 //! # Limitations
 //!
-//! - Without [`Handle::secure`], anyone who can reach a member's address can impersonate a member.
-//!   This is suitable only for a single machine or a trusted network.
+//! - Without [`Handle::enable_tls`], anyone who can reach a member's address can impersonate a
+//!   member. This is suitable only for a single machine or a trusted network.
 //! - A member's address cannot change while the others run.
 //!
 //! # Invariants
@@ -57,39 +57,49 @@
 //!   across restarts (`directory/admission.rs`, `directory/fence.rs`).
 //! - Each outstanding request of another thread counts as a separate client.
 
+mod deprecated;
 mod options;
 
 mod channel;
 mod connection;
 mod frame;
-mod list;
+mod member_list;
 
 mod client;
 mod directory;
-mod door;
 mod links;
 mod memory;
-mod names;
+mod os;
+mod protocol;
 mod recorder;
+mod resolver;
 mod stopped;
-mod syncing;
-mod system;
+mod syncer;
 
 mod handle;
 mod requests;
-mod secure;
+mod tls;
 
+mod health;
 mod member;
-mod roll_call;
 
 pub use channel::Channel;
-pub use door::{Closed, Door, Step, Takes};
-pub use handle::{Handle, Overview, Status};
-pub use list::{Listed, MEMBERS_MAX, MemberList, Standing};
+pub use handle::{ClusterOverview, Handle, Status};
+pub use health::{ClusterHealth, DiskCondition, PeerReport};
 pub use member::Member;
+pub use member_list::{MEMBERS_MAX, MemberEntry, MemberList, MembershipState};
 pub use memory::available_memory;
 pub use options::{Options, Peer, ServeError};
+pub use protocol::{DecodeStep, NoProtocol, Protocol, RequestReadiness};
 pub use requests::MemberHandle;
-pub use roll_call::{DiskCondition, PeerReport, RollCall};
-pub use secure::Security;
-pub use stopped::Stopped;
+pub use stopped::StoppedMember;
+pub use tls::TlsConfig;
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    ClusterOverview as Overview, DecodeStep as Step, MemberEntry as Listed,
+    MembershipState as Standing, NoProtocol as Closed, Protocol as Door, RequestReadiness as Takes,
+    StoppedMember as Stopped, TlsConfig as Security,
+};

@@ -8,12 +8,12 @@ use mio::{Interest, Registry, Token};
 use squall_node::clock::Hybrid;
 use squall_node::{
     ActorId, Duration, EventNo, Form, Instant, Lineage, Outgoing, PeerHint, Refusal, code,
-    error_body,
+    write_error_body,
 };
 
-use crate::connection::{Connection, Filled};
+use crate::connection::{Connection, ReadStatus};
 use crate::frame::{self, Hello};
-use crate::secure::Security;
+use crate::tls::TlsConfig;
 
 /// Maximum bytes queued for a member. Further messages are dropped, and protocols retry them.
 const WAITING_BYTES_MAX: usize = 64 << 20;
@@ -52,17 +52,17 @@ pub(crate) struct Link {
     hello: Hello,
     state: State,
     /// Queued frames of requests and responses.
-    calls: Vec<u8>,
+    rpc_queue: Vec<u8>,
     /// Number of bytes of `calls` already passed to the connection.
-    called: usize,
-    patience: Duration,
+    rpc_queue_offset: usize,
+    backoff: Duration,
     up_since: Instant,
     /// The start of the current outage; `is_reported` records whether it has been reported.
     lost_since: Option<Instant>,
     is_reported: bool,
     /// Why the last connection failed.
     reason: String,
-    security: Option<Security>,
+    security: Option<TlsConfig>,
 }
 
 /// A change in a member's reachability, to be logged.
@@ -92,9 +92,9 @@ impl Link {
             token,
             hello,
             state: State::Down(Instant(0)),
-            calls: Vec::new(),
-            called: 0,
-            patience: RETRY_MIN,
+            rpc_queue: Vec::new(),
+            rpc_queue_offset: 0,
+            backoff: RETRY_MIN,
             up_since: Instant(0),
             lost_since: Some(Instant(0)),
             is_reported: false,
@@ -104,23 +104,23 @@ impl Link {
     }
 
     /// Enables TLS for future connections.
-    pub(crate) fn secure(&mut self, security: Security) {
+    pub(crate) fn enable_tls(&mut self, security: TlsConfig) {
         self.security = Some(security);
     }
 
     /// Counts the time without a connection from `now`, for a member that has just been added.
-    pub(crate) const fn expect_from(&mut self, now: Instant) {
+    pub(crate) const fn start_outage_timer(&mut self, now: Instant) {
         self.lost_since = Some(now);
     }
 
     /// Returns whether the link is connected and the peer appears to have accepted it.
     pub(crate) fn is_up(&self, now: Instant) -> bool {
-        let is_accepted = self.patience == RETRY_MIN || now.since(self.up_since) >= ACCEPTED_AFTER;
+        let is_accepted = self.backoff == RETRY_MIN || now.since(self.up_since) >= ACCEPTED_AFTER;
         matches!(self.state, State::Up(_)) && is_accepted
     }
 
     /// Returns a change in reachability to log. Each outage is reported once, and so is its end.
-    pub(crate) fn news(&mut self, now: Instant) -> Option<Reachability> {
+    pub(crate) fn poll_reachability(&mut self, now: Instant) -> Option<Reachability> {
         let has_lasted = now.since(self.up_since) >= ACCEPTED_AFTER;
         if matches!(self.state, State::Up(_)) && has_lasted {
             let since = self.lost_since.take()?;
@@ -141,22 +141,22 @@ impl Link {
     }
 
     /// Updates the hello, and reconnects immediately if the change affects the peer.
-    pub(crate) fn introduce(&mut self, hello: Hello, now: Instant) {
-        let known_disk = |hello: &Hello| hello.disks.get(hello.to as usize).copied();
+    pub(crate) fn update_hello(&mut self, hello: Hello, now: Instant) {
+        let known_disk = |hello: &Hello| hello.directory_ids.get(hello.to as usize).copied();
         if hello.group != self.hello.group || known_disk(&hello) != known_disk(&self.hello) {
-            (self.state, self.patience) = (State::Down(now), RETRY_MIN);
-            (self.calls, self.called) = (Vec::new(), 0);
+            (self.state, self.backoff) = (State::Down(now), RETRY_MIN);
+            (self.rpc_queue, self.rpc_queue_offset) = (Vec::new(), 0);
         }
         self.hello = hello;
     }
 
     /// Sends the notice of the current hello on an established connection.
-    pub(crate) fn notify(&mut self, stamp: Hybrid) {
-        self.tell(frame::NOTICE, &self.hello.notice.encode(), stamp);
+    pub(crate) fn send_notice(&mut self, stamp: Hybrid) {
+        self.send_control_message(frame::NOTICE, &self.hello.notice.encode(), stamp);
     }
 
     /// Sends a message that is meant for the peer's runtime.
-    pub(crate) fn tell(&mut self, name: &'static str, body: &[u8], stamp: Hybrid) {
+    pub(crate) fn send_control_message(&mut self, name: &'static str, body: &[u8], stamp: Hybrid) {
         let State::Up(connection) = &mut self.state else { return };
         let notice = Outgoing {
             to: ActorId(self.hello.to),
@@ -169,16 +169,17 @@ impl Link {
             lineage: Lineage(0),
             held_from: None,
         };
-        frame::put_message(connection.output(), &notice, stamp);
+        frame::put_message(connection.output_mut(), &notice, stamp);
     }
 
     /// Returns whether the link is up, and has room for another message.
-    pub(crate) fn has_room(&self, now: Instant) -> bool {
-        self.is_up(now) && matches!(&self.state, State::Up(it) if it.waiting() < WAITING_BYTES_MAX)
+    pub(crate) fn has_capacity(&self, now: Instant) -> bool {
+        self.is_up(now)
+            && matches!(&self.state, State::Up(it) if it.unsent_bytes() < WAITING_BYTES_MAX)
     }
 
     /// Returns the time of the next connection attempt.
-    pub(crate) fn next_try(&self) -> Option<Instant> {
+    pub(crate) fn next_attempt_at(&self) -> Option<Instant> {
         match self.state {
             State::Down(at) => Some(at),
             State::Trying(_, since) => Some(since + CONNECT_TIMEOUT),
@@ -188,7 +189,7 @@ impl Link {
 
     /// Starts a connection attempt if one is due. Returns the address if it must be resolved first.
     pub(crate) fn maybe_connect(&mut self, registry: &Registry, now: Instant) -> Option<&str> {
-        if self.next_try().is_none_or(|at| at > now) {
+        if self.next_attempt_at().is_none_or(|at| at > now) {
             return None;
         }
         let Ok(address) = self.address.parse() else {
@@ -200,13 +201,18 @@ impl Link {
     }
 
     /// Continues connecting with the result of a name lookup, which is `None` if it failed.
-    pub(crate) fn found(&mut self, registry: &Registry, now: Instant, at: Option<SocketAddr>) {
+    pub(crate) fn on_resolved(
+        &mut self,
+        registry: &Registry,
+        now: Instant,
+        at: Option<SocketAddr>,
+    ) {
         match at {
             _ if !matches!(self.state, State::Looking) => {}
             Some(address) => self.connect(registry, now, address),
             None => {
                 "host not found".clone_into(&mut self.reason);
-                self.rest(now);
+                self.back_off(now);
             }
         }
     }
@@ -214,10 +220,11 @@ impl Link {
     fn connect(&mut self, registry: &Registry, now: Instant, address: SocketAddr) {
         let connect = || -> io::Result<Connection> {
             let mut stream = TcpStream::connect(address)?;
-            limit_silence(&stream);
+            set_tcp_user_timeout(&stream);
             registry.register(&mut stream, self.token, Interest::READABLE | Interest::WRITABLE)?;
-            let tls = self.security.as_ref().map(|it| it.link(&self.address)).transpose()?;
-            Ok(Connection::secured(stream, tls))
+            let tls =
+                self.security.as_ref().map(|it| it.client_session(&self.address)).transpose()?;
+            Ok(Connection::with_tls(stream, tls))
         };
         match connect() {
             Ok(connection) => {
@@ -228,31 +235,30 @@ impl Link {
             }
             Err(error) => {
                 self.reason = error.kind().to_string();
-                self.rest(now);
+                self.back_off(now);
             }
         }
     }
 
-    fn rest(&mut self, now: Instant) {
+    fn back_off(&mut self, now: Instant) {
         // Reset the backoff only if the connection lasted; an immediate close is a rejection.
         if matches!(self.state, State::Up(_)) && now.since(self.up_since) > RETRY_MAX {
-            self.patience = RETRY_MIN;
+            self.backoff = RETRY_MIN;
         }
         let was_attempt = matches!(self.state, State::Trying(..));
-        let delay =
-            if was_attempt { self.patience.min(RECONNECT_DELAY_MAX) } else { self.patience };
+        let delay = if was_attempt { self.backoff.min(RECONNECT_DELAY_MAX) } else { self.backoff };
         self.state = State::Down(now + delay);
-        (self.calls, self.called) = (Vec::new(), 0);
-        self.patience = self.patience.times(2).min(RETRY_MAX);
+        (self.rpc_queue, self.rpc_queue_offset) = (Vec::new(), 0);
+        self.backoff = self.backoff.saturating_mul(2).min(RETRY_MAX);
     }
 
     /// Handles a readiness event on the socket. Returns the reason if the connection was lost.
-    pub(crate) fn event(&mut self, now: Instant) -> Option<PeerHint> {
+    pub(crate) fn handle_event(&mut self, now: Instant) -> Option<PeerHint> {
         if let State::Trying(connection, _) = &mut self.state {
             let error = connection.stream.take_error().ok().flatten();
             if let Some(error) = error {
                 self.reason = error.kind().to_string();
-                self.rest(now);
+                self.back_off(now);
                 return Some(PeerHint::Refused);
             }
             // Not yet connected: another event will come.
@@ -262,15 +268,15 @@ impl Link {
             else {
                 return None;
             };
-            self.hello.encode(connection.output());
+            self.hello.encode(connection.output_mut());
             (self.state, self.up_since) = (State::Up(connection), now);
         }
         let State::Up(connection) = &mut self.state else { return None };
         // The peer sends nothing on this connection, except possibly a rejection before closing it.
-        let filled = connection.fill(&mut [0; 2 << 10]);
-        let is_open = matches!(filled, Ok(Filled::Drained));
-        let said = frame::next(connection.unread()).ok().flatten();
-        let refusal = said.and_then(|(said, _)| frame::refusal(said));
+        let filled = connection.fill_input(&mut [0; 2 << 10]);
+        let is_open = matches!(filled, Ok(ReadStatus::Drained));
+        let said = frame::parse_frame(connection.unread()).ok().flatten();
+        let refusal = said.and_then(|(said, _)| frame::decode_refusal(said));
         if refusal.is_none() && is_open && self.write().is_ok() {
             return None;
         }
@@ -279,35 +285,40 @@ impl Link {
             _ => "it closed the connection".to_owned(),
         };
         self.reason = refusal.map_or_else(closed, |why| format!("it rejected this member: {why}"));
-        self.rest(now);
+        self.back_off(now);
         Some(PeerHint::Disconnected)
     }
 
     /// Queues a message. Returns `false` if it was dropped because the link is down or full.
-    pub(crate) fn say(&mut self, now: Instant, message: &Outgoing, stamp: Hybrid) -> bool {
+    pub(crate) fn queue_message(
+        &mut self,
+        now: Instant,
+        message: &Outgoing,
+        stamp: Hybrid,
+    ) -> bool {
         if message.msg_id.is_some() && !self.is_up(now) {
             return false;
         }
         let State::Up(connection) = &mut self.state else { return false };
         if message.msg_id.is_none() && message.in_reply_to.is_none() {
-            let fits = connection.waiting() < WAITING_BYTES_MAX;
+            let fits = connection.unsent_bytes() < WAITING_BYTES_MAX;
             if fits {
-                frame::put_message(connection.output(), message, stamp);
+                frame::put_message(connection.output_mut(), message, stamp);
             }
             return fits;
         }
-        let fits = self.calls.len() - self.called < CALLS_BYTES_MAX;
+        let fits = self.rpc_queue.len() - self.rpc_queue_offset < CALLS_BYTES_MAX;
         if fits || message.body.len() <= SHORT_BYTES {
-            frame::put_message(&mut self.calls, message, stamp);
+            frame::put_message(&mut self.rpc_queue, message, stamp);
             return true;
         }
         if message.in_reply_to.is_some() {
             let text = "too much data is queued for this member; try again".to_owned();
             let mut body = Vec::new();
-            error_body(&Refusal { code: code::TEMPORARILY_UNAVAILABLE, text }, &mut body);
+            write_error_body(&Refusal { code: code::TEMPORARILY_UNAVAILABLE, text }, &mut body);
             let (name, form, body) = ("error".into(), Form::Json, (&body[..]).into());
             let refusal = Outgoing { name, form, body, ..message.clone() };
-            frame::put_message(&mut self.calls, &refusal, stamp);
+            frame::put_message(&mut self.rpc_queue, &refusal, stamp);
         }
         message.in_reply_to.is_some()
     }
@@ -317,7 +328,7 @@ impl Link {
         let has_broken = self.write().is_err();
         if has_broken {
             "the connection was lost".clone_into(&mut self.reason);
-            self.rest(now);
+            self.back_off(now);
         }
         has_broken
     }
@@ -326,28 +337,30 @@ impl Link {
         let State::Up(connection) = &mut self.state else { return Ok(()) };
         loop {
             connection.flush()?;
-            if connection.waiting() > 0 || self.called == self.calls.len() {
+            if connection.unsent_bytes() > 0 || self.rpc_queue_offset == self.rpc_queue.len() {
                 return Ok(());
             }
-            let calls = &self.calls[self.called..];
-            let portion = frame::portion(calls, PORTION_BYTES);
-            connection.output().extend_from_slice(&calls[..portion]);
-            self.called += portion;
-            if self.called == self.calls.len() || self.called > WAITING_BYTES_MAX {
-                self.calls.drain(..std::mem::take(&mut self.called));
+            let calls = &self.rpc_queue[self.rpc_queue_offset..];
+            let portion = frame::whole_frames_len(calls, PORTION_BYTES);
+            connection.output_mut().extend_from_slice(&calls[..portion]);
+            self.rpc_queue_offset += portion;
+            if self.rpc_queue_offset == self.rpc_queue.len()
+                || self.rpc_queue_offset > WAITING_BYTES_MAX
+            {
+                self.rpc_queue.drain(..std::mem::take(&mut self.rpc_queue_offset));
             }
         }
     }
 }
 
 #[cfg(target_os = "linux")]
-fn limit_silence(stream: &TcpStream) {
+fn set_tcp_user_timeout(stream: &TcpStream) {
     // If the option cannot be set, the system default applies.
     rustix::net::sockopt::set_tcp_user_timeout(stream, SILENCE_MS_MAX).ok();
 }
 
 #[cfg(not(target_os = "linux"))]
-fn limit_silence(_stream: &TcpStream) {
+fn set_tcp_user_timeout(_stream: &TcpStream) {
     let _: u32 = SILENCE_MS_MAX;
 }
 
@@ -359,23 +372,23 @@ mod tests {
     use super::*;
 
     fn link() -> Link {
-        let (disks, replaced) = (Vec::new(), Vec::new());
-        let (cluster, from, to, incarnation, disk, group) = (0, 0, 1, 0, 0, 0);
-        let recovers = false;
-        let (lives, heard) = (Vec::new(), Vec::new());
+        let (directory_ids, replaced) = (Vec::new(), Vec::new());
+        let (cluster, from, to, incarnation, directory_id, group) = (0, 0, 1, 0, 0, 0);
+        let is_replacement = false;
+        let (incarnation_ids, peer_incarnations) = (Vec::new(), Vec::new());
         let hello = Hello {
             cluster,
             from,
             to,
             incarnation,
-            disk,
-            recovers,
+            directory_id,
+            is_replacement,
             group,
-            disks,
+            directory_ids,
             replaced,
-            lives,
-            heard,
-            notice: frame::Notice::default(),
+            incarnation_ids,
+            peer_incarnations,
+            notice: frame::ClusterNotice::default(),
         };
         Link::new(String::new(), Token(0), hello)
     }
@@ -384,10 +397,13 @@ mod tests {
     fn a_member_whose_address_is_not_found_yet_is_reported_with_a_reason() {
         let mut link = link();
         link.state = State::Looking;
-        assert_eq!(link.news(Instant(0)), None);
+        assert_eq!(link.poll_reachability(Instant(0)), None);
         let reason = "its address is still being resolved".to_owned();
-        assert_eq!(link.news(Instant(0) + LOST_AFTER), Some(Reachability::Lost(reason)));
-        assert_eq!(link.news(Instant(0) + LOST_AFTER.times(2)), None);
+        assert_eq!(
+            link.poll_reachability(Instant(0) + LOST_AFTER),
+            Some(Reachability::Lost(reason))
+        );
+        assert_eq!(link.poll_reachability(Instant(0) + LOST_AFTER.saturating_mul(2)), None);
     }
 
     /// A backlog of responses must not delay a leader's heartbeats.
@@ -410,15 +426,15 @@ mod tests {
             held_from: None,
         };
         for (name, in_reply_to) in [("one", Some(1)), ("two", Some(2)), ("beat", None)] {
-            assert!(link.say(Instant(0), &message(name, in_reply_to), Hybrid::default()));
+            assert!(link.queue_message(Instant(0), &message(name, in_reply_to), Hybrid::default()));
         }
         assert!(!link.flush(Instant(0)));
         drop(link);
         let mut bytes = Vec::new();
         other.read_to_end(&mut bytes).unwrap();
         let (mut names, mut rest) = (Vec::new(), &bytes[..]);
-        while let Some((said, used)) = frame::next(rest).unwrap() {
-            names.push(frame::message(said).unwrap().name.into_owned());
+        while let Some((said, used)) = frame::parse_frame(rest).unwrap() {
+            names.push(frame::decode_message(said).unwrap().name.into_owned());
             rest = &rest[used..];
         }
         assert_eq!(names, ["beat", "one", "two"]);

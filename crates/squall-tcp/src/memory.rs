@@ -10,25 +10,29 @@ use rustix::process::{Resource, getrlimit};
 #[must_use]
 pub fn available_memory() -> Option<u64> {
     let left = |resource, field| {
-        let used = kibibytes("/proc/self/status", field).unwrap_or(0);
+        let used = read_kib_field("/proc/self/status", field).unwrap_or(0);
         Some(getrlimit(resource).current?.saturating_sub(used))
     };
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let cgroup = cgroup_limit(Path::new("/sys/fs/cgroup"), &groups);
-    let limits =
-        [machine(), cgroup, left(Resource::As, "VmSize:"), left(Resource::Data, "VmData:")];
+    let limits = [
+        total_system_memory(),
+        cgroup,
+        left(Resource::As, "VmSize:"),
+        left(Resource::Data, "VmData:"),
+    ];
     limits.into_iter().flatten().min()
 }
 
-fn machine() -> Option<u64> {
-    kibibytes("/proc/meminfo", "MemTotal:").or_else(|| {
+fn total_system_memory() -> Option<u64> {
+    read_kib_field("/proc/meminfo", "MemTotal:").or_else(|| {
         let sysctl = std::process::Command::new("sysctl").args(["-n", "hw.memsize"]).output();
         String::from_utf8(sysctl.ok()?.stdout).ok()?.trim().parse().ok()
     })
 }
 
 /// Parses a line such as `MemTotal:  1024 kB` and returns the value in bytes.
-fn kibibytes(path: &str, field: &str) -> Option<u64> {
+fn read_kib_field(path: &str, field: &str) -> Option<u64> {
     let text = fs::read_to_string(path).ok()?;
     let value = text.lines().find_map(|line| line.strip_prefix(field))?;
     value.split_whitespace().next()?.parse::<u64>().ok()?.checked_mul(1024)

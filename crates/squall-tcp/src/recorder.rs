@@ -17,7 +17,7 @@ use squall_node::{
 
 /// The timestamps of a trace line.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct At {
+pub(crate) struct Timestamps {
     pub(crate) now: Instant,
     pub(crate) stamp: Hybrid,
 }
@@ -46,13 +46,13 @@ pub(crate) struct Recorder {
 impl Recorder {
     /// Creates the trace file for this incarnation in `folder`.
     pub(crate) fn create(
-        folder: &Path,
+        dir: &Path,
         names: &[&str],
         me: usize,
         incarnation: u32,
     ) -> io::Result<Self> {
-        let path = folder.join(format!("{}-{incarnation}.jsonl", names[me]));
-        let file = fs::create_dir_all(folder).and_then(|()| File::create(&path));
+        let path = dir.join(format!("{}-{incarnation}.jsonl", names[me]));
+        let file = fs::create_dir_all(dir).and_then(|()| File::create(&path));
         let file = file.map_err(|error| {
             io::Error::new(error.kind(), format!("{}: {error}", path.display()))
         })?;
@@ -80,21 +80,26 @@ impl Recorder {
         self.error.take().map_or_else(|| self.out.flush(), Err)
     }
 
-    fn line<'l>(&mut self, at: At, kind: Kind, fill: impl FnOnce(&mut Line<'l>)) -> u64 {
-        self.line_of(self.me.clone().into(), at, kind, fill)
+    fn write_line<'l>(
+        &mut self,
+        at: Timestamps,
+        kind: Kind,
+        fill: impl FnOnce(&mut Line<'l>),
+    ) -> u64 {
+        self.write_line_for_actor(self.me.clone().into(), at, kind, fill)
     }
 
-    fn line_of<'l>(
+    fn write_line_for_actor<'l>(
         &mut self,
         a: Cow<'l, str>,
-        at: At,
+        at: Timestamps,
         kind: Kind,
         fill: impl FnOnce(&mut Line<'l>),
     ) -> u64 {
         let e = self.lines;
         self.lines += 1;
         let mut line = Line::new(e, at.now.0, kind, "");
-        (line.a, line.hlc) = (a, Some(told(at.stamp)));
+        (line.a, line.hlc) = (a, Some(to_trace_stamp(at.stamp)));
         fill(&mut line);
         let written = serde_json::to_writer(&mut self.out, &line).map_err(io::Error::from);
         if let Err(error) = written.and_then(|()| self.out.write_all(b"\n")) {
@@ -104,9 +109,9 @@ impl Recorder {
     }
 
     /// Records an input to the node. Returns the event number that its effects cite as their cause.
-    pub(crate) fn event(
+    pub(crate) fn record_input(
         &mut self,
-        at: At,
+        at: Timestamps,
         input: &DriverInput<'_>,
         from: Option<MessageSource<'_>>,
     ) -> u64 {
@@ -116,78 +121,92 @@ impl Recorder {
                 let Some(sent) = from.sent else {
                     // Clients have no trace of their own, so record their sends here.
                     let me = self.me.clone();
-                    let of = self.line_of(from.name.into(), at, Kind::Send, |line| {
+                    let of = self.write_line_for_actor(from.name.into(), at, Kind::Send, |line| {
                         line.to = Some(me.into());
                         line.name = Some(arrival.name.into());
                         line.msg_id = arrival.msg_id;
                     });
-                    return self.line(at, Kind::Recv, |line| line.of = Some(of));
+                    return self.write_line(at, Kind::Recv, |line| line.of = Some(of));
                 };
-                self.line(at, Kind::Recv, |line| {
-                    (line.from, line.sent) = (Some(from.name.into()), Some(told(sent)));
+                self.write_line(at, Kind::Recv, |line| {
+                    (line.from, line.sent) = (Some(from.name.into()), Some(to_trace_stamp(sent)));
                 })
             }
             DriverInput::Timer(token) => {
                 let (name, armed) = self.timers.remove(token).unwrap_or_default();
-                self.line(at, Kind::Timer, |line| {
+                self.write_line(at, Kind::Timer, |line| {
                     (line.name, line.armed) = (Some(name.into()), Some(armed));
                 })
             }
-            DriverInput::Synced(position) => self.disk(at, "synced", None, Some(*position)),
-            DriverInput::SyncFailed | DriverInput::Disk(_) => self.disk(at, "error", None, None),
-            DriverInput::Start => self.life(at, "start", None),
-            DriverInput::Stop => self.life(at, "exit", Some("it was asked to")),
+            DriverInput::Synced(position) => {
+                self.record_disk_event(at, "synced", None, Some(*position))
+            }
+            DriverInput::SyncFailed | DriverInput::Disk(_) => {
+                self.record_disk_event(at, "error", None, None)
+            }
+            DriverInput::Start => self.record_lifecycle_event(at, "start", None),
+            DriverInput::Stop => self.record_lifecycle_event(at, "exit", Some("it was asked to")),
             DriverInput::PeerGone { peer: _, hint } => {
                 let name = match hint {
                     PeerHint::Refused => "a member refuses connections",
                     PeerHint::Left => "a client has left",
                     PeerHint::Disconnected => "a connection has broken",
                 };
-                self.line(at, Kind::Note, |line| line.name = Some(name.into()))
+                self.write_line(at, Kind::Note, |line| line.name = Some(name.into()))
             }
         }
     }
 
     /// Records the effects of the step for event `cause`. Messages are recorded by [`Self::sent`]
     /// when they are actually sent.
-    pub(crate) fn step(&mut self, at: At, cause: u64, effects: &[Effect]) {
+    pub(crate) fn record_effects(&mut self, at: Timestamps, cause: u64, effects: &[Effect]) {
         for effect in effects {
             match effect {
                 Effect::Arm { token, name, .. } => {
                     self.timers.insert(*token, (name.clone().unwrap_or_default(), cause));
                 }
-                Effect::Sync { upto, .. } => drop(self.disk(at, "sync", Some(cause), Some(*upto))),
+                Effect::Sync { upto, .. } => {
+                    self.record_disk_event(at, "sync", Some(cause), Some(*upto));
+                }
                 Effect::Wrote { file, bytes, position } => {
-                    self.line(at, Kind::Disk, |line| {
+                    self.write_line(at, Kind::Disk, |line| {
                         (line.c, line.what_is_done) = (Some(cause), Some("write".into()));
                         line.file = Some(file.as_str().into());
                         (line.bytes, line.position) = (Some(*bytes as u64), Some(position.0));
                     });
                 }
                 Effect::Note { name, fields } => {
-                    self.values(at, cause, (Kind::Note, Some(name)), fields);
+                    self.record_view(at, cause, (Kind::Note, Some(name)), fields);
                 }
-                Effect::View(view) => self.values(at, cause, (Kind::View, None), view),
+                Effect::View(view) => self.record_view(at, cause, (Kind::View, None), view),
                 Effect::Check { check: Check::Violated, name } => {
-                    self.line(at, Kind::Line, |line| {
+                    self.write_line(at, Kind::Line, |line| {
                         (line.c, line.code) = (Some(cause), Some("always".into()));
                         line.text = Some((*name).into());
                     });
                 }
-                Effect::Halt { reason } => drop(self.life(at, "exit", Some(reason))),
+                Effect::Halt { reason } => {
+                    self.record_lifecycle_event(at, "exit", Some(reason));
+                }
                 _ => {}
             }
         }
     }
 
     /// Records an outgoing message. `fate` gives the reason if it was dropped.
-    pub(crate) fn sent(&mut self, at: At, to: &str, message: &Outgoing, fate: Option<&str>) {
+    pub(crate) fn record_send(
+        &mut self,
+        at: Timestamps,
+        to: &str,
+        message: &Outgoing,
+        fate: Option<&str>,
+    ) {
         let body = match message.form {
             Form::Json => String::from_utf8_lossy(&message.body).into_owned(),
             Form::Binary => format!("{{\"b64\":\"{}\"}}", STANDARD.encode(&*message.body)),
         };
         let body = RawValue::from_string(body).ok();
-        self.line(at, Kind::Send, |line| {
+        self.write_line(at, Kind::Send, |line| {
             line.c = Some(message.cause.0);
             line.to = Some(to.into());
             line.name = Some(message.name.as_ref().into());
@@ -198,27 +217,39 @@ impl Recorder {
         });
     }
 
-    fn disk(&mut self, at: At, what: &str, cause: Option<u64>, position: Option<Position>) -> u64 {
-        self.line(at, Kind::Disk, |line| {
+    fn record_disk_event(
+        &mut self,
+        at: Timestamps,
+        what: &str,
+        cause: Option<u64>,
+        position: Option<Position>,
+    ) -> u64 {
+        self.write_line(at, Kind::Disk, |line| {
             (line.c, line.what_is_done) = (cause, Some(what.into()));
             line.position = position.map(|it| it.0);
         })
     }
 
-    fn life(&mut self, at: At, what: &str, status: Option<&str>) -> u64 {
+    fn record_lifecycle_event(&mut self, at: Timestamps, what: &str, status: Option<&str>) -> u64 {
         let incarnation = u64::from(self.incarnation);
-        self.line(at, Kind::Life, |line| {
+        self.write_line(at, Kind::Life, |line| {
             (line.what_is_done, line.incarnation) = (Some(what.into()), Some(incarnation));
             line.status = status.map(Into::into);
         })
     }
 
-    fn values(&mut self, at: At, cause: u64, (kind, name): (Kind, Option<&str>), view: &View) {
+    fn record_view(
+        &mut self,
+        at: Timestamps,
+        cause: u64,
+        (kind, name): (Kind, Option<&str>),
+        view: &View,
+    ) {
         let mut text = String::from("{");
         view.write_json(&mut text);
         text.push('}');
         let fields = RawValue::from_string(text).ok();
-        self.line(at, kind, |line| {
+        self.write_line(at, kind, |line| {
             (line.c, line.name) = (Some(cause), name.map(Into::into));
             line.fields = fields.as_deref();
         });
@@ -227,7 +258,7 @@ impl Recorder {
 
 /// Converts a hybrid timestamp to the trace format.
 #[allow(clippy::cast_possible_truncation, reason = "the remainder is below 10^9")]
-const fn told(stamp: Hybrid) -> Stamp {
+const fn to_trace_stamp(stamp: Hybrid) -> Stamp {
     const SECOND: u64 = 1_000_000_000;
     Stamp(stamp.wall_ns / SECOND, (stamp.wall_ns % SECOND) as u32, stamp.count)
 }

@@ -42,36 +42,37 @@ impl<M: Wire> MemberHandle<M> {
     pub async fn request(&self, request: M) -> Result<M, Refusal> {
         let mut body = Vec::new();
         request.encode(&mut body);
-        let (answer, answered) = oneshot::channel();
+        let (response_tx, answered) = oneshot::channel();
         let (name, form) = (request.name().into_owned(), request.form());
         drop(request);
-        self.mailbox.enter(Call { name, form, body, answer })?;
+        self.mailbox.enqueue_call(Call { name, form, body, response_tx })?;
         let visit = CancelGuard(&self.mailbox);
-        let answer = answered.await;
+        let response_tx = answered.await;
         mem::forget(visit);
-        let answer = answer.map_err(|_| crashed("the member has stopped".to_owned()))?;
-        read_answer(&answer)
+        let response_tx =
+            response_tx.map_err(|_| indefinite_error("the member has stopped".to_owned()))?;
+        decode_response(&response_tx)
     }
 
     /// Returns the member's status, or `None` if it has stopped or too many calls are pending.
     pub async fn status(&self) -> Option<Status> {
         let (answer, status) = oneshot::channel();
-        self.mailbox.look(answer)?;
+        self.mailbox.enqueue_status_query(answer)?;
         status.await.ok()
     }
 }
 
 /// Decodes a response from the node.
-pub(crate) fn read_answer<M: Wire>(answer: &Outgoing) -> Result<M, Refusal> {
+pub(crate) fn decode_response<M: Wire>(answer: &Outgoing) -> Result<M, Refusal> {
     if answer.form == Form::Json && answer.name == "error" {
         return Err(scan_error(&answer.body));
     }
     M::decode(&answer.name, answer.form, &answer.body)
-        .map_err(|error| crashed(format!("cannot decode the response: {error}")))
+        .map_err(|error| indefinite_error(format!("cannot decode the response: {error}")))
 }
 
 /// Returns an indefinite error: the request may or may not have taken effect.
-fn crashed(text: String) -> Refusal {
+fn indefinite_error(text: String) -> Refusal {
     Refusal { code: code::CRASH, text }
 }
 
@@ -92,7 +93,7 @@ struct CancelGuard<'d>(&'d Mailbox);
 
 impl Drop for CancelGuard<'_> {
     fn drop(&mut self) {
-        self.0.has_left.store(true, Ordering::Release);
+        self.0.has_cancellations.store(true, Ordering::Release);
         // A stopped member does not need to be woken.
         self.0.waker.wake().ok();
     }
@@ -104,7 +105,7 @@ pub(crate) struct Call {
     pub(crate) name: String,
     pub(crate) form: Form,
     pub(crate) body: Vec<u8>,
-    pub(crate) answer: oneshot::Sender<Outgoing>,
+    pub(crate) response_tx: oneshot::Sender<Outgoing>,
 }
 
 /// The mailbox through which other threads reach the member.
@@ -113,87 +114,88 @@ pub(crate) struct Mailbox {
     waker: Arc<Waker>,
     inbox: Mutex<Inbox>,
     /// Whether a caller has dropped its request before the response.
-    has_left: AtomicBool,
+    has_cancellations: AtomicBool,
 }
 
-/// - `open` and `bytes` count all unanswered requests, including those the member has already
-///   taken.
+/// - `outstanding` and `bytes` count all unanswered requests, including those the member has
+///   already taken.
 /// - While the inbox is not empty, the member is awake or about to be woken.
 #[derive(Debug, Default)]
 struct Inbox {
     calls: Vec<Call>,
-    looks: Vec<oneshot::Sender<Status>>,
-    open: usize,
+    status_queries: Vec<oneshot::Sender<Status>>,
+    outstanding: usize,
     bytes: usize,
-    is_over: bool,
+    is_closed: bool,
 }
 
 impl Mailbox {
     pub(crate) fn new(waker: Arc<Waker>) -> Self {
-        Self { waker, inbox: Mutex::default(), has_left: AtomicBool::new(false) }
+        Self { waker, inbox: Mutex::default(), has_cancellations: AtomicBool::new(false) }
     }
 
-    fn inbox(&self) -> MutexGuard<'_, Inbox> {
+    fn lock_inbox(&self) -> MutexGuard<'_, Inbox> {
         self.inbox.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn enter(&self, call: Call) -> Result<(), Refusal> {
+    fn enqueue_call(&self, call: Call) -> Result<(), Refusal> {
         let busy = |text: &str| {
             Err(Refusal { code: code::TEMPORARILY_UNAVAILABLE, text: text.to_owned() })
         };
-        let mut inbox = self.inbox();
-        if inbox.is_over {
+        let mut inbox = self.lock_inbox();
+        if inbox.is_closed {
             return busy("the member has stopped");
         }
         let bytes = inbox.bytes + call.body.len();
-        if inbox.open == OPEN_MAX || bytes > OPEN_BYTES_MAX {
+        if inbox.outstanding == OPEN_MAX || bytes > OPEN_BYTES_MAX {
             return busy("too many requests are outstanding");
         }
-        (inbox.open, inbox.bytes) = (inbox.open + 1, bytes);
+        (inbox.outstanding, inbox.bytes) = (inbox.outstanding + 1, bytes);
         inbox.calls.push(call);
-        self.ring(&inbox);
+        self.wake_member(&inbox);
         Ok(())
     }
 
-    fn look(&self, answer: oneshot::Sender<Status>) -> Option<()> {
-        let mut inbox = self.inbox();
-        if inbox.is_over || inbox.looks.len() == OPEN_MAX {
+    fn enqueue_status_query(&self, answer: oneshot::Sender<Status>) -> Option<()> {
+        let mut inbox = self.lock_inbox();
+        if inbox.is_closed || inbox.status_queries.len() == OPEN_MAX {
             return None;
         }
-        inbox.looks.push(answer);
-        self.ring(&inbox);
+        inbox.status_queries.push(answer);
+        self.wake_member(&inbox);
         Some(())
     }
 
     /// Wakes the member when the inbox becomes non-empty; later items are taken in the same batch.
-    fn ring(&self, inbox: &Inbox) {
-        if inbox.calls.len() + inbox.looks.len() == 1 {
+    fn wake_member(&self, inbox: &Inbox) {
+        if inbox.calls.len() + inbox.status_queries.len() == 1 {
             // This fails only if the member has stopped, in which case the requests fail too.
             self.waker.wake().ok();
         }
     }
 
     /// Takes all queued requests and status queries.
-    pub(crate) fn take(&self) -> (Vec<Call>, Vec<oneshot::Sender<Status>>) {
-        let mut inbox = self.inbox();
-        (mem::take(&mut inbox.calls), mem::take(&mut inbox.looks))
+    pub(crate) fn drain(&self) -> (Vec<Call>, Vec<oneshot::Sender<Status>>) {
+        let mut inbox = self.lock_inbox();
+        (mem::take(&mut inbox.calls), mem::take(&mut inbox.status_queries))
     }
 
     /// Returns whether a request has been dropped since the last call.
-    pub(crate) fn has_left(&self) -> bool {
-        self.has_left.load(Ordering::Acquire) && self.has_left.swap(false, Ordering::AcqRel)
+    pub(crate) fn take_cancellation_flag(&self) -> bool {
+        self.has_cancellations.load(Ordering::Acquire)
+            && self.has_cancellations.swap(false, Ordering::AcqRel)
     }
 
     /// Releases the capacity held by a finished request of `size` bytes.
-    pub(crate) fn close(&self, size: usize) {
-        let mut inbox = self.inbox();
-        (inbox.open, inbox.bytes) = (inbox.open - 1, inbox.bytes - size);
+    pub(crate) fn release_capacity(&self, size: usize) {
+        let mut inbox = self.lock_inbox();
+        (inbox.outstanding, inbox.bytes) = (inbox.outstanding - 1, inbox.bytes - size);
     }
 
     /// Closes the mailbox, which fails all queued and future requests.
-    pub(crate) fn end(&self) {
-        let mut inbox = self.inbox();
-        inbox.is_over = true;
-        (inbox.calls, inbox.looks) = (Vec::new(), Vec::new());
+    pub(crate) fn shut_down(&self) {
+        let mut inbox = self.lock_inbox();
+        inbox.is_closed = true;
+        (inbox.calls, inbox.status_queries) = (Vec::new(), Vec::new());
     }
 }

@@ -6,14 +6,15 @@ use squall_disk::{DirectoryLock, FileDevice, Store};
 use squall_node::{Disk, DiskError};
 
 use crate::directory::{
-    FIRST_SYSTEM, GROUP, IDENTITY, ORIGIN, SYSTEM, check_fence, first_number, identity, take,
+    FIRST_SYSTEM, GROUP, IDENTITY, ORIGIN, SYSTEM, check_fence, identity_text, lock_directory,
+    read_first_u64,
 };
-use crate::list::{MemberList, Standing};
+use crate::member_list::{MemberList, MembershipState};
 use crate::options::ServeError;
 
 /// A locked data directory.
 #[derive(Debug)]
-pub struct Stopped {
+pub struct StoppedMember {
     store: Store<FileDevice>,
     _lock: DirectoryLock,
     /// The system that the data belongs to.
@@ -24,7 +25,7 @@ pub struct Stopped {
     pub has_left: bool,
 }
 
-impl Stopped {
+impl StoppedMember {
     /// Opens an existing directory.
     ///
     /// # Errors
@@ -41,7 +42,7 @@ impl Stopped {
             return Err(foreign());
         }
         check_fence(data)?;
-        let (_lock, mut store) = (take(data)?, Store::new(FileDevice::open(data)?));
+        let (_lock, mut store) = (lock_directory(data)?, Store::new(FileDevice::open(data)?));
         let mut text = |cell| -> Result<_, DiskError> {
             Ok(store.get(cell)?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
         };
@@ -54,7 +55,8 @@ impl Stopped {
         };
         let system = system.unwrap_or_else(|| FIRST_SYSTEM.to_owned());
         let me = me.ok_or_else(foreign)?;
-        let has_left = list.is_some_and(|list| list.members[me].standing != Standing::Active);
+        let has_left =
+            list.is_some_and(|list| list.members[me].standing != MembershipState::Active);
         Ok(Self { store, _lock, system, me, has_left })
     }
 
@@ -69,9 +71,9 @@ impl Stopped {
         (names, me): (&[String], usize),
         origin: u64,
     ) -> Result<Self, ServeError> {
-        let (_lock, mut store) = (take(data)?, Store::new(FileDevice::open(data)?));
+        let (_lock, mut store) = (lock_directory(data)?, Store::new(FileDevice::open(data)?));
         store.put(SYSTEM, system.as_bytes())?;
-        store.put(IDENTITY, identity(&names[me], names, names.len()).as_bytes())?;
+        store.put(IDENTITY, identity_text(&names[me], names, names.len()).as_bytes())?;
         store.put(ORIGIN, &origin.to_le_bytes())?;
         Ok(Self { store, _lock, system: system.to_owned(), me, has_left: false })
     }
@@ -80,8 +82,8 @@ impl Stopped {
     ///
     /// # Errors
     /// Fails if the disk does.
-    pub fn cluster(&mut self) -> Result<u64, DiskError> {
-        first_number(&mut self.store, GROUP)
+    pub fn cluster_id(&mut self) -> Result<u64, DiskError> {
+        read_first_u64(&mut self.store, GROUP)
     }
 
     /// Returns the member's files.
@@ -95,7 +97,7 @@ impl Stopped {
     /// Fails if the disk does.
     pub fn sync(&mut self) -> Result<(), DiskError> {
         self.store.sync()?;
-        self.store.remember()?;
+        self.store.persist_durability_marks()?;
         self.store.sync()
     }
 }

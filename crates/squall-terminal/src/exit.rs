@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use serde_json::json;
 
-use crate::out::plain;
+use crate::out::escape_for_display;
 
 /// An error that ends a command, with its exit code.
 #[derive(Debug)]
@@ -89,9 +89,9 @@ impl Failure {
     }
 
     /// Prints the error to stderr and returns its exit code.
-    pub fn tell(&self) -> ExitCode {
+    pub fn report(&self) -> ExitCode {
         let mut err = std::io::stderr().lock();
-        writeln!(err, "squall: {}", plain(&self.text)).ok();
+        writeln!(err, "squall: {}", escape_for_display(&self.text)).ok();
         ExitCode::from(self.code)
     }
 }

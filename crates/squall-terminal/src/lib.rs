@@ -2,10 +2,11 @@
 //!
 //! **Internal to squall.** Results go to standard output, and everything else to standard error.
 
+mod deprecated;
 pub mod exit;
-pub mod names;
 pub mod out;
 pub mod stop;
+pub mod suggestions;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -13,3 +14,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 pub fn now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::suggestions as names;

@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 use std::io::{IsTerminal, Write};
 
-use squall_history::wrapped;
-pub use squall_history::{grouped, plain};
+use squall_history::wrap_text;
+pub use squall_history::{escape_for_display, format_thousands};
 
 use crate::exit::Failure;
 
 /// Prints `text` to stdout. A closed pipe is not an error, so `squall test … | head` works.
-pub fn say(text: &str) -> Result<(), Failure> {
+pub fn print_stdout(text: &str) -> Result<(), Failure> {
     let mut out = std::io::stdout().lock();
     let done = out.write_all(text.as_bytes()).and_then(|()| {
         if !text.ends_with('\n') {
@@ -24,7 +24,7 @@ pub fn say(text: &str) -> Result<(), Failure> {
 }
 
 /// Prints a message to stderr.
-pub fn remark(text: &str) {
+pub fn print_stderr(text: &str) {
     let mut err = std::io::stderr().lock();
     writeln!(err, "{text}").ok();
 }
@@ -33,9 +33,9 @@ pub fn remark(text: &str) {
 pub const COLUMNS: usize = 80;
 
 /// Appends `text`, word-wrapped and indented by `margin` columns.
-pub fn paragraph(margin: usize, text: &str, out: &mut String) {
+pub fn write_paragraph(margin: usize, text: &str, out: &mut String) {
     let margin = " ".repeat(margin);
-    for line in wrapped(text, COLUMNS - margin.len(), "") {
+    for line in wrap_text(text, COLUMNS - margin.len(), "") {
         out.push_str(&format!("{margin}{line}\n"));
     }
 }
@@ -49,12 +49,12 @@ pub fn is_interactive(stream: &impl IsTerminal) -> bool {
 
 /// A status line that is updated in place on a terminal, and hidden otherwise.
 #[derive(Debug)]
-pub struct Status {
+pub struct StatusLine {
     is_live: bool,
     is_shown: bool,
 }
 
-impl Status {
+impl StatusLine {
     /// Creates a status line that is not shown yet.
     pub fn new() -> Self {
         Self { is_live: is_interactive(&std::io::stderr()), is_shown: false }
@@ -80,13 +80,13 @@ impl Status {
     }
 }
 
-impl Default for Status {
+impl Default for StatusLine {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl Drop for Status {
+impl Drop for StatusLine {
     fn drop(&mut self) {
         self.clear();
     }
@@ -94,66 +94,66 @@ impl Drop for Status {
 
 /// Colors text if the output is a terminal that allows it.
 #[derive(Clone, Copy, Debug)]
-pub struct Paint(bool);
+pub struct Painter(bool);
 
-impl Paint {
+impl Painter {
     /// Returns the painter for standard output.
     pub fn stdout() -> Self {
         Self(is_interactive(&std::io::stdout()))
     }
 
-    /// Returns a `Paint` that leaves text unchanged.
+    /// Returns a `Painter` that leaves text unchanged.
     pub const fn none() -> Self {
         Self(false)
     }
 
     /// Whether colors are enabled.
-    pub const fn is_on(self) -> bool {
+    pub const fn is_enabled(self) -> bool {
         self.0
     }
 
     /// Formats text in bold.
     pub fn bold(self, text: &str) -> String {
-        self.with("1", text)
+        self.with_ansi_code("1", text)
     }
 
     /// Formats a success in green.
-    pub fn good(self, text: &str) -> String {
-        self.with("1;32", text)
+    pub fn success(self, text: &str) -> String {
+        self.with_ansi_code("1;32", text)
     }
 
     /// Formats a failure in red.
-    pub fn bad(self, text: &str) -> String {
-        self.with("1;31", text)
+    pub fn failure(self, text: &str) -> String {
+        self.with_ansi_code("1;31", text)
     }
 
     /// Formats a warning in yellow.
-    pub fn doubtful(self, text: &str) -> String {
-        self.with("1;33", text)
+    pub fn warning(self, text: &str) -> String {
+        self.with_ansi_code("1;33", text)
     }
 
     /// Formats text in italics.
     pub fn italic(self, text: &str) -> String {
-        self.with("3", text)
+        self.with_ansi_code("3", text)
     }
 
     /// Styles a command or code.
     pub fn code(self, text: &str) -> String {
-        self.with("36", text)
+        self.with_ansi_code("36", text)
     }
 
     /// Formats secondary text.
     pub fn faint(self, text: &str) -> String {
-        self.with("2", text)
+        self.with_ansi_code("2", text)
     }
 
-    fn with(self, code: &str, text: &str) -> String {
+    fn with_ansi_code(self, code: &str, text: &str) -> String {
         if self.0 { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
     }
 }
 
 /// Replaces negative client numbers, which mark requests made interactively, with "you".
-pub fn with_you(text: &str) -> Cow<'_, str> {
+pub fn label_interactive_clients(text: &str) -> Cow<'_, str> {
     const BY_HAND: &str = "client -";
     if !text.contains(BY_HAND) {
         return Cow::Borrowed(text);
@@ -167,10 +167,19 @@ pub fn with_you(text: &str) -> Cow<'_, str> {
 }
 
 /// Quotes a path or argument for the shell, if necessary.
-pub fn shell_word(text: &str) -> Cow<'_, str> {
+pub fn shell_quote(text: &str) -> Cow<'_, str> {
     let is_safe = |c: char| c.is_ascii_alphanumeric() || "/._-+=:@%,".contains(c);
     if !text.is_empty() && text.chars().all(is_safe) {
         return Cow::Borrowed(text);
     }
     Cow::Owned(format!("'{}'", text.replace('\'', "'\\''")))
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    Painter as Paint, StatusLine as Status, escape_for_display as plain,
+    format_thousands as grouped, label_interactive_clients as with_you, print_stderr as remark,
+    print_stdout as say, shell_quote as shell_word, write_paragraph as paragraph,
+};

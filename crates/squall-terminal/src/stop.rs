@@ -10,18 +10,18 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
 use crate::exit::INTERRUPTED;
-use crate::out::remark;
+use crate::out::print_stderr;
 
 /// A stop request flag, and the run to notify when it is set.
-struct Stop {
-    is_asked: AtomicBool,
-    doorbell: Mutex<Option<Notify>>,
+struct StopSignal {
+    is_requested: AtomicBool,
+    callback: Mutex<Option<StopCallback>>,
 }
 
 /// Tells a run to stop.
-type Notify = Box<dyn Fn() + Send>;
+type StopCallback = Box<dyn Fn() + Send>;
 
-static STOP: Stop = Stop::new();
+static STOP: StopSignal = StopSignal::new();
 static LISTENS: Once = Once::new();
 /// When the first signal arrived.
 static FIRST: OnceLock<Instant> = OnceLock::new();
@@ -29,29 +29,29 @@ static FIRST: OnceLock<Instant> = OnceLock::new();
 /// group.
 const DEBOUNCE_WINDOW: Duration = Duration::from_millis(500);
 
-impl Stop {
+impl StopSignal {
     const fn new() -> Self {
-        Self { is_asked: AtomicBool::new(false), doorbell: Mutex::new(None) }
+        Self { is_requested: AtomicBool::new(false), callback: Mutex::new(None) }
     }
 
     /// Requests a stop, and returns whether this is the first request.
-    fn ask(&self) -> bool {
-        let is_first = !self.is_asked.swap(true, Ordering::SeqCst);
-        self.ring();
+    fn request(&self) -> bool {
+        let is_first = !self.is_requested.swap(true, Ordering::SeqCst);
+        self.run_callback();
         is_first
     }
 
     /// Registers the run to notify. If a stop was already requested, the run is notified
     /// immediately, so the order of the two calls does not matter.
-    fn watch(&self, bell: Notify) {
-        *self.doorbell.lock().unwrap_or_else(PoisonError::into_inner) = Some(bell);
-        if self.is_asked.load(Ordering::SeqCst) {
-            self.ring();
+    fn set_callback(&self, bell: StopCallback) {
+        *self.callback.lock().unwrap_or_else(PoisonError::into_inner) = Some(bell);
+        if self.is_requested.load(Ordering::SeqCst) {
+            self.run_callback();
         }
     }
 
-    fn ring(&self) {
-        let doorbell = self.doorbell.lock().unwrap_or_else(PoisonError::into_inner);
+    fn run_callback(&self) {
+        let doorbell = self.callback.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(doorbell) = doorbell.as_ref() {
             doorbell();
         }
@@ -71,12 +71,12 @@ fn is_hangup_ignored() -> bool {
 }
 
 /// Installs the Ctrl-C handler that stops runs.
-pub fn listen() {
+pub fn install_handler() {
     LISTENS.call_once(set_handler);
 }
 
 /// Returns whether Ctrl-C requests a stop, rather than ending this process.
-pub fn is_listening() -> bool {
+pub fn is_handler_installed() -> bool {
     LISTENS.is_completed()
 }
 
@@ -85,7 +85,7 @@ fn set_handler() {
     let mut signals = match Signals::new([SIGINT, SIGTERM].into_iter().chain(hangup)) {
         Ok(signals) => signals,
         Err(error) => {
-            return remark(&format!(
+            return print_stderr(&format!(
                 "squall: Ctrl-C will end this test without a verdict: {error}"
             ));
         }
@@ -93,7 +93,7 @@ fn set_handler() {
     std::thread::spawn(move || {
         for _ in &mut signals {
             let first = FIRST.get_or_init(Instant::now);
-            if !STOP.ask() && first.elapsed() > DEBOUNCE_WINDOW {
+            if !STOP.request() && first.elapsed() > DEBOUNCE_WINDOW {
                 std::process::exit(i32::from(INTERRUPTED));
             }
         }
@@ -107,18 +107,18 @@ pub fn fail_background_reads() {
 }
 
 /// Requests a stop, as Ctrl-C does.
-pub fn ask() {
-    STOP.ask();
+pub fn request() {
+    STOP.request();
 }
 
 /// Registers the run that Ctrl-C stops.
-pub fn watch(notify: impl Fn() + Send + 'static) {
-    STOP.watch(Box::new(notify));
+pub fn set_callback(notify: impl Fn() + Send + 'static) {
+    STOP.set_callback(Box::new(notify));
 }
 
 /// Runs `work` as if no stop had been requested so far, so that it can save a result. A further
 /// Ctrl-C still stops it.
-pub fn deferred<T>(work: impl FnOnce() -> T) -> T {
+pub fn with_stop_deferred<T>(work: impl FnOnce() -> T) -> T {
     let was_asked = flag().swap(false, Ordering::SeqCst);
     let result = work();
     flag().fetch_or(was_asked, Ordering::SeqCst);
@@ -126,22 +126,29 @@ pub fn deferred<T>(work: impl FnOnce() -> T) -> T {
 }
 
 /// Returns whether a stop has been requested.
-pub fn is_asked() -> bool {
+pub fn is_requested() -> bool {
     flag().load(Ordering::SeqCst)
 }
 
 /// Blocks until a stop is requested.
 pub fn wait() {
-    listen();
-    while !is_asked() {
+    install_handler();
+    while !is_requested() {
         std::thread::park_timeout(Duration::from_millis(100));
     }
 }
 
 /// Returns the flag that is set once a stop has been requested.
 pub fn flag() -> &'static AtomicBool {
-    &STOP.is_asked
+    &STOP.is_requested
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    install_handler as listen, is_requested as is_asked, request as ask, set_callback as watch,
+};
 
 #[cfg(test)]
 mod tests {
@@ -152,11 +159,11 @@ mod tests {
     #[test]
     fn a_run_is_stopped_whether_it_registers_before_or_after_the_request() {
         for asks_first in [true, false] {
-            let (stop, (notify, notified)) = (Stop::new(), mpsc::channel());
-            assert!(!asks_first || stop.ask());
-            stop.watch(Box::new(move || notify.send(()).unwrap()));
+            let (stop, (notify, notified)) = (StopSignal::new(), mpsc::channel());
+            assert!(!asks_first || stop.request());
+            stop.set_callback(Box::new(move || notify.send(()).unwrap()));
             assert_eq!(notified.try_recv().is_ok(), asks_first);
-            assert_eq!(stop.ask(), !asks_first, "only the first request is reported as such");
+            assert_eq!(stop.request(), !asks_first, "only the first request is reported as such");
             assert!(notified.try_recv().is_ok());
         }
     }

@@ -9,11 +9,11 @@ use squall_history::formats::edn;
 use squall_view::{PICTURES, Run};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let folder = PathBuf::from(std::env::args().nth(1).ok_or("expected the path of a saved run")?);
-    let history = edn::read(&fs::read(folder.join("history.edn"))?)?.history;
-    let run = Run::read(&history, BufReader::new(File::open(folder.join("trace.jsonl"))?), drop)?;
+    let dir = PathBuf::from(std::env::args().nth(1).ok_or("expected the path of a saved run")?);
+    let history = edn::read(&fs::read(dir.join("history.edn"))?)?.history;
+    let run = Run::read(&history, BufReader::new(File::open(dir.join("trace.jsonl"))?), drop)?;
     for picture in PICTURES {
-        fs::write(folder.join(picture.file), picture.draw(&run)?)?;
+        fs::write(dir.join(picture.file), picture.draw(&run)?)?;
     }
     Ok(())
 }

@@ -11,10 +11,10 @@
 use squall_history::Kind;
 
 use crate::DrawError;
+use crate::canvas::{Anchor, Canvas, PathSegment, Pen};
+use crate::color::{self, FAINT, GRID, TEXT};
 use crate::font::Font;
-use crate::ink::{self, FAINT, GRID, TEXT};
-use crate::sheet::{Anchor, Pen, Sheet, Step};
-use crate::text::seconds;
+use crate::text::format_seconds;
 
 /// The contents of a conflict diagram.
 #[derive(Clone, Debug, Default)]
@@ -22,14 +22,14 @@ pub struct Conflict {
     /// A one-sentence description of the anomaly.
     pub title: String,
     /// The operations, in display order.
-    pub operations: Vec<Shown>,
+    pub operations: Vec<OperationSpan>,
     /// The ordering constraints, which form a cycle if the operations contradict each other.
-    pub orders: Vec<Order>,
+    pub orders: Vec<OrderConstraint>,
 }
 
 /// An operation and its time span.
 #[derive(Clone, Debug)]
-pub struct Shown {
+pub struct OperationSpan {
     /// A short label, such as `T1`.
     pub name: String,
     /// A description of the client, request and result.
@@ -44,7 +44,7 @@ pub struct Shown {
 
 /// A constraint that one operation precedes another, as indexes into [`Conflict::operations`].
 #[derive(Clone, Debug)]
-pub struct Order {
+pub struct OrderConstraint {
     /// The earlier operation.
     pub from: usize,
     /// The later operation.
@@ -66,7 +66,7 @@ const LANE: f32 = 20.0;
 const LANES_MAX: usize = 16;
 
 /// The diagram's bounds and time range.
-struct Place {
+struct DiagramBounds {
     left: f32,
     right: f32,
     top: f32,
@@ -74,7 +74,7 @@ struct Place {
     until_ns: u64,
 }
 
-impl Place {
+impl DiagramBounds {
     fn x(&self, at_ns: u64) -> f32 {
         let span = (self.until_ns - self.from_ns).max(1) as f32;
         let at = at_ns.clamp(self.from_ns, self.until_ns) - self.from_ns;
@@ -88,18 +88,18 @@ impl Place {
 }
 
 impl Conflict {
-    pub(crate) fn draw(&self) -> Result<Sheet, DrawError> {
+    pub(crate) fn draw(&self) -> Result<Canvas, DrawError> {
         // Leave a margin, because the browser may use a wider font.
         let (font, room) = (Font::new()?, 0.84 * (f32::from(WIDTH) - 2.0 * MARGIN));
-        let title = font.wrapped(&self.title, 15.0, room);
+        let title = font.wrap(&self.title, 15.0, room);
         let reasons = self.orders.iter().enumerate().map(|(at, order)| {
             let text = format!("{}   {}", at + 1, order.why);
-            font.wrapped(&text, SIZE, room)
+            font.wrap(&text, SIZE, room)
         });
         let reasons: Vec<_> = reasons.flatten().collect();
         let times = || self.operations.iter().flat_map(|it| [Some(it.from_ns), it.until_ns]);
         let lanes = self.orders.len().min(LANES_MAX) as f32;
-        let place = Place {
+        let place = DiagramBounds {
             left: MARGIN + 8.0,
             right: f32::from(WIDTH) - MARGIN - 10.0 - LANE * lanes,
             top: 20.0 + (LINE * title.len()) as f32,
@@ -113,10 +113,10 @@ impl Conflict {
             DrawError(format!("too many operations to draw ({})", self.operations.len()))
         })?;
         let mut sheet =
-            Sheet { size: (WIDTH, height), title: self.title.clone(), shapes: Vec::new() };
+            Canvas { size: (WIDTH, height), title: self.title.clone(), shapes: Vec::new() };
         for (at, line) in title.into_iter().enumerate() {
             let y = 24.0 + (LINE * at) as f32;
-            sheet.text((MARGIN, y), Anchor::Start, (15.0, TEXT), line);
+            sheet.draw_text((MARGIN, y), Anchor::Start, (15.0, TEXT), line);
         }
         for (at, operation) in self.operations.iter().enumerate() {
             operation.draw(at, &place, &font, &mut sheet);
@@ -127,54 +127,57 @@ impl Conflict {
         for (x, at, anchor) in
             [(place.left, place.from_ns, Anchor::Start), (place.right, place.until_ns, Anchor::End)]
         {
-            sheet.text((x, below + 12.0), anchor, (SMALL, FAINT), seconds(at));
+            sheet.draw_text((x, below + 12.0), anchor, (SMALL, FAINT), format_seconds(at));
         }
         for (at, line) in reasons.into_iter().enumerate() {
             let y = below + 36.0 + (LINE * at) as f32;
-            sheet.text((MARGIN, y), Anchor::Start, (SIZE, TEXT), line);
+            sheet.draw_text((MARGIN, y), Anchor::Start, (SIZE, TEXT), line);
         }
         Ok(sheet)
     }
 }
 
-impl Shown {
-    fn draw(&self, at: usize, place: &Place, font: &Font, sheet: &mut Sheet) {
+impl OperationSpan {
+    fn draw(&self, at: usize, place: &DiagramBounds, font: &Font, sheet: &mut Canvas) {
         let y = place.y(at);
-        let rail = vec![Step::From(place.left, y), Step::To(place.right, y)];
-        sheet.lines(rail, Pen { ink: GRID, width: 1.0, dash: None });
+        let rail = vec![PathSegment::From(place.left, y), PathSegment::To(place.right, y)];
+        sheet.draw_path(rail, Pen { color: GRID, width: 1.0, dash: None });
         let text = format!("{}  {}", self.name, self.text);
-        let text = font.fitted(&text, SIZE, place.right - MARGIN);
-        sheet.text((MARGIN, y - 10.0), Anchor::Start, (SIZE, TEXT), text);
+        let text = font.truncate_to_width(&text, SIZE, place.right - MARGIN);
+        sheet.draw_text((MARGIN, y - 10.0), Anchor::Start, (SIZE, TEXT), text);
         // An operation with an unknown outcome may take effect at any later time.
         let (from, until) = (place.x(self.from_ns), self.until_ns.map(|until| place.x(until)));
         let dash = if until.is_none() { Some([6.0, 6.0]) } else { None };
-        let pen = Pen { ink: ink::of_mark(self.outcome), width: 5.0, dash };
-        sheet.lines(vec![Step::From(from, y), Step::To(until.unwrap_or(place.right), y)], pen);
+        let pen = Pen { color: color::for_outcome(self.outcome), width: 5.0, dash };
+        sheet.draw_path(
+            vec![PathSegment::From(from, y), PathSegment::To(until.unwrap_or(place.right), y)],
+            pen,
+        );
         let ends = [Some(from), until].into_iter().flatten();
-        let ends = ends.flat_map(|x| [Step::From(x, y - 6.0), Step::To(x, y + 6.0)]);
-        sheet.lines(ends.collect(), Pen { width: 1.5, dash: None, ..pen });
+        let ends = ends.flat_map(|x| [PathSegment::From(x, y - 6.0), PathSegment::To(x, y + 6.0)]);
+        sheet.draw_path(ends.collect(), Pen { width: 1.5, dash: None, ..pen });
     }
 }
 
-impl Order {
+impl OrderConstraint {
     /// Draws an arrow beside the operations, labeled with the number of its explanation.
-    fn draw(&self, at: usize, place: &Place, sheet: &mut Sheet) {
+    fn draw(&self, at: usize, place: &DiagramBounds, sheet: &mut Canvas) {
         let lane = place.right + 16.0 + LANE * (at % LANES_MAX) as f32;
         let (from, to) = (place.y(self.from) + 5.0, place.y(self.to) - 5.0);
         let (end, middle) = (place.right + 4.0, (from + to) / 2.0);
-        let pen = Pen { ink: FAINT, width: 1.5, dash: None };
+        let pen = Pen { color: FAINT, width: 1.5, dash: None };
         let way = [
-            Step::From(end, from),
-            Step::To(lane, from),
-            Step::To(lane, to),
-            Step::To(end, to),
-            Step::From(end + 5.0, to - 3.5),
-            Step::To(end, to),
-            Step::To(end + 5.0, to + 3.5),
+            PathSegment::From(end, from),
+            PathSegment::To(lane, from),
+            PathSegment::To(lane, to),
+            PathSegment::To(end, to),
+            PathSegment::From(end + 5.0, to - 3.5),
+            PathSegment::To(end, to),
+            PathSegment::To(end + 5.0, to + 3.5),
         ];
-        sheet.lines(way.into(), pen);
-        sheet.area([lane - 8.0, middle - 8.0, 16.0, 16.0], ink::PAPER, 1.0);
+        sheet.draw_path(way.into(), pen);
+        sheet.fill_rect([lane - 8.0, middle - 8.0, 16.0, 16.0], color::PAPER, 1.0);
         let number = (at + 1).to_string();
-        sheet.text((lane, middle + 4.0), Anchor::Middle, (SIZE, TEXT), number);
+        sheet.draw_text((lane, middle + 4.0), Anchor::Middle, (SIZE, TEXT), number);
     }
 }

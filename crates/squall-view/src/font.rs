@@ -5,7 +5,7 @@ use tiny_skia::{Path, PathBuilder};
 use ttf_parser::{Face, OutlineBuilder};
 
 use crate::DrawError;
-use crate::sheet::Anchor;
+use crate::canvas::Anchor;
 
 pub(crate) struct Font(Face<'static>);
 
@@ -22,17 +22,17 @@ impl Font {
     }
 
     /// Returns the longest prefix of `text` that fits in `width_max`.
-    pub(crate) fn fitted(&self, text: &str, size: f32, width_max: f32) -> String {
+    pub(crate) fn truncate_to_width(&self, text: &str, size: f32, width_max: f32) -> String {
         let mut text = text.to_owned();
         while self.width(&text, size) > width_max && text.pop().is_some() {}
         text
     }
 
     /// Wraps `text` to `width_max`, breaking at spaces where possible.
-    pub(crate) fn wrapped(&self, text: &str, size: f32, width_max: f32) -> Vec<String> {
+    pub(crate) fn wrap(&self, text: &str, size: f32, width_max: f32) -> Vec<String> {
         let (mut lines, mut rest) = (Vec::new(), text);
         while !rest.is_empty() {
-            let fitting = self.fitted(rest, size, width_max).len();
+            let fitting = self.truncate_to_width(rest, size, width_max).len();
             // Take at least one character, however narrow the line is.
             let fitting = fitting.max(rest.chars().next().map_or(0, char::len_utf8));
             let end = if fitting == rest.len() {
@@ -86,30 +86,30 @@ struct GlyphPath {
 }
 
 impl GlyphPath {
-    fn place(&self, x: f32, y: f32) -> (f32, f32) {
+    fn transform_point(&self, x: f32, y: f32) -> (f32, f32) {
         (self.at.0 + x * self.scale, self.at.1 - y * self.scale)
     }
 }
 
 impl OutlineBuilder for GlyphPath {
     fn move_to(&mut self, x: f32, y: f32) {
-        let (x, y) = self.place(x, y);
+        let (x, y) = self.transform_point(x, y);
         self.path.move_to(x, y);
     }
 
     fn line_to(&mut self, x: f32, y: f32) {
-        let (x, y) = self.place(x, y);
+        let (x, y) = self.transform_point(x, y);
         self.path.line_to(x, y);
     }
 
     fn quad_to(&mut self, x1: f32, y1: f32, x: f32, y: f32) {
-        let ((x1, y1), (x, y)) = (self.place(x1, y1), self.place(x, y));
+        let ((x1, y1), (x, y)) = (self.transform_point(x1, y1), self.transform_point(x, y));
         self.path.quad_to(x1, y1, x, y);
     }
 
     fn curve_to(&mut self, x1: f32, y1: f32, x2: f32, y2: f32, x: f32, y: f32) {
-        let ((x1, y1), (x2, y2)) = (self.place(x1, y1), self.place(x2, y2));
-        let (x, y) = self.place(x, y);
+        let ((x1, y1), (x2, y2)) = (self.transform_point(x1, y1), self.transform_point(x2, y2));
+        let (x, y) = self.transform_point(x, y);
         self.path.cubic_to(x1, y1, x2, y2, x, y);
     }
 

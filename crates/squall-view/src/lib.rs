@@ -19,6 +19,7 @@
 //! - Nothing is omitted silently. A diagram states how much did not fit.
 //! - Color is never the only cue: a shape, dash pattern or label carries the same information.
 
+mod deprecated;
 mod run;
 
 mod scene;
@@ -28,7 +29,7 @@ mod timeline;
 
 mod plots;
 
-mod messages;
+mod relative_path;
 
 mod comparison;
 
@@ -36,11 +37,11 @@ mod conflict;
 
 mod log;
 
-mod ink;
+mod color;
 mod text;
 
+mod canvas;
 mod sequence;
-mod sheet;
 
 mod font;
 mod png;
@@ -50,43 +51,49 @@ use std::cell::Cell;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-pub use comparison::{Compared, Comparison, Figures, Panel, rounded};
-pub use conflict::{Conflict, Order, Shown};
-pub use log::{Log, LogLine};
+pub use comparison::{ComparedRun, Comparison, MetricValues, Panel, format_rounded};
+pub use conflict::{Conflict, OperationSpan, OrderConstraint};
+pub use log::{LogDiagram, LogLine};
 pub use plots::{Curve, Curves};
-pub use run::{Page, ReadError, Run, whom};
-pub use scene::{Scene, Tone};
+pub use run::{Page, ReadError, Run, format_targets};
+pub use scene::{Scene, SentenceKind};
 pub use sequence::{Sequence, SequenceStep, StepKind};
 pub use wording::Wording;
 
 /// All diagrams that are drawn for a run.
-pub const PICTURES: &[Picture] = &[
-    Picture { file: "timeline.html", draw: |run| Ok(timeline::draw(run).into_bytes()) },
-    Picture { file: "latency-raw.svg", draw: |run| svg::write(&plots::latency_raw(run)?) },
-    Picture { file: "latency-raw.png", draw: |run| png::write(&plots::latency_raw(run)?) },
-    Picture { file: "latency-quantiles.svg", draw: |run| svg::write(&plots::quantiles(run)?) },
-    Picture { file: "latency-quantiles.png", draw: |run| png::write(&plots::quantiles(run)?) },
-    Picture { file: "rate.svg", draw: |run| svg::write(&plots::rate(run)?) },
-    Picture { file: "rate.png", draw: |run| png::write(&plots::rate(run)?) },
-    Picture { file: "messages.svg", draw: |run| Ok(messages::draw(run).into_bytes()) },
+pub const PICTURES: &[DiagramKind] = &[
+    DiagramKind { file: "timeline.html", draw: |run| Ok(timeline::draw(run).into_bytes()) },
+    DiagramKind { file: "latency-raw.svg", draw: |run| svg::render(&plots::draw_scatter(run)?) },
+    DiagramKind { file: "latency-raw.png", draw: |run| png::write(&plots::draw_scatter(run)?) },
+    DiagramKind {
+        file: "latency-quantiles.svg",
+        draw: |run| svg::render(&plots::draw_quantiles(run)?),
+    },
+    DiagramKind {
+        file: "latency-quantiles.png",
+        draw: |run| png::write(&plots::draw_quantiles(run)?),
+    },
+    DiagramKind { file: "rate.svg", draw: |run| svg::render(&plots::draw_throughput(run)?) },
+    DiagramKind { file: "rate.png", draw: |run| png::write(&plots::draw_throughput(run)?) },
+    DiagramKind { file: "messages.svg", draw: |run| Ok(relative_path::draw(run).into_bytes()) },
 ];
 
 /// A kind of diagram.
 #[derive(Clone, Copy, Debug)]
-pub struct Picture {
+pub struct DiagramKind {
     /// The name of the output file.
     pub file: &'static str,
     draw: fn(&Run<'_>) -> Result<Vec<u8>, DrawError>,
 }
 
-impl Picture {
+impl DiagramKind {
     /// Draws the diagram and returns the file's contents.
     ///
     /// # Errors
     /// Fails if the diagram cannot be drawn. Panics are returned as errors, so they cannot ruin a
     /// run.
     pub fn draw(&self, run: &Run<'_>) -> Result<Vec<u8>, DrawError> {
-        caught(|| (self.draw)(run))
+        catch_draw_panic(|| (self.draw)(run))
     }
 }
 
@@ -94,11 +101,11 @@ impl Comparison {
     /// Renders the chart as both SVG and PNG, each paired with its file extension.
     ///
     /// # Errors
-    /// See [`Picture::draw`].
-    pub fn files(&self) -> Result<[(&'static str, Vec<u8>); 2], DrawError> {
-        caught(|| {
+    /// See [`DiagramKind::draw`].
+    pub fn render_files(&self) -> Result<[(&'static str, Vec<u8>); 2], DrawError> {
+        catch_draw_panic(|| {
             let sheet = self.draw()?;
-            Ok([("svg", svg::write(&sheet)?), ("png", png::write(&sheet)?)])
+            Ok([("svg", svg::render(&sheet)?), ("png", png::write(&sheet)?)])
         })
     }
 }
@@ -107,19 +114,19 @@ impl Curves {
     /// Renders the plot as PNG, with the faults of `run` shaded.
     ///
     /// # Errors
-    /// See [`Picture::draw`].
+    /// See [`DiagramKind::draw`].
     pub fn png(&self, run: &Run<'_>) -> Result<Vec<u8>, DrawError> {
-        caught(|| png::write(&self.draw(run)?))
+        catch_draw_panic(|| png::write(&self.draw(run)?))
     }
 }
 
-impl Log {
+impl LogDiagram {
     /// Renders the diagram as SVG.
     ///
     /// # Errors
-    /// See [`Picture::draw`].
+    /// See [`DiagramKind::draw`].
     pub fn svg(&self) -> Result<Vec<u8>, DrawError> {
-        caught(|| svg::write(&self.draw()?))
+        catch_draw_panic(|| svg::render(&self.draw()?))
     }
 }
 
@@ -127,13 +134,13 @@ impl Conflict {
     /// Renders the diagram as SVG.
     ///
     /// # Errors
-    /// See [`Picture::draw`].
+    /// See [`DiagramKind::draw`].
     pub fn svg(&self) -> Result<Vec<u8>, DrawError> {
-        caught(|| svg::write(&self.draw()?))
+        catch_draw_panic(|| svg::render(&self.draw()?))
     }
 }
 
-fn caught<T>(draw: impl FnOnce() -> Result<T, DrawError>) -> Result<T, DrawError> {
+fn catch_draw_panic<T>(draw: impl FnOnce() -> Result<T, DrawError>) -> Result<T, DrawError> {
     DRAWING.set(true);
     let drawn = catch_unwind(AssertUnwindSafe(draw));
     DRAWING.set(false);
@@ -166,3 +173,12 @@ impl fmt::Display for DrawError {
 }
 
 impl std::error::Error for DrawError {}
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    ComparedRun as Compared, DiagramKind as Picture, LogDiagram as Log, MetricValues as Figures,
+    OperationSpan as Shown, OrderConstraint as Order, SentenceKind as Tone,
+    format_rounded as rounded, format_targets as whom,
+};

@@ -7,14 +7,14 @@
 //! ```
 
 use crate::DrawError;
+use crate::canvas::{Anchor, Canvas, PathSegment, Pen};
+use crate::color::{FAINT, GRID, Rgb, TEXT};
 use crate::font::Font;
-use crate::ink::{FAINT, GRID, Ink, TEXT};
-use crate::sheet::{Anchor, Pen, Sheet, Step};
-use crate::text::{counted, cut};
+use crate::text::{format_count, truncate};
 
 /// The contents of a log diagram.
 #[derive(Clone, Debug, Default)]
-pub struct Log {
+pub struct LogDiagram {
     /// The title, which identifies the log.
     pub title: String,
     /// The log's offsets, in ascending order.
@@ -28,8 +28,8 @@ pub struct Log {
 pub struct LogLine {
     /// The operation's label.
     pub name: String,
-    /// For each message: its index in [`Log::offsets`], its text, and whether it was sent rather
-    /// than polled.
+    /// For each message: its index in [`LogDiagram::offsets`], its text, and whether it was sent
+    /// rather than polled.
     pub seen: Vec<(usize, String, bool)>,
 }
 
@@ -43,10 +43,10 @@ const TOP: usize = 64;
 const COLUMNS_MAX: usize = 1_000;
 const LINES_MAX: usize = 2_000;
 const VALUE_CHARS_MAX: usize = 6;
-const SENT: Ink = Ink(0xcf, 0xe3, 0xf5);
+const SENT: Rgb = Rgb(0xcf, 0xe3, 0xf5);
 
-impl Log {
-    pub(crate) fn draw(&self) -> Result<Sheet, DrawError> {
+impl LogDiagram {
+    pub(crate) fn draw(&self) -> Result<Canvas, DrawError> {
         let font = Font::new()?;
         // Show the newest offsets; problems with older messages show up when they are polled again.
         let skipped = self.offsets.len().saturating_sub(COLUMNS_MAX);
@@ -58,35 +58,35 @@ impl Log {
             u16::try_from(length).map_err(|_| DrawError(String::from("the log is too long")))
         };
         let size = (pixels(size.0)?, pixels(size.1)?);
-        let mut sheet = Sheet { size, title: self.title.clone(), shapes: Vec::new() };
-        sheet.text((MARGIN, 24.0), Anchor::Start, (15.0, TEXT), &self.title);
+        let mut sheet = Canvas { size, title: self.title.clone(), shapes: Vec::new() };
+        sheet.draw_text((MARGIN, 24.0), Anchor::Start, (15.0, TEXT), &self.title);
         let left_out = self.lines.len() - lines.len();
         if skipped + left_out > 0 {
             let (offsets, operations) =
-                (counted(skipped, "offset"), counted(left_out, "operation"));
+                (format_count(skipped, "offset"), format_count(left_out, "operation"));
             let text = format!("omitted: the first {offsets} and {operations}");
-            sheet.text((MARGIN, 40.0), Anchor::Start, (SIZE, FAINT), text);
+            sheet.draw_text((MARGIN, 40.0), Anchor::Start, (SIZE, FAINT), text);
         }
         let x = |column: usize| (NAMES + COLUMN * column) as f32;
         let bottom = f32::from(size.1) - 12.0;
         for (column, offset) in self.offsets[skipped..].iter().enumerate() {
-            let rail = vec![Step::From(x(column), 60.0), Step::To(x(column), bottom)];
-            sheet.lines(rail, Pen { ink: GRID, width: 1.0, dash: None });
-            let name = font.fitted(&offset.to_string(), SIZE, COLUMN as f32 - 4.0);
-            sheet.text((x(column) + 3.0, 56.0), Anchor::Start, (SIZE, FAINT), name);
+            let rail = vec![PathSegment::From(x(column), 60.0), PathSegment::To(x(column), bottom)];
+            sheet.draw_path(rail, Pen { color: GRID, width: 1.0, dash: None });
+            let name = font.truncate_to_width(&offset.to_string(), SIZE, COLUMN as f32 - 4.0);
+            sheet.draw_text((x(column) + 3.0, 56.0), Anchor::Start, (SIZE, FAINT), name);
         }
         for (at, line) in lines.iter().enumerate() {
             let y = (TOP + LINE * at + 11) as f32;
-            let name = font.fitted(&line.name, SIZE, NAMES as f32 - MARGIN - 6.0);
-            sheet.text((MARGIN, y), Anchor::Start, (SIZE, TEXT), name);
+            let name = font.truncate_to_width(&line.name, SIZE, NAMES as f32 - MARGIN - 6.0);
+            sheet.draw_text((MARGIN, y), Anchor::Start, (SIZE, TEXT), name);
             for (place, value, is_sent) in line.seen.iter().filter(|it| it.0 >= skipped) {
                 let x = x(place - skipped);
                 if *is_sent {
-                    sheet.area([x + 1.0, y - 11.0, COLUMN as f32 - 2.0, 14.0], SENT, 1.0);
+                    sheet.fill_rect([x + 1.0, y - 11.0, COLUMN as f32 - 2.0, 14.0], SENT, 1.0);
                 }
                 let ink = if *is_sent { TEXT } else { FAINT };
-                let value = cut(value, VALUE_CHARS_MAX);
-                sheet.text((x + 3.0, y), Anchor::Start, (SIZE, ink), value);
+                let value = truncate(value, VALUE_CHARS_MAX);
+                sheet.draw_text((x + 3.0, y), Anchor::Start, (SIZE, ink), value);
             }
         }
         Ok(sheet)

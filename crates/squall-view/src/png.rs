@@ -1,25 +1,25 @@
-//! Renders a [`Sheet`] as PNG.
+//! Renders a [`Canvas`] as PNG.
 
-use squall_history::plain;
+use squall_history::escape_for_display;
 use tiny_skia::{
     Color, FillRule, LineCap, LineJoin, Paint, PathBuilder, Pixmap, Rect, Stroke, StrokeDash,
     Transform,
 };
 
 use crate::DrawError;
+use crate::canvas::{Canvas, PathSegment, Pen, Shape};
+use crate::color::{PAPER, Rgb};
 use crate::font::Font;
-use crate::ink::{Ink, PAPER};
-use crate::sheet::{Pen, Shape, Sheet, Step};
 
 /// Returns the contents of the PNG file.
-pub(crate) fn write(sheet: &Sheet) -> Result<Vec<u8>, DrawError> {
+pub(crate) fn write(sheet: &Canvas) -> Result<Vec<u8>, DrawError> {
     let (width, height) = sheet.size;
     let mut pixels = Pixmap::new(width.into(), height.into())
         .ok_or_else(|| DrawError(format!("invalid image size {width}x{height}")))?;
     pixels.fill(Color::from_rgba8(PAPER.0, PAPER.1, PAPER.2, 255));
     let font = Font::new()?;
     for shape in &sheet.shapes {
-        one(shape, &font, &mut pixels);
+        draw_shape(shape, &font, &mut pixels);
     }
     encode(&pixels).map_err(|error| DrawError(error.to_string()))
 }
@@ -41,40 +41,40 @@ fn encode(pixels: &Pixmap) -> Result<Vec<u8>, png::EncodingError> {
 }
 
 /// Draws one shape. Empty shapes are skipped, as in SVG.
-fn one(shape: &Shape, font: &Font, pixels: &mut Pixmap) {
+fn draw_shape(shape: &Shape, font: &Font, pixels: &mut Pixmap) {
     let still = Transform::identity();
     match shape {
         Shape::Area { at: [x, y, width, height], ink, opacity } => {
             if let Some(area) = Rect::from_xywh(*x, *y, *width, *height) {
-                pixels.fill_rect(area, &paint(*ink, *opacity), still, None);
+                pixels.fill_rect(area, &to_paint(*ink, *opacity), still, None);
             }
         }
         Shape::Lines { steps, pen } => {
             let mut path = PathBuilder::new();
             for (at, step) in steps.iter().enumerate() {
                 match *step {
-                    Step::From(x, y) => {
+                    PathSegment::From(x, y) => {
                         path.move_to(x, y);
-                        if !matches!(steps.get(at + 1), Some(Step::To(..))) {
+                        if !matches!(steps.get(at + 1), Some(PathSegment::To(..))) {
                             path.line_to(x, y);
                         }
                     }
-                    Step::To(x, y) => path.line_to(x, y),
+                    PathSegment::To(x, y) => path.line_to(x, y),
                 }
             }
             if let Some(path) = path.finish() {
-                pixels.stroke_path(&path, &paint(pen.ink, 1.0), &stroke(*pen), still, None);
+                pixels.stroke_path(&path, &to_paint(pen.color, 1.0), &to_stroke(*pen), still, None);
             }
         }
         Shape::Text { at, anchor, size, ink, text } => {
-            if let Some(path) = font.outline(&plain(text), *at, *anchor, *size) {
-                pixels.fill_path(&path, &paint(*ink, 1.0), FillRule::Winding, still, None);
+            if let Some(path) = font.outline(&escape_for_display(text), *at, *anchor, *size) {
+                pixels.fill_path(&path, &to_paint(*ink, 1.0), FillRule::Winding, still, None);
             }
         }
     }
 }
 
-fn paint(Ink(red, green, blue): Ink, opacity: f32) -> Paint<'static> {
+fn to_paint(Rgb(red, green, blue): Rgb, opacity: f32) -> Paint<'static> {
     let mut paint = Paint::default();
     paint.set_color_rgba8(red, green, blue, 255);
     if let tiny_skia::Shader::SolidColor(color) = &mut paint.shader {
@@ -83,7 +83,7 @@ fn paint(Ink(red, green, blue): Ink, opacity: f32) -> Paint<'static> {
     paint
 }
 
-fn stroke(pen: Pen) -> Stroke {
+fn to_stroke(pen: Pen) -> Stroke {
     Stroke {
         width: pen.width,
         line_cap: LineCap::Round,

@@ -55,9 +55,9 @@ pub struct Page {
 #[derive(Clone, Debug)]
 pub(crate) struct Fault {
     /// The kind of fault.
-    pub(crate) what: String,
+    pub(crate) kind: String,
     /// A description of the fault's targets.
-    pub(crate) whom: String,
+    pub(crate) targets: String,
     id: Option<u64>,
     /// The event number and time of its start.
     pub(crate) begin: (u64, u64),
@@ -68,7 +68,7 @@ pub(crate) struct Fault {
 /// A message in the diagram.
 #[derive(Clone, Debug)]
 pub(crate) struct Message {
-    /// The event number and time of its `send`.
+    /// The event number and time of its `record_send`.
     pub(crate) sent: (u64, u64),
     pub(crate) from: usize,
     pub(crate) to: usize,
@@ -77,11 +77,11 @@ pub(crate) struct Message {
     pub(crate) text: Option<String>,
     /// The JSON body, or its size if it is too large.
     pub(crate) body: String,
-    pub(crate) end: Fate,
+    pub(crate) outcome: DeliveryOutcome,
 }
 
 /// Returns a readable substitute for a binary body: the trace's summary, or else its size.
-fn text_of_binary(line: &Line<'_>, body: &str) -> Option<String> {
+fn describe_binary_body(line: &Line<'_>, body: &str) -> Option<String> {
     let letters = body.strip_prefix("{\"b64\":\"")?.strip_suffix("\"}")?.trim_end_matches('=');
     let told = line.text.as_deref().map(str::to_owned);
     let name = line.name.as_deref().unwrap_or_default();
@@ -90,7 +90,7 @@ fn text_of_binary(line: &Line<'_>, body: &str) -> Option<String> {
 
 /// The outcome of sending a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum DeliveryOutcome {
     /// The message was still in flight when the trace ended.
     Open,
     /// The message was received, with the event number and time.
@@ -103,16 +103,16 @@ pub(crate) enum Fate {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Actors {
     pub(crate) list: Vec<(String, Role)>,
-    places: BTreeMap<String, usize>,
+    index_by_name: BTreeMap<String, usize>,
 }
 
 impl Actors {
-    fn place(&mut self, name: &str, role: Role) -> usize {
-        if let Some(place) = self.places.get(name) {
+    fn intern(&mut self, name: &str, role: Role) -> usize {
+        if let Some(place) = self.index_by_name.get(name) {
             return *place;
         }
         self.list.push((name.to_owned(), role));
-        self.places.insert(name.to_owned(), self.list.len() - 1);
+        self.index_by_name.insert(name.to_owned(), self.list.len() - 1);
         self.list.len() - 1
     }
 }
@@ -160,26 +160,26 @@ impl<'h> Run<'h> {
             number += 1;
             if is_drawn(&text) {
                 let line = serde_json::from_slice(&text);
-                run.add(&line.map_err(|error| ReadError::Line(number, error))?);
+                run.add_line(&line.map_err(|error| ReadError::Line(number, error))?);
                 if run.between.len() > PAGE_MESSAGES_MAX {
-                    each(run.page());
+                    each(run.take_page());
                 }
             }
         }
         if !run.between.is_empty() {
-            each(run.page());
+            each(run.take_page());
         }
         Ok(run)
     }
 
     /// Returns a copy of this run with only the operations in `part`, and no messages.
     #[must_use]
-    pub fn of<'p>(&self, part: &'p History) -> Run<'p> {
-        self.bare(part.operations().list)
+    pub fn with_history<'p>(&self, part: &'p History) -> Run<'p> {
+        self.with_operations(part.operations().list)
     }
 
     /// Copies the run's duration and faults, with the given operations and no messages.
-    fn bare<'p>(&self, operations: Vec<Operation<'p>>) -> Run<'p> {
+    fn with_operations<'p>(&self, operations: Vec<Operation<'p>>) -> Run<'p> {
         Run {
             workload: self.workload.clone(),
             is_virtual: self.is_virtual,
@@ -196,7 +196,7 @@ impl<'h> Run<'h> {
     }
 
     /// Builds the next page from the pending messages and the faults of that period.
-    fn page(&mut self) -> Page {
+    fn take_page(&mut self) -> Page {
         let count = self.between.len().min(PAGE_MESSAGES_MAX);
         let rest = self.between.split_off(count);
         let messages = std::mem::replace(&mut self.between, rest);
@@ -204,7 +204,7 @@ impl<'h> Run<'h> {
         let line = |message: Option<&Message>| message.map_or(0, |it| it.sent.0);
         let span = Some(line(messages.first())..=line(messages.last()));
         let actors = self.actors.clone();
-        let run = Run { actors, first: messages, span, ..self.bare(Vec::new()) };
+        let run = Run { actors, first: messages, span, ..self.with_operations(Vec::new()) };
         let number = paged.div_ceil(PAGE_MESSAGES_MAX as u64);
         Page { run, number, is_last: self.between.is_empty() }
     }
@@ -212,7 +212,7 @@ impl<'h> Run<'h> {
     fn new(history: &'h History, header: Header) -> Self {
         let mut actors = Actors::default();
         for member in header.actors {
-            actors.place(&member.name, member.role);
+            actors.intern(&member.name, member.role);
         }
         Self {
             workload: header.workload,
@@ -229,15 +229,15 @@ impl<'h> Run<'h> {
         }
     }
 
-    fn add(&mut self, line: &Line<'_>) {
+    fn add_line(&mut self, line: &Line<'_>) {
         let at = (line.e, line.t);
         self.end_ns = self.end_ns.max(line.t);
         match line.k {
-            Kind::Send => self.send(line),
-            Kind::Recv => self.end(line.of, Fate::Received(at)),
+            Kind::Send => self.record_send(line),
+            Kind::Recv => self.record_outcome(line.of, DeliveryOutcome::Received(at)),
             Kind::Lost => {
                 let why = line.why.as_deref().unwrap_or("lost");
-                self.end(line.of, Fate::Lost(at, why.to_owned()));
+                self.record_outcome(line.of, DeliveryOutcome::Lost(at, why.to_owned()));
             }
             Kind::Fault if line.what_is_done.as_deref() == Some("end") => {
                 let mut open = self.faults.iter_mut().rev();
@@ -246,8 +246,8 @@ impl<'h> Run<'h> {
                 }
             }
             Kind::Fault if self.faults.len() < FAULTS_MAX => self.faults.push(Fault {
-                what: line.what.as_deref().unwrap_or("fault").to_owned(),
-                whom: line.targets.map(|it| whom(it.get())).unwrap_or_default(),
+                kind: line.what.as_deref().unwrap_or("fault").to_owned(),
+                targets: line.targets.map(|it| format_targets(it.get())).unwrap_or_default(),
                 id: line.id,
                 begin: at,
                 end: None,
@@ -257,7 +257,7 @@ impl<'h> Run<'h> {
     }
 
     /// Records a sent message. As in Maelstrom, `init` messages are omitted, since they never vary.
-    fn send(&mut self, line: &Line<'_>) {
+    fn record_send(&mut self, line: &Line<'_>) {
         let name = line.name.as_deref().unwrap_or_default();
         if matches!(name, "init" | "init_ok") {
             return;
@@ -265,18 +265,18 @@ impl<'h> Run<'h> {
         let body = line.body.map_or("", |body| body.get());
         let message = Message {
             sent: (line.e, line.t),
-            from: self.actors.place(&line.a, Role::Client),
-            to: self.actors.place(line.to.as_deref().unwrap_or_default(), Role::Client),
+            from: self.actors.intern(&line.a, Role::Client),
+            to: self.actors.intern(line.to.as_deref().unwrap_or_default(), Role::Client),
             name: name.to_owned(),
-            text: text_of_binary(line, body),
+            text: describe_binary_body(line, body),
             body: if body.len() <= BODY_BYTES_MAX {
                 body.to_owned()
             } else {
-                format!("{} bytes", squall_history::grouped(body.len() as u64))
+                format!("{} bytes", squall_history::format_thousands(body.len() as u64))
             },
-            end: match &line.fate {
-                Some(fate) => Fate::Lost((line.e, line.t), fate.to_string()),
-                None => Fate::Open,
+            outcome: match &line.fate {
+                Some(fate) => DeliveryOutcome::Lost((line.e, line.t), fate.to_string()),
+                None => DeliveryOutcome::Open,
             },
         };
         if self.first.len() < MESSAGES_HALF_MAX {
@@ -289,14 +289,14 @@ impl<'h> Run<'h> {
         self.last.push_back(message);
     }
 
-    fn end(&mut self, sent: Option<u64>, end: Fate) {
+    fn record_outcome(&mut self, sent: Option<u64>, end: DeliveryOutcome) {
         let Some(sent) = sent else { return };
         if let Ok(place) = self.first.binary_search_by_key(&sent, |message| message.sent.0) {
-            self.first[place].end = end;
+            self.first[place].outcome = end;
         } else if let Ok(place) = self.last.binary_search_by_key(&sent, |message| message.sent.0) {
-            self.last[place].end = end;
+            self.last[place].outcome = end;
         } else if let Ok(place) = self.between.binary_search_by_key(&sent, |it| it.sent.0) {
-            self.between[place].end = end;
+            self.between[place].outcome = end;
         }
     }
 }
@@ -312,12 +312,12 @@ fn is_drawn(line: &[u8]) -> bool {
 
 /// Formats a fault's targets from the plan for display, such as `n2 | n0 n1 n3 n4`.
 #[must_use]
-pub fn whom(targets: &str) -> String {
+pub fn format_targets(targets: &str) -> String {
     let targets = Value::from_json(targets).unwrap_or_default();
     let names = |value: &Value| {
         let names = value.as_list().unwrap_or_default().iter().filter_map(Value::as_text);
         let mut names: Vec<_> = names.collect();
-        names.sort_by_key(|name| by_length(name));
+        names.sort_by_key(|name| natural_sort_key(name));
         names.join(" ")
     };
     if let Some(nodes) = targets.get("nodes") {
@@ -329,7 +329,9 @@ pub fn whom(targets: &str) -> String {
     let blocked = targets.get("blocked").and_then(Value::as_pairs).unwrap_or_default();
     let cuts = blocked.iter().flat_map(|(deaf, silent)| {
         let silent = silent.as_list().unwrap_or_default().iter().filter_map(Value::as_text);
-        silent.filter_map(move |silent| Some((by_length(deaf.as_text()?), by_length(silent))))
+        silent.filter_map(move |silent| {
+            Some((natural_sort_key(deaf.as_text()?), natural_sort_key(silent)))
+        })
     });
     let cuts: BTreeSet<_> = cuts.collect();
     if cuts.iter().all(|&(one, other)| cuts.contains(&(other, one))) {
@@ -357,6 +359,6 @@ pub fn whom(targets: &str) -> String {
 }
 
 /// Orders `n2` before `n10`.
-fn by_length(name: &str) -> (usize, &str) {
+fn natural_sort_key(name: &str) -> (usize, &str) {
     (name.len(), name)
 }

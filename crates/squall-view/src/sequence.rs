@@ -8,7 +8,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use squall_history::trace::{Header, Kind, Line, Role};
 
-use crate::whom;
+use crate::format_targets;
 
 /// Maximum number of steps. The least informative are omitted first.
 const STEPS_MAX: usize = 40;
@@ -68,7 +68,7 @@ pub enum StepKind {
     Finding,
 }
 
-struct Sent {
+struct SentMessage {
     t: u64,
     from: String,
     name: String,
@@ -77,23 +77,23 @@ struct Sent {
 }
 
 #[derive(Default)]
-struct Builder {
+struct SequenceBuilder {
     sequence: Sequence,
     /// The nodes and services, apart from the timer.
     servers: BTreeSet<String>,
-    in_flight: BTreeMap<u64, Sent>,
+    in_flight: BTreeMap<u64, SentMessage>,
     /// The sends that the plan delivers late.
-    late: BTreeSet<u64>,
+    late_sends: BTreeSet<u64>,
     /// The fields of the last message with each route and name.
     last_fields: BTreeMap<(String, String), String>,
     /// The routes and names that have appeared since the last request or fault.
-    shown: BTreeSet<(String, String)>,
+    seen_routes: BTreeSet<(String, String)>,
     /// The history indexes of the invocations and completions in the counterexample.
-    proof: BTreeSet<u64>,
+    counterexample: BTreeSet<u64>,
     /// The positions of the steps about requests outside the counterexample.
-    bystanders: Vec<usize>,
+    unrelated_steps: Vec<usize>,
     /// The positions of the heartbeats and retransmissions.
-    repeats: Vec<usize>,
+    repeated_steps: Vec<usize>,
     /// Whether only final requests outside the counterexample are in progress.
     is_muted: bool,
 }
@@ -103,12 +103,15 @@ impl Sequence {
     /// `None`. Of the final requests, it shows only those whose history indexes are in `proof`.
     /// Lines that cannot be parsed are skipped.
     #[must_use]
-    pub fn of(trace: impl BufRead, until_ns: Option<u64>, proof: &[u64]) -> Self {
+    pub fn from_trace(trace: impl BufRead, until_ns: Option<u64>, proof: &[u64]) -> Self {
         let mut lines = trace.lines().map_while(Result::ok);
         let header = lines.next().and_then(|line| serde_json::from_str::<Header>(&line).ok());
         let actors = header.into_iter().flat_map(|header| header.actors);
         let servers = actors.filter(|it| it.role != Role::Client && it.name != "timer");
-        let mut builder = Builder { proof: proof.iter().copied().collect(), ..Builder::default() };
+        let mut builder = SequenceBuilder {
+            counterexample: proof.iter().copied().collect(),
+            ..SequenceBuilder::default()
+        };
         builder.servers.extend(servers.map(|actor| actor.name));
         let mut until_ns = until_ns;
         for text in lines {
@@ -121,10 +124,14 @@ impl Sequence {
             }
             builder.add(&line);
         }
-        builder.sequence.shortened(&builder.bystanders, &builder.repeats, !proof.is_empty())
+        builder.sequence.shorten(
+            &builder.unrelated_steps,
+            &builder.repeated_steps,
+            !proof.is_empty(),
+        )
     }
 
-    fn shortened(mut self, bystanders: &[usize], repeats: &[usize], has_proof: bool) -> Self {
+    fn shorten(mut self, bystanders: &[usize], repeats: &[usize], has_proof: bool) -> Self {
         let early = &bystanders[..bystanders.len().saturating_sub(BYSTANDERS_MAX)];
         let rank = |index: &usize| match early.binary_search(index) {
             Ok(_) => StepKind::Similar,
@@ -145,7 +152,7 @@ impl Sequence {
     }
 }
 
-impl Builder {
+impl SequenceBuilder {
     fn add(&mut self, line: &Line<'_>) {
         let (t, actor) = (line.t / 1_000, line.a.to_string());
         let text =
@@ -155,48 +162,51 @@ impl Builder {
                 if !self.servers.contains(line.to.as_deref().unwrap_or("")) {
                     return;
                 }
-                let fields =
-                    line.text.as_ref().map_or_else(|| fields(line.body), |it| it.to_string());
+                let fields = line
+                    .text
+                    .as_ref()
+                    .map_or_else(|| format_fields(line.body), |it| it.to_string());
                 let (name, is_copy) = (text(&line.name), line.copy.is_some());
-                let sent = Sent { t, from: actor, name, fields, is_copy };
+                let sent = SentMessage { t, from: actor, name, fields, is_copy };
                 if line.fate.is_some() {
-                    self.message(t, sent, &text(&line.to), StepKind::Lost);
+                    self.add_message(t, sent, &text(&line.to), StepKind::Lost);
                 } else {
                     self.in_flight.insert(line.e, sent);
                 }
             }
             Kind::Recv | Kind::Lost => {
                 let Some(sent) = line.of.and_then(|of| self.in_flight.remove(&of)) else { return };
-                let is_late = sent.is_copy || line.of.is_some_and(|of| self.late.contains(&of));
+                let is_late =
+                    sent.is_copy || line.of.is_some_and(|of| self.late_sends.contains(&of));
                 let kind = match line.k {
                     Kind::Lost => StepKind::Lost,
                     _ if is_late => StepKind::Fault,
                     _ => StepKind::Message,
                 };
-                self.message(t, sent, &actor, kind);
+                self.add_message(t, sent, &actor, kind);
             }
             Kind::Note if line.what_is_done.as_deref() == Some("deliver") => {
-                self.late.extend(line.of);
+                self.late_sends.extend(line.of);
             }
             Kind::Note if self.servers.contains(&actor) && actor != "nemesis" => {
-                let note = format!("{} {}", text(&line.name), fields(line.fields));
+                let note = format!("{} {}", text(&line.name), format_fields(line.fields));
                 self.push(t, StepKind::Log, actor, &note);
             }
             Kind::Line if line.code.is_some() => {
                 self.push(t, StepKind::Finding, actor, &text(&line.text));
             }
-            Kind::Line if repeats_message(&text(&line.text)) => {}
+            Kind::Line if is_message_echo(&text(&line.text)) => {}
             Kind::Line => self.push(t, StepKind::Log, actor, &text(&line.text)),
-            Kind::Op => self.operation(t, line),
-            Kind::Fault => self.fault(t, line),
+            Kind::Op => self.add_operation(t, line),
+            Kind::Fault => self.add_fault(t, line),
             Kind::Phase if line.name.as_deref() == Some("final") => {
-                self.is_muted = !self.proof.is_empty();
+                self.is_muted = !self.counterexample.is_empty();
             }
             _ => {}
         }
     }
 
-    fn message(&mut self, t: u64, sent: Sent, to: &str, mut kind: StepKind) {
+    fn add_message(&mut self, t: u64, sent: SentMessage, to: &str, mut kind: StepKind) {
         if self.is_muted {
             self.sequence.omitted += 1;
             return;
@@ -204,14 +214,14 @@ impl Builder {
         let arrow = if kind == StepKind::Lost { '↛' } else { '→' };
         let key = (format!("{} {arrow} {to}", sent.from), sent.name.clone());
         let previous = self.last_fields.insert(key.clone(), sent.fields.clone());
-        let is_first = self.shown.insert(key.clone());
+        let is_first = self.seen_routes.insert(key.clone());
         let note = match kind {
             StepKind::Fault if sent.is_copy => "a copy of ".to_owned(),
             StepKind::Fault => format!("{} ms late: ", (t - sent.t) / 1_000),
             _ if previous.as_ref() == Some(&sent.fields)
                 || (kind == StepKind::Lost && !is_first) =>
             {
-                self.repeats.push(self.sequence.steps.len());
+                self.repeated_steps.push(self.sequence.steps.len());
                 String::new()
             }
             _ => {
@@ -222,9 +232,9 @@ impl Builder {
         self.push(t, kind, key.0, &format!("{note}{} {}", sent.name, sent.fields));
     }
 
-    fn operation(&mut self, t: u64, line: &Line<'_>) {
-        let is_proof = line.index.is_some_and(|index| self.proof.contains(&index));
-        if line.is_final == Some(true) && !self.proof.is_empty() {
+    fn add_operation(&mut self, t: u64, line: &Line<'_>) {
+        let is_proof = line.index.is_some_and(|index| self.counterexample.contains(&index));
+        if line.is_final == Some(true) && !self.counterexample.is_empty() {
             if !is_proof {
                 self.sequence.omitted += 1;
                 return;
@@ -241,14 +251,14 @@ impl Builder {
             Some("fail") => (format!("{node} → {client}"), format!("failed: {f} {value} {error}")),
             _ => (client, format!("unknown outcome: {f} {value} {error}")),
         };
-        self.shown.clear();
-        self.bystanders.extend((!is_proof).then_some(self.sequence.steps.len()));
+        self.seen_routes.clear();
+        self.unrelated_steps.extend((!is_proof).then_some(self.sequence.steps.len()));
         self.push(t, StepKind::Client, actors, &text);
     }
 
-    fn fault(&mut self, t: u64, line: &Line<'_>) {
+    fn add_fault(&mut self, t: u64, line: &Line<'_>) {
         let what = line.what.as_deref().unwrap_or("fault");
-        let whom = whom(line.targets.map_or("", RawValue::get));
+        let whom = format_targets(line.targets.map_or("", RawValue::get));
         let steps = &mut self.sequence.steps;
         let just_before = |step: &mut SequenceStep| t - step.t <= REPLACEMENT_US;
         let text = match (line.what_is_done.as_deref() == Some("begin"), what) {
@@ -264,7 +274,7 @@ impl Builder {
             }
             (false, _) => format!("{what} ends"),
         };
-        self.shown.clear();
+        self.seen_routes.clear();
         self.push(t, StepKind::Fault, String::new(), &text);
     }
 
@@ -278,7 +288,7 @@ impl Builder {
 }
 
 /// Returns whether a log line only quotes a message. Maelstrom's libraries log every one.
-fn repeats_message(line: &str) -> bool {
+fn is_message_echo(line: &str) -> bool {
     let Some((head, message)) = line.split_once('{') else { return false };
     let verb = head.split_whitespace().last().unwrap_or_default().trim_end_matches(':');
     ["received", "sent", "sending"].iter().any(|it| verb.eq_ignore_ascii_case(it))
@@ -286,7 +296,7 @@ fn repeats_message(line: &str) -> bool {
 }
 
 /// Formats the fields of a body as `name=value`, in their original order.
-fn fields(body: Option<&RawValue>) -> String {
+fn format_fields(body: Option<&RawValue>) -> String {
     let text = body.map_or("", RawValue::get);
     let Ok(Value::Object(map)) = serde_json::from_str(text) else { return String::new() };
     let mut fields: Vec<_> = map.iter().collect();

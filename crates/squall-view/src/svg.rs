@@ -1,10 +1,10 @@
-//! Renders a [`Sheet`] as SVG.
+//! Renders a [`Canvas`] as SVG.
 
 use std::fmt::{self, Write};
 
 use crate::DrawError;
-use crate::sheet::{Anchor, Shape, Sheet, Step};
-use crate::text::Safe;
+use crate::canvas::{Anchor, Canvas, PathSegment, Shape};
+use crate::text::Escaped;
 
 /// A length that is displayed to a tenth of a pixel, without trailing zeros.
 pub(crate) struct Px(pub(crate) f32);
@@ -22,15 +22,15 @@ impl fmt::Display for Px {
 }
 
 /// Returns the contents of the SVG file.
-pub(crate) fn write(sheet: &Sheet) -> Result<Vec<u8>, DrawError> {
+pub(crate) fn render(sheet: &Canvas) -> Result<Vec<u8>, DrawError> {
     let mut out = String::new();
-    body(sheet, &mut out).map_err(|error| DrawError(error.to_string()))?;
+    write_document(sheet, &mut out).map_err(|error| DrawError(error.to_string()))?;
     Ok(out.into_bytes())
 }
 
-fn body(sheet: &Sheet, out: &mut String) -> fmt::Result {
+fn write_document(sheet: &Canvas, out: &mut String) -> fmt::Result {
     let (width, height) = sheet.size;
-    let title = Safe(&sheet.title);
+    let title = Escaped(&sheet.title);
     writeln!(
         out,
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" \
@@ -39,12 +39,12 @@ fn body(sheet: &Sheet, out: &mut String) -> fmt::Result {
          <title>{title}</title>\n<rect width=\"{width}\" height=\"{height}\" fill=\"#fff\"/>"
     )?;
     for shape in &sheet.shapes {
-        one(shape, out)?;
+        write_shape(shape, out)?;
     }
     out.write_str("</svg>\n")
 }
 
-fn one(shape: &Shape, out: &mut String) -> fmt::Result {
+fn write_shape(shape: &Shape, out: &mut String) -> fmt::Result {
     match shape {
         Shape::Area { at: [x, y, width, height], ink, opacity } => {
             let ([x, y], [width, height]) = ([Px(*x), Px(*y)], [Px(*width), Px(*height)]);
@@ -52,17 +52,17 @@ fn one(shape: &Shape, out: &mut String) -> fmt::Result {
             writeln!(out, " fill=\"{ink}\" fill-opacity=\"{opacity}\"/>")
         }
         Shape::Lines { steps, pen } => {
-            write!(out, "<path stroke=\"{}\" stroke-width=\"{}\"", pen.ink, Px(pen.width))?;
+            write!(out, "<path stroke=\"{}\" stroke-width=\"{}\"", pen.color, Px(pen.width))?;
             if let Some([dash, gap]) = pen.dash {
                 write!(out, " stroke-dasharray=\"{} {}\"", Px(dash), Px(gap))?;
             }
             out.write_str(" d=\"")?;
             for (at, step) in steps.iter().enumerate() {
-                let is_dot = !matches!(steps.get(at + 1), Some(Step::To(..)));
+                let is_dot = !matches!(steps.get(at + 1), Some(PathSegment::To(..)));
                 match step {
-                    Step::From(x, y) if is_dot => write!(out, "M{} {}h0", Px(*x), Px(*y))?,
-                    Step::From(x, y) => write!(out, "M{} {}", Px(*x), Px(*y))?,
-                    Step::To(x, y) => write!(out, "L{} {}", Px(*x), Px(*y))?,
+                    PathSegment::From(x, y) if is_dot => write!(out, "M{} {}h0", Px(*x), Px(*y))?,
+                    PathSegment::From(x, y) => write!(out, "M{} {}", Px(*x), Px(*y))?,
+                    PathSegment::To(x, y) => write!(out, "L{} {}", Px(*x), Px(*y))?,
                 }
             }
             out.write_str("\"/>\n")
@@ -75,7 +75,7 @@ fn one(shape: &Shape, out: &mut String) -> fmt::Result {
                 Anchor::End => " text-anchor=\"end\"",
             };
             write!(out, "<text x=\"{x}\" y=\"{y}\" font-size=\"{size}\" fill=\"{ink}\"{anchor}>")?;
-            writeln!(out, "{}</text>", Safe(text))
+            writeln!(out, "{}</text>", Escaped(text))
         }
     }
 }

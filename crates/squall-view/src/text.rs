@@ -3,14 +3,14 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use squall_history::{grouped, plain};
+use squall_history::{escape_for_display, format_thousands};
 
 /// Text that is escaped for use in HTML and SVG, in both content and attributes.
-pub(crate) struct Safe<'a>(pub(crate) &'a str);
+pub(crate) struct Escaped<'a>(pub(crate) &'a str);
 
-impl fmt::Display for Safe<'_> {
+impl fmt::Display for Escaped<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text: Cow<'_, str> = plain(self.0);
+        let text: Cow<'_, str> = escape_for_display(self.0);
         let mut rest = &*text;
         while let Some(at) = rest.find(['&', '<', '>', '"', '\'']) {
             f.write_str(&rest[..at])?;
@@ -28,29 +28,33 @@ impl fmt::Display for Safe<'_> {
 }
 
 /// Truncates `text` to `chars_max` characters, ending with an ellipsis if it was longer.
-pub(crate) fn cut(text: &str, chars_max: usize) -> Cow<'_, str> {
+pub(crate) fn truncate(text: &str, chars_max: usize) -> Cow<'_, str> {
     let Some((last, _)) = text.char_indices().nth(chars_max) else { return Cow::Borrowed(text) };
     let end = text[..last].char_indices().next_back().map_or(0, |(at, _)| at);
     Cow::Owned(format!("{}…", &text[..end]))
 }
 
 /// Formats a number given in thousandths, without trailing zeros: `0.5`, `1,000`.
-pub(crate) fn thousandths(n: u64) -> String {
-    let digits = format!("{}.{:03}", grouped(n / 1_000), n % 1_000);
+pub(crate) fn format_thousandths(n: u64) -> String {
+    let digits = format!("{}.{:03}", format_thousands(n / 1_000), n % 1_000);
     digits.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
 /// Formats a time in seconds, with millisecond precision: `1.25 s`.
-pub(crate) fn seconds(ns: u64) -> String {
-    format!("{} s", thousandths(ns / 1_000_000))
+pub(crate) fn format_seconds(ns: u64) -> String {
+    format!("{} s", format_thousandths(ns / 1_000_000))
 }
 
 /// Formats a duration in a suitable unit: `0 ms`, `12.346 ms`, `1.25 s`.
-pub(crate) fn duration(ns: u64) -> String {
-    if ns < 1_000_000_000 { format!("{} ms", thousandths(ns / 1_000)) } else { seconds(ns) }
+pub(crate) fn format_duration(ns: u64) -> String {
+    if ns < 1_000_000_000 {
+        format!("{} ms", format_thousandths(ns / 1_000))
+    } else {
+        format_seconds(ns)
+    }
 }
 
 /// Formats a count with its noun: `1 operation`, `2 operations`.
-pub(crate) fn counted(n: usize, what: &str) -> String {
-    format!("{} {what}{}", grouped(n as u64), if n == 1 { "" } else { "s" })
+pub(crate) fn format_count(n: usize, what: &str) -> String {
+    format!("{} {what}{}", format_thousands(n as u64), if n == 1 { "" } else { "s" })
 }

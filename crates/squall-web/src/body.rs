@@ -42,22 +42,22 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Json<T> {
     async fn from_request(request: Request, _state: &S) -> Result<Self, Error> {
         let limits = request.extensions().get().copied().unwrap_or_default();
         let warnings: Warnings = request.extensions().get().cloned().unwrap_or_default();
-        let bytes = match timeout(BODY_TIME_MAX, read(request.into_body(), limits)).await {
+        let bytes = match timeout(BODY_TIME_MAX, read_body(request.into_body(), limits)).await {
             Ok(bytes) => bytes?,
             Err(_) => return Err(Error::new(StatusCode::REQUEST_TIMEOUT, "Body too slow")),
         };
         if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
             let wrong = Error::new(StatusCode::BAD_REQUEST, "Invalid JSON");
-            return Err(wrong.with("detail", "the body is UTF-16; send it as UTF-8"));
+            return Err(wrong.with_field("detail", "the body is UTF-16; send it as UTF-8"));
         }
         let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes).trim_ascii();
         let mut json =
             serde_json::Deserializer::from_slice(if text.is_empty() { b"{}" } else { text });
-        let value = warnings.read(&mut json);
+        let value = warnings.deserialize(&mut json);
         value.and_then(|value| json.end().map(|()| Self(value))).map_err(|error| {
             let wrong = Error::new(StatusCode::BAD_REQUEST, "Invalid JSON");
             // The syntax is valid but the structure is not, so include the details.
-            if error.is_data() { wrong.with("detail", error.to_string()) } else { wrong }
+            if error.is_data() { wrong.with_field("detail", error.to_string()) } else { wrong }
         })
     }
 }
@@ -70,7 +70,7 @@ impl<T: Serialize> IntoResponse for Json<T> {
 
 /// Reads a body. An oversized one is drained and discarded, because most clients do not read the
 /// response until they have finished sending.
-async fn read(mut body: Body, limits: Limits) -> Result<Vec<u8>, Error> {
+async fn read_body(mut body: Body, limits: Limits) -> Result<Vec<u8>, Error> {
     let (mut bytes, mut size) = (Vec::new(), 0);
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|_| Error::new(StatusCode::BAD_REQUEST, "Body incomplete"))?;

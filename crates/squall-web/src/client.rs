@@ -25,7 +25,7 @@ pub struct Client {
     connection: Option<SendRequest<String>>,
     members: Vec<String>,
     /// Index of the member that receives the next request.
-    at: usize,
+    current_member: usize,
     headers: Vec<(String, String)>,
 }
 
@@ -40,14 +40,14 @@ pub struct Reply {
 
 /// The reason why no response was received.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum NoReply {
+pub enum RequestError {
     /// The request did not reach any member.
     Refused(String),
     /// The request may have taken effect, or may still do so.
     Unknown(String),
 }
 
-impl fmt::Display for NoReply {
+impl fmt::Display for RequestError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Self::Refused(why) | Self::Unknown(why)) = self;
         f.write_str(why)
@@ -59,7 +59,7 @@ impl Client {
     /// member for as long as that member responds.
     #[must_use]
     pub fn new(members: Vec<String>) -> Self {
-        Self { runtime: None, connection: None, members, at: 0, headers: Vec::new() }
+        Self { runtime: None, connection: None, members, current_member: 0, headers: Vec::new() }
     }
 
     /// Adds headers to every request.
@@ -79,28 +79,28 @@ impl Client {
     /// After an error, the next request goes to the next member.
     ///
     /// # Errors
-    /// Returns [`NoReply`] if no response was received.
-    pub fn ask(
+    /// Returns [`RequestError`] if no response was received.
+    pub fn request(
         &mut self,
         path: &str,
         body: Option<&Value>,
-        patience: Duration,
-    ) -> Result<Reply, NoReply> {
-        self.send((if body.is_some() { "POST" } else { "GET" }, path), body, patience)
+        timeout: Duration,
+    ) -> Result<Reply, RequestError> {
+        self.send((if body.is_some() { "POST" } else { "GET" }, path), body, timeout)
     }
 
-    /// Sends one request with the given method and path, as [`ask`](Self::ask) does.
+    /// Sends one request with the given method and path, as [`request`](Self::request) does.
     ///
     /// # Errors
-    /// Returns [`NoReply`] if no response was received.
+    /// Returns [`RequestError`] if no response was received.
     pub fn send(
         &mut self,
         (method, path): (&str, &str),
         body: Option<&Value>,
-        patience: Duration,
-    ) -> Result<Reply, NoReply> {
-        let refused = |error: &dyn fmt::Display| NoReply::Refused(error.to_string());
-        let url = format!("{}{path}", self.members[self.at]);
+        timeout: Duration,
+    ) -> Result<Reply, RequestError> {
+        let refused = |error: &dyn fmt::Display| RequestError::Refused(error.to_string());
+        let url = format!("{}{path}", self.members[self.current_member]);
         let url: Uri = url.parse().map_err(|error| refused(&error))?;
         let runtime = match &mut self.runtime {
             Some(runtime) => runtime,
@@ -111,11 +111,12 @@ impl Client {
                     .map_err(|error| refused(&error))?,
             ),
         };
-        let exchange = exchange(&mut self.connection, (method, &url), body, &self.headers);
-        let reply = runtime.block_on(async { tokio::time::timeout(patience, exchange).await });
-        let reply = reply.unwrap_or_else(|_| Err(NoReply::Unknown("no response".to_owned())));
+        let exchange = send_request(&mut self.connection, (method, &url), body, &self.headers);
+        let reply = runtime.block_on(async { tokio::time::timeout(timeout, exchange).await });
+        let reply = reply.unwrap_or_else(|_| Err(RequestError::Unknown("no response".to_owned())));
         if !matches!(&reply, Ok(reply) if reply.status < 500) {
-            (self.at, self.connection) = ((self.at + 1) % self.members.len(), None);
+            (self.current_member, self.connection) =
+                ((self.current_member + 1) % self.members.len(), None);
             // Lets the connection's task close its socket, which cancels the request.
             runtime.block_on(tokio::task::yield_now());
         }
@@ -133,13 +134,13 @@ impl Drop for Client {
 }
 
 /// Sends one request, on the idle connection if it is still open.
-async fn exchange(
+async fn send_request(
     idle: &mut Option<SendRequest<String>>,
     (method, url): (&str, &Uri),
     body: Option<&Value>,
     headers: &[(String, String)],
-) -> Result<Reply, NoReply> {
-    let unknown = |error: &dyn fmt::Display| NoReply::Unknown(error.to_string());
+) -> Result<Reply, RequestError> {
+    let unknown = |error: &dyn fmt::Display| RequestError::Unknown(error.to_string());
     // The first yield polls the sockets, and the second lets a closed connection's task end.
     tokio::task::yield_now().await;
     tokio::task::yield_now().await;
@@ -155,7 +156,7 @@ async fn exchange(
         .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
         .header(CONTENT_TYPE, "application/json")
         .body(body.map(Value::to_string).unwrap_or_default())
-        .map_err(|error| NoReply::Refused(error.to_string()))?;
+        .map_err(|error| RequestError::Refused(error.to_string()))?;
     let response = sender.send_request(request).await.map_err(|error| unknown(&error))?;
     let status = response.status().as_u16();
     let body = Limited::new(response.into_body(), BODY_BYTES_MAX).collect().await;
@@ -165,18 +166,25 @@ async fn exchange(
     Ok(Reply { status, body: serde_json::from_slice(&body).unwrap_or_else(|_| text()) })
 }
 
-async fn connect(url: &Uri) -> Result<SendRequest<String>, NoReply> {
+async fn connect(url: &Uri) -> Result<SendRequest<String>, RequestError> {
     let host = url.host().filter(|_| url.scheme_str() == Some("http"));
-    let host = host.ok_or_else(|| NoReply::Refused(format!("{url} is not an http:// URL")))?;
+    let host = host.ok_or_else(|| RequestError::Refused(format!("{url} is not an http:// URL")))?;
     let address = (host.trim_matches(['[', ']']), url.port_u16().unwrap_or(80));
     let stream = TcpStream::connect(address).await.map_err(|error| match error.kind() {
-        ErrorKind::ConnectionRefused => NoReply::Refused("the member is not running".to_owned()),
-        _ => NoReply::Refused(error.to_string()),
+        ErrorKind::ConnectionRefused => {
+            RequestError::Refused("the member is not running".to_owned())
+        }
+        _ => RequestError::Refused(error.to_string()),
     })?;
     stream.set_nodelay(true).ok();
     let (sender, connection) = handshake(TokioIo::new(stream))
         .await
-        .map_err(|error| NoReply::Refused(error.to_string()))?;
+        .map_err(|error| RequestError::Refused(error.to_string()))?;
     tokio::spawn(connection);
     Ok(sender)
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::RequestError as NoReply;

@@ -22,7 +22,7 @@ impl Error {
 
     /// Adds a field to the response body.
     #[must_use]
-    pub fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
+    pub fn with_field(mut self, name: &str, value: impl Into<Value>) -> Self {
         self.body[name] = value.into();
         self
     }
@@ -35,7 +35,7 @@ impl Error {
 
     /// A handler for [`axum::Router::method_not_allowed_fallback`].
     #[allow(clippy::unused_async, reason = "handlers are async")]
-    pub async fn no_such_method(method: Method) -> Self {
+    pub async fn method_not_allowed(method: Method) -> Self {
         let text = format!("Method {method} is not allowed here");
         Self::new(StatusCode::METHOD_NOT_ALLOWED, &text)
     }
@@ -53,7 +53,7 @@ impl From<Refusal> for Error {
             _ => StatusCode::INTERNAL_SERVER_ERROR,
         };
         let error = Self::new(status, &refusal.text);
-        if refusal.is_definite() { error } else { error.with("outcome", "unknown") }
+        if refusal.is_definite() { error } else { error.with_field("outcome", "unknown") }
     }
 }
 

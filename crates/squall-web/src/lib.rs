@@ -15,8 +15,9 @@
 //! an HTTP status. Limits apply before a request reaches its route. The `Json` extractor turns
 //! unknown fields into warnings in the response, so routes need not check for them.
 
-mod browsers;
 pub mod client;
+mod cross_site;
+mod deprecated;
 
 mod error;
 
@@ -24,15 +25,24 @@ mod body;
 mod query;
 mod warnings;
 
-mod entry;
+mod access;
 
 mod linger;
 mod server;
 
+pub use access::{AccessControl, OriginFilter, PasswordValidator, Tls};
 pub use body::{Json, Limits};
-pub use browsers::{is_from_us, misdirected, names_us, restrict};
-pub use entry::{Entry, Knows, Pages, Tls};
+pub use cross_site::{add_security_headers, is_allowed_host, is_same_origin, misdirected_response};
 pub use error::Error;
 pub use query::Query;
-pub use server::{Running, start, start_api, start_api_with_public, start_raw, start_tunnel};
+pub use server::{ServerHandle, start, start_api, start_api_with_public, start_raw, start_tunnel};
 pub use warnings::Warnings;
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    AccessControl as Entry, OriginFilter as Pages, PasswordValidator as Knows,
+    ServerHandle as Running, add_security_headers as restrict, is_allowed_host as names_us,
+    is_same_origin as is_from_us, misdirected_response as misdirected,
+};

@@ -15,18 +15,18 @@ use tokio::time::{Sleep, sleep};
 const LINGER_MAX: Duration = Duration::from_secs(5);
 
 /// A stream whose shutdown closes the writing side, and then discards input until the peer closes.
-pub(crate) struct Lingering<S> {
+pub(crate) struct LingeringStream<S> {
     stream: S,
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
-impl<S> Lingering<S> {
+impl<S> LingeringStream<S> {
     pub(crate) const fn new(stream: S) -> Self {
         Self { stream, deadline: None }
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Lingering<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for LingeringStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -36,7 +36,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Lingering<S> {
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Lingering<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for LingeringStream<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,

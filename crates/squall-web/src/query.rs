@@ -19,7 +19,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Query<T> {
             Ok(axum::extract::Query(value)) => Ok(Self(value)),
             Err(error) => {
                 let wrong = Error::new(StatusCode::BAD_REQUEST, "Invalid query");
-                Err(wrong.with("detail", error.body_text()))
+                Err(wrong.with_field("detail", error.body_text()))
             }
         }
     }

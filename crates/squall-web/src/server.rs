@@ -17,10 +17,10 @@ use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, timeout};
 
-use crate::browsers::only_own_pages;
-use crate::entry::only_known;
-use crate::linger::Lingering;
-use crate::{Entry, Error, Limits, Tls};
+use crate::access::require_password;
+use crate::cross_site::require_allowed_origin;
+use crate::linger::LingeringStream;
+use crate::{AccessControl, Error, Limits, Tls};
 
 /// Maximum number of connections; at the limit, new ones wait until one closes.
 const CONNECTIONS_MAX: u32 = 4_096;
@@ -33,13 +33,13 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// A running server, which shuts down when this value is dropped.
 #[derive(Debug)]
-pub struct Running {
+pub struct ServerHandle {
     address: SocketAddr,
-    end: Option<watch::Sender<()>>,
+    shutdown: Option<watch::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Running {
+impl ServerHandle {
     /// Returns the address on which the server listens.
     #[must_use]
     pub const fn address(&self) -> SocketAddr {
@@ -48,15 +48,15 @@ impl Running {
 
     /// Keeps the server running until the process exits.
     pub fn detach(mut self) {
-        std::mem::forget(self.end.take());
+        std::mem::forget(self.shutdown.take());
         self.thread = None;
     }
 }
 
-impl Drop for Running {
+impl Drop for ServerHandle {
     /// Stops accepting connections, and briefly waits for in-flight requests.
     fn drop(&mut self) {
-        drop(self.end.take());
+        drop(self.shutdown.take());
         if let Some(thread) = self.thread.take() {
             // If the thread panicked, it has already printed the message.
             thread.join().ok();
@@ -72,8 +72,8 @@ pub fn start_api(
     listener: TcpListener,
     router: Router,
     limits: Limits,
-    entry: Entry,
-) -> io::Result<Running> {
+    entry: AccessControl,
+) -> io::Result<ServerHandle> {
     start_api_with_public(listener, (router, Router::new()), limits, entry)
 }
 
@@ -86,22 +86,22 @@ pub fn start_api_with_public(
     listener: TcpListener,
     (router, public): (Router, Router),
     limits: Limits,
-    entry: Entry,
-) -> io::Result<Running> {
+    entry: AccessControl,
+) -> io::Result<ServerHandle> {
     let is_local = listener.local_addr()?.ip().is_loopback();
     let mut router = router
         .fallback(|| async { Error::not_found() })
-        .method_not_allowed_fallback(Error::no_such_method);
+        .method_not_allowed_fallback(Error::method_not_allowed);
     if let Some(knows) = entry.knows {
-        router = router.layer(middleware::from_fn_with_state(knows, only_known));
+        router = router.layer(middleware::from_fn_with_state(knows, require_password));
     }
     let router = router
-        .layer(middleware::from_fn_with_state((is_local, entry.pages), only_own_pages))
-        .layer(middleware::from_fn(crate::warnings::attach))
+        .layer(middleware::from_fn_with_state((is_local, entry.pages), require_allowed_origin))
+        .layer(middleware::from_fn(crate::warnings::attach_warnings))
         .layer(Extension(limits));
     // Layers run after routing, so the path is changed in an outer router.
     let router = public.fallback_service(router).layer(middleware::map_request(trim_slash));
-    run(listener, ServeMode::Http(router), entry.tls)
+    spawn_server(listener, ServeMode::Http(router), entry.tls)
 }
 
 /// Treats `/task/` as `/task`. A longer path keeps its slash, which may be part of a key.
@@ -120,24 +120,32 @@ async fn trim_slash(mut request: Request) -> Request {
 ///
 /// # Errors
 /// Fails if the listener, runtime or thread cannot be set up.
-pub fn start_tunnel(listener: TcpListener, tls: Tls, to: SocketAddr) -> io::Result<Running> {
-    run(listener, ServeMode::Tunnel(to), Some(tls))
+pub fn start_tunnel(listener: TcpListener, tls: Tls, to: SocketAddr) -> io::Result<ServerHandle> {
+    spawn_server(listener, ServeMode::Tunnel(to), Some(tls))
 }
 
 /// Serves the routes without access control.
 ///
 /// # Errors
 /// Fails if the listener, runtime or thread cannot be set up.
-pub fn start(listener: TcpListener, router: Router, limits: Limits) -> io::Result<Running> {
-    run(listener, ServeMode::Http(router.layer(DefaultBodyLimit::max(limits.body_bytes))), None)
+pub fn start(listener: TcpListener, router: Router, limits: Limits) -> io::Result<ServerHandle> {
+    spawn_server(
+        listener,
+        ServeMode::Http(router.layer(DefaultBodyLimit::max(limits.body_bytes))),
+        None,
+    )
 }
 
 /// Serves routes that authenticate their requests and limit their bodies themselves.
 ///
 /// # Errors
 /// Fails if the listener, runtime or thread cannot be set up.
-pub fn start_raw(listener: TcpListener, router: Router, tls: Option<Tls>) -> io::Result<Running> {
-    run(listener, ServeMode::Raw(router), tls)
+pub fn start_raw(
+    listener: TcpListener,
+    router: Router,
+    tls: Option<Tls>,
+) -> io::Result<ServerHandle> {
+    spawn_server(listener, ServeMode::Raw(router), tls)
 }
 
 /// The way in which connections are served.
@@ -149,7 +157,11 @@ enum ServeMode {
     Tunnel(SocketAddr),
 }
 
-fn run(listener: TcpListener, serve_mode: ServeMode, tls: Option<Tls>) -> io::Result<Running> {
+fn spawn_server(
+    listener: TcpListener,
+    serve_mode: ServeMode,
+    tls: Option<Tls>,
+) -> io::Result<ServerHandle> {
     let address = listener.local_addr()?;
     listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -162,7 +174,7 @@ fn run(listener: TcpListener, serve_mode: ServeMode, tls: Option<Tls>) -> io::Re
         runtime.block_on(serve(listener, serve_mode, tls, ends));
         runtime.shutdown_background();
     })?;
-    Ok(Running { address, end: Some(end), thread: Some(thread) })
+    Ok(ServerHandle { address, shutdown: Some(end), thread: Some(thread) })
 }
 
 async fn serve(
@@ -193,11 +205,11 @@ async fn serve(
             // broken, a later call reports it.
             stream.set_nodelay(true).ok();
             match tls {
-                None => serve_mode.with(stream, ends).await,
+                None => serve_mode.serve_connection(stream, ends).await,
                 // Drop clients that stay silent or fail the TLS handshake.
                 Some(tls) => {
                     if let Ok(stream) = tls.accept(stream).await {
-                        serve_mode.with(stream, ends).await;
+                        serve_mode.serve_connection(stream, ends).await;
                     }
                 }
             }
@@ -210,14 +222,14 @@ async fn serve(
 
 impl ServeMode {
     /// Serves one connection until it closes or the server shuts down.
-    async fn with(
+    async fn serve_connection(
         self,
         mut stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         mut ends: watch::Receiver<()>,
     ) {
         match self {
             Self::Http(router) => serve_http(stream, router, ends).await,
-            Self::Raw(router) => serve_http(Lingering::new(stream), router, ends).await,
+            Self::Raw(router) => serve_http(LingeringStream::new(stream), router, ends).await,
             Self::Tunnel(to) => {
                 let Ok(mut inside) = TcpStream::connect(to).await else { return };
                 inside.set_nodelay(true).ok();

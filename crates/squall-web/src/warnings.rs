@@ -36,7 +36,7 @@ impl Warnings {
     ///
     /// # Errors
     /// Returns any error from the deserializer.
-    pub fn read<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
+    pub fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
         &self,
         from: D,
     ) -> Result<T, D::Error> {
@@ -56,7 +56,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Warnings {
 }
 
 /// Collects a request's warnings and adds them to its response.
-pub(crate) async fn attach(mut request: Request, next: Next) -> Response {
+pub(crate) async fn attach_warnings(mut request: Request, next: Next) -> Response {
     let warnings = Warnings::default();
     request.extensions_mut().insert(warnings.clone());
     let response = next.run(request).await;

@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 
-use crate::write::{push_number, push_text};
+use crate::write::{push_json_string, push_number};
 
 /// The `type` of a JSON body that wraps a binary one.
 pub const BINARY_NAME: &str = "squall";
@@ -29,7 +29,7 @@ pub fn write_binary(
         out.push(b',');
     }
     out.extend_from_slice(b"\"type\":\"squall\",\"name\":");
-    push_text(out, name);
+    push_json_string(out, name);
     out.extend_from_slice(b",\"b\":\"");
     let start = out.len();
     out.resize(start + body.len().div_ceil(3) * 4, 0);

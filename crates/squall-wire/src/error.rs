@@ -7,14 +7,14 @@ use std::fmt;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LineError {
     /// The kind of error.
-    pub fault: LineFault,
+    pub fault: LineErrorKind,
     /// The 1-based byte position in the line.
     pub column: usize,
 }
 
 /// The ways in which a line can be invalid.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LineFault {
+pub enum LineErrorKind {
     /// The line contains only whitespace.
     Empty,
     /// The line is not valid UTF-8.
@@ -65,14 +65,15 @@ impl LineError {
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self.fault {
-            LineFault::Empty | LineFault::NotUtf8 | LineFault::NotJson(_) | LineFault::Piece => {
-                "SQ01"
-            }
-            LineFault::TooDeep
-            | LineFault::NotObject(_)
-            | LineFault::Missing(_)
-            | LineFault::WrongKind { .. }
-            | LineFault::UnknownKey(_) => "SQ04",
+            LineErrorKind::Empty
+            | LineErrorKind::NotUtf8
+            | LineErrorKind::NotJson(_)
+            | LineErrorKind::Piece => "SQ01",
+            LineErrorKind::TooDeep
+            | LineErrorKind::NotObject(_)
+            | LineErrorKind::Missing(_)
+            | LineErrorKind::WrongKind { .. }
+            | LineErrorKind::UnknownKey(_) => "SQ04",
         }
     }
 
@@ -82,26 +83,30 @@ impl LineError {
         const WIRE: &str = "stdout is only for messages: print everything else to stderr";
         const SHAPE: &str = r#"a message is {"src":"n0","dest":"c1","body":{…}}"#;
         match &self.fault {
-            LineFault::Empty | LineFault::NotJson(_) => WIRE.to_owned(),
-            LineFault::Piece => {
+            LineErrorKind::Empty | LineErrorKind::NotJson(_) => WIRE.to_owned(),
+            LineErrorKind::Piece => {
                 "print each message on one line, without newlines or indentation".to_owned()
             }
-            LineFault::NotUtf8 => "each line must be one JSON object, encoded as UTF-8".to_owned(),
-            LineFault::TooDeep => {
+            LineErrorKind::NotUtf8 => {
+                "each line must be one JSON object, encoded as UTF-8".to_owned()
+            }
+            LineErrorKind::TooDeep => {
                 "flatten the JSON, or send the deeply nested part as a string".to_owned()
             }
-            LineFault::NotObject(_) | LineFault::WrongKind { key: "id", .. } => SHAPE.to_owned(),
-            LineFault::Missing("src") | LineFault::WrongKind { key: "src", .. } => {
+            LineErrorKind::NotObject(_) | LineErrorKind::WrongKind { key: "id", .. } => {
+                SHAPE.to_owned()
+            }
+            LineErrorKind::Missing("src") | LineErrorKind::WrongKind { key: "src", .. } => {
                 "src must be this node's id, which is the node_id in init".to_owned()
             }
-            LineFault::Missing("dest") | LineFault::WrongKind { key: "dest", .. } => {
+            LineErrorKind::Missing("dest") | LineErrorKind::WrongKind { key: "dest", .. } => {
                 "a reply's dest must be the src of its request".to_owned()
             }
-            LineFault::Missing(_) | LineFault::WrongKind { .. } => SHAPE.to_owned(),
-            LineFault::UnknownKey(key) if BODY_KEYS.contains(&key.as_str()) => {
+            LineErrorKind::Missing(_) | LineErrorKind::WrongKind { .. } => SHAPE.to_owned(),
+            LineErrorKind::UnknownKey(key) if BODY_KEYS.contains(&key.as_str()) => {
                 format!("`{key}` belongs inside `body`")
             }
-            LineFault::UnknownKey(key) => match nearest(key) {
+            LineErrorKind::UnknownKey(key) => match closest_key(key) {
                 Some(known) => format!("did you mean `{known}`?"),
                 None => "an envelope may only have the keys src, dest, body and id".to_owned(),
             },
@@ -110,17 +115,17 @@ impl LineError {
 
     /// Returns the envelope key that an unknown key was probably meant to be.
     #[must_use]
-    pub fn nearest(&self) -> Option<&'static str> {
+    pub fn suggested_key(&self) -> Option<&'static str> {
         match &self.fault {
-            LineFault::UnknownKey(key) => nearest(key),
-            LineFault::Empty
-            | LineFault::NotUtf8
-            | LineFault::NotJson(_)
-            | LineFault::Piece
-            | LineFault::TooDeep
-            | LineFault::NotObject(_)
-            | LineFault::Missing(_)
-            | LineFault::WrongKind { .. } => None,
+            LineErrorKind::UnknownKey(key) => closest_key(key),
+            LineErrorKind::Empty
+            | LineErrorKind::NotUtf8
+            | LineErrorKind::NotJson(_)
+            | LineErrorKind::Piece
+            | LineErrorKind::TooDeep
+            | LineErrorKind::NotObject(_)
+            | LineErrorKind::Missing(_)
+            | LineErrorKind::WrongKind { .. } => None,
         }
     }
 }
@@ -128,41 +133,41 @@ impl LineError {
 impl fmt::Display for LineError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.fault {
-            LineFault::Empty => f.write_str("the line is empty"),
-            LineFault::NotUtf8 => write!(f, "the line is not UTF-8 at column {}", self.column),
-            LineFault::NotJson(why) => {
+            LineErrorKind::Empty => f.write_str("the line is empty"),
+            LineErrorKind::NotUtf8 => write!(f, "the line is not UTF-8 at column {}", self.column),
+            LineErrorKind::NotJson(why) => {
                 write!(f, "the line is not JSON at column {}: {why}", self.column)
             }
-            LineFault::Piece => {
+            LineErrorKind::Piece => {
                 write!(
                     f,
                     "the line is an incomplete JSON object, cut off at column {}",
                     self.column
                 )
             }
-            LineFault::TooDeep => {
+            LineErrorKind::TooDeep => {
                 write!(f, "the body is nested deeper than {} levels", crate::DEPTH_MAX)
             }
-            LineFault::NotObject(found) => {
+            LineErrorKind::NotObject(found) => {
                 write!(f, "the line is valid JSON, but is {found} instead of an object")
             }
-            LineFault::Missing(key) => write!(f, "the message has no `{key}`"),
-            LineFault::WrongKind { key, expected, found } => {
+            LineErrorKind::Missing(key) => write!(f, "the message has no `{key}`"),
+            LineErrorKind::WrongKind { key, expected, found } => {
                 write!(f, "`{key}` must be {expected}, but is {found}")
             }
-            LineFault::UnknownKey(key) => write!(f, "the message has an unknown key `{key}`"),
+            LineErrorKind::UnknownKey(key) => write!(f, "the message has an unknown key `{key}`"),
         }
     }
 }
 
 impl std::error::Error for LineError {}
 
-fn nearest(key: &str) -> Option<&'static str> {
+fn closest_key(key: &str) -> Option<&'static str> {
     let lower = key.to_ascii_lowercase();
     if let Some(&(_, known)) = ALIASES.iter().find(|(alias, _)| *alias == lower) {
         return Some(known);
     }
-    let close = ENVELOPE_KEYS.iter().map(|known| (distance(&lower, known), *known)).min()?;
+    let close = ENVELOPE_KEYS.iter().map(|known| (edit_distance(&lower, known), *known)).min()?;
     (close.0 <= 1 || (close.0 == 2 && lower.len() >= 3)).then_some(close.1)
 }
 
@@ -170,7 +175,7 @@ fn nearest(key: &str) -> Option<&'static str> {
 const KEY_BYTES_MAX: usize = 32;
 
 /// Returns the Levenshtein distance.
-fn distance(a: &str, b: &str) -> usize {
+fn edit_distance(a: &str, b: &str) -> usize {
     if a.len() > KEY_BYTES_MAX {
         return a.len();
     }

@@ -44,11 +44,11 @@ impl Id {
 
     /// Returns whether the key holds something other than a valid id or `null`.
     #[must_use]
-    pub const fn is_odd(self) -> bool {
+    pub const fn is_invalid(self) -> bool {
         matches!(self, Self::Other)
     }
 
-    fn of(raw: &RawValue) -> Self {
+    fn from_raw(raw: &RawValue) -> Self {
         match raw.get() {
             "null" => Self::Null,
             // Only plain digits that fit in a `u64` form a valid id.
@@ -63,12 +63,12 @@ impl Id {
 impl<'a> Head<'a> {
     /// Parses the head of a body. The head is empty if the body is not a JSON object.
     #[must_use]
-    pub fn of(body: &'a [u8]) -> Self {
+    pub fn parse(body: &'a [u8]) -> Self {
         serde_json::from_slice(body).unwrap_or_default()
     }
 
     /// Parses the head of a body that is known to be valid JSON.
-    pub(crate) fn of_text(body: &'a str) -> Self {
+    pub(crate) fn parse_str(body: &'a str) -> Self {
         serde_json::from_str(body).unwrap_or_default()
     }
 }
@@ -92,9 +92,9 @@ impl<'de> Visitor<'de> for HeadVisitor {
         let mut head = Head::default();
         while let Some(Text(key)) = map.next_key()? {
             match &*key {
-                "type" => head.name = text_of(map.next_value()?),
-                "msg_id" => head.msg_id = Id::of(map.next_value()?),
-                "in_reply_to" => head.in_reply_to = Id::of(map.next_value()?),
+                "type" => head.name = parse_string(map.next_value()?),
+                "msg_id" => head.msg_id = Id::from_raw(map.next_value()?),
+                "in_reply_to" => head.in_reply_to = Id::from_raw(map.next_value()?),
                 _ => {
                     map.next_value::<IgnoredAny>()?;
                 }
@@ -105,7 +105,7 @@ impl<'de> Visitor<'de> for HeadVisitor {
 }
 
 /// Returns the contents of a JSON value if it is a string.
-pub(crate) fn text_of(raw: &RawValue) -> Option<Cow<'_, str>> {
+pub(crate) fn parse_string(raw: &RawValue) -> Option<Cow<'_, str>> {
     let text = raw.get();
     let content = text.strip_prefix('"')?.strip_suffix('"')?;
     if content.contains('\\') {

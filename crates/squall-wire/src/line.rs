@@ -7,8 +7,8 @@ use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use crate::head::{Head, Text, text_of};
-use crate::{LineError, LineFault};
+use crate::head::{Head, Text, parse_string};
+use crate::{LineError, LineErrorKind};
 
 /// Maximum nesting depth of a body, counting the body itself. This is the recursion limit of
 /// `serde_json`.
@@ -37,20 +37,20 @@ pub struct Line<'a> {
 /// Fails if the line does not start with a valid envelope. No part of it should be delivered then.
 pub fn parse_line(line: &[u8]) -> Result<Line<'_>, LineError> {
     let Some(start) = line.iter().position(|b| !b.is_ascii_whitespace()) else {
-        return Err(LineError { fault: LineFault::Empty, column: 1 });
+        return Err(LineError { fault: LineErrorKind::Empty, column: 1 });
     };
     if line[start] != b'{' {
-        return Err(no_object(line, start));
+        return Err(not_object_error(line, start));
     }
     let mut values = serde_json::Deserializer::from_slice(line).into_iter::<Envelope<'_>>();
     let envelope = match values.next() {
         Some(Ok(envelope)) => envelope,
-        Some(Err(error)) => return Err(no_json(line, &error)),
-        None => return Err(LineError { fault: LineFault::Empty, column: 1 }),
+        Some(Err(error)) => return Err(invalid_json_error(line, &error)),
+        None => return Err(LineError { fault: LineErrorKind::Empty, column: 1 }),
     };
     let rest = line[values.byte_offset()..].trim_ascii_start();
     let place = |raw: &RawValue| column(line, raw.get());
-    envelope.check(&place, start + 1).map(|checked| Line { rest, ..checked })
+    envelope.into_line(&place, start + 1).map(|checked| Line { rest, ..checked })
 }
 
 /// The raw values of an envelope's keys. If a key is repeated, the last value wins, as in
@@ -66,35 +66,35 @@ struct Envelope<'a> {
 }
 
 impl<'a> Envelope<'a> {
-    fn check(
+    fn into_line(
         self,
         place: &dyn Fn(&RawValue) -> usize,
         start: usize,
     ) -> Result<Line<'a>, LineError> {
-        let missing = |key| LineError { fault: LineFault::Missing(key), column: start };
+        let missing = |key| LineError { fault: LineErrorKind::Missing(key), column: start };
         let wrong = |key, expected, raw: &RawValue| LineError {
-            fault: LineFault::WrongKind { key, expected, found: kind(raw.get()) },
+            fault: LineErrorKind::WrongKind { key, expected, found: json_type_name(raw.get()) },
             column: place(raw),
         };
         if let Some((key, value)) = self.unknown {
-            let fault = LineFault::UnknownKey(key.into_owned());
+            let fault = LineErrorKind::UnknownKey(key.into_owned());
             return Err(LineError { fault, column: place(value) });
         }
         let name = |key, raw: Option<&'a RawValue>| {
             let raw = raw.ok_or_else(|| missing(key))?;
-            text_of(raw).ok_or_else(|| wrong(key, "a string", raw))
+            parse_string(raw).ok_or_else(|| wrong(key, "a string", raw))
         };
         let src = name("src", self.src)?;
         let dest = name("dest", self.dest)?;
-        if let Some(id) = self.id.filter(|raw| kind(raw.get()) != "an integer") {
+        if let Some(id) = self.id.filter(|raw| json_type_name(raw.get()) != "an integer") {
             return Err(wrong("id", "an integer", id));
         }
         let raw = self.body.ok_or_else(|| missing("body"))?;
         let body = raw.get();
-        if let Some(at) = too_deep(body.as_bytes()) {
-            return Err(LineError { fault: LineFault::TooDeep, column: place(raw) + at });
+        if let Some(at) = find_excess_depth(body.as_bytes()) {
+            return Err(LineError { fault: LineErrorKind::TooDeep, column: place(raw) + at });
         }
-        Ok(Line { src, dest, body, head: Head::of_text(body), rest: &[] })
+        Ok(Line { src, dest, body, head: Head::parse_str(body), rest: &[] })
     }
 }
 
@@ -132,40 +132,40 @@ impl<'de> Visitor<'de> for EnvelopeVisitor {
 }
 
 /// Returns the error for a line that does not start with `{`.
-fn no_object(line: &[u8], start: usize) -> LineError {
+fn not_object_error(line: &[u8], start: usize) -> LineError {
     if matches!(line[start], b'}' | b']') {
-        return LineError { fault: LineFault::Piece, column: start + 1 };
+        return LineError { fault: LineErrorKind::Piece, column: start + 1 };
     }
     let mut values = serde_json::Deserializer::from_slice(line).into_iter::<IgnoredAny>();
     match values.next() {
-        Some(Err(error)) => no_json(line, &error),
+        Some(Err(error)) => invalid_json_error(line, &error),
         Some(Ok(_)) | None => {
             let end = values.byte_offset().max(start);
             let (text, rest) = line.split_at(end);
             let text = &text[start..];
             if text.starts_with(b"\"") && rest.trim_ascii_start().starts_with(b":") {
-                return LineError { fault: LineFault::Piece, column: start + 1 };
+                return LineError { fault: LineErrorKind::Piece, column: start + 1 };
             }
-            let found = kind(&String::from_utf8_lossy(text));
-            LineError { fault: LineFault::NotObject(found), column: start + 1 }
+            let found = json_type_name(&String::from_utf8_lossy(text));
+            LineError { fault: LineErrorKind::NotObject(found), column: start + 1 }
         }
     }
 }
 
-fn no_json(line: &[u8], error: &serde_json::Error) -> LineError {
+fn invalid_json_error(line: &[u8], error: &serde_json::Error) -> LineError {
     let column = error.column().max(1);
     if let Err(broken) = std::str::from_utf8(line)
         && (broken.valid_up_to() < column || error.is_eof())
     {
-        return LineError { fault: LineFault::NotUtf8, column: broken.valid_up_to() + 1 };
+        return LineError { fault: LineErrorKind::NotUtf8, column: broken.valid_up_to() + 1 };
     }
     if error.is_eof() && line.trim_ascii_start().starts_with(b"{") {
-        return LineError { fault: LineFault::Piece, column };
+        return LineError { fault: LineErrorKind::Piece, column };
     }
     let text = error.to_string();
     // Strip serde's position, since the column is reported separately.
     let why = text.split(" at line ").next().unwrap_or_default().to_owned();
-    LineError { fault: LineFault::NotJson(why), column }
+    LineError { fault: LineErrorKind::NotJson(why), column }
 }
 
 /// Returns the 1-based column at which `part` starts in `line`.
@@ -174,7 +174,7 @@ fn column(line: &[u8], part: &str) -> usize {
 }
 
 /// Describes the type of a JSON value, for error messages.
-fn kind(text: &str) -> &'static str {
+fn json_type_name(text: &str) -> &'static str {
     match text.as_bytes().first() {
         Some(b'{') => "an object",
         Some(b'[') => "an array",
@@ -187,7 +187,7 @@ fn kind(text: &str) -> &'static str {
 }
 
 /// Returns the offset at which a valid JSON body exceeds [`DEPTH_MAX`] levels, if it does.
-fn too_deep(body: &[u8]) -> Option<usize> {
+fn find_excess_depth(body: &[u8]) -> Option<usize> {
     let is_open = |byte: u8| matches!(byte, b'{' | b'[');
     // Fast path: almost all bodies have too few brackets to exceed the limit.
     if body.iter().map(|&b| usize::from(is_open(b))).sum::<usize>() <= DEPTH_MAX {

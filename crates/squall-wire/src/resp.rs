@@ -38,20 +38,20 @@ impl std::error::Error for RespError {}
 
 /// The parser's progress through an incomplete request, which avoids parsing its start again.
 #[derive(Clone, Debug, Default)]
-pub struct Partial {
-    parts: Vec<Range<usize>>,
+pub struct ParseState {
+    args: Vec<Range<usize>>,
     /// Number of parts remaining, or `None` until the count has been read.
-    left: Option<usize>,
+    remaining_args: Option<usize>,
     /// The offset of the next part.
-    at: usize,
+    offset: usize,
 }
 
-impl Partial {
+impl ParseState {
     /// Takes back a request, so that the next one can reuse its memory.
     pub fn recycle(&mut self, Request { mut parts, .. }: Request) {
-        if self.parts.capacity() == 0 && parts.capacity() <= RECYCLED_PARTS_MAX {
+        if self.args.capacity() == 0 && parts.capacity() <= RECYCLED_PARTS_MAX {
             parts.clear();
-            self.parts = parts;
+            self.args = parts;
         }
     }
 }
@@ -61,17 +61,17 @@ impl Partial {
 ///
 /// # Errors
 /// Fails on a malformed or oversized request, with Redis's wording where there is one.
-pub fn read_request(partial: &mut Partial, bytes: &[u8]) -> Result<Option<Request>, RespError> {
+pub fn read_request(partial: &mut ParseState, bytes: &[u8]) -> Result<Option<Request>, RespError> {
     if bytes.first() != Some(&b'*') {
         return read_inline(bytes);
     }
-    let mut left = match partial.left {
+    let mut left = match partial.remaining_args {
         Some(left) => left,
         None => {
             let Some((count, at)) = read_number(bytes, 1, "invalid multibulk length")? else {
                 return Ok(None);
             };
-            partial.at = at;
+            partial.offset = at;
             usize::try_from(count).unwrap_or(0)
         }
     };
@@ -79,18 +79,18 @@ pub fn read_request(partial: &mut Partial, bytes: &[u8]) -> Result<Option<Reques
         return Err(RespError("invalid multibulk length".to_owned()));
     }
     while left > 0 {
-        partial.left = Some(left);
-        let Some(part) = read_part(bytes, partial.at)? else { return Ok(None) };
-        partial.at = part.end + 2;
-        partial.parts.push(part);
+        partial.remaining_args = Some(left);
+        let Some(part) = read_bulk_string(bytes, partial.offset)? else { return Ok(None) };
+        partial.offset = part.end + 2;
+        partial.args.push(part);
         left -= 1;
     }
-    let Partial { parts, at: used, .. } = std::mem::take(partial);
-    Ok(Some(Request { parts, used }))
+    let ParseState { args, offset: used, .. } = std::mem::take(partial);
+    Ok(Some(Request { parts: args, used }))
 }
 
 /// Parses the part that starts at `at`.
-fn read_part(bytes: &[u8], at: usize) -> Result<Option<Range<usize>>, RespError> {
+fn read_bulk_string(bytes: &[u8], at: usize) -> Result<Option<Range<usize>>, RespError> {
     match bytes.get(at) {
         None => return Ok(None),
         Some(b'$') => {}
@@ -132,7 +132,7 @@ fn read_inline(bytes: &[u8]) -> Result<Option<Request>, RespError> {
             at += 1;
             continue;
         }
-        let (part, next) = read_word(&bytes[..end], at)?;
+        let (part, next) = read_inline_arg(&bytes[..end], at)?;
         parts.push(part);
         at = next;
     }
@@ -141,7 +141,7 @@ fn read_inline(bytes: &[u8]) -> Result<Option<Request>, RespError> {
 
 /// Parses the word at `at`, and returns its range and the offset after it. A quoted word may
 /// contain spaces.
-fn read_word(line: &[u8], at: usize) -> Result<(Range<usize>, usize), RespError> {
+fn read_inline_arg(line: &[u8], at: usize) -> Result<(Range<usize>, usize), RespError> {
     let quote = Some(line[at]).filter(|byte| b"\"'".contains(byte));
     let start = at + usize::from(quote.is_some());
     let ends = |byte: &u8| quote.map_or_else(|| byte.is_ascii_whitespace(), |quote| *byte == quote);
@@ -211,7 +211,7 @@ pub enum Reply<'r> {
 }
 
 /// Appends a reply, in RESP3 if `is_third` is set and otherwise in RESP2.
-pub fn write_reply(out: &mut Vec<u8>, reply: Reply<'_>, is_third: bool) {
+pub fn write_reply(out: &mut Vec<u8>, reply: Reply<'_>, is_resp3: bool) {
     let mut digits = itoa::Buffer::new();
     let mut line = |kind: u8, text: &str| {
         out.push(kind);
@@ -224,9 +224,9 @@ pub fn write_reply(out: &mut Vec<u8>, reply: Reply<'_>, is_third: bool) {
         Reply::Error(text) => line(b'-', text),
         Reply::Integer(n) => line(b':', digits.format(n)),
         Reply::Array(count) => line(b'*', digits.format(count)),
-        Reply::Map(count) if is_third => line(b'%', digits.format(count)),
+        Reply::Map(count) if is_resp3 => line(b'%', digits.format(count)),
         Reply::Map(count) => line(b'*', digits.format(2 * count)),
-        Reply::Null if is_third => line(b'_', ""),
+        Reply::Null if is_resp3 => line(b'_', ""),
         Reply::Null => line(b'$', "-1"),
         Reply::Bulk(bytes) => {
             line(b'$', digits.format(bytes.len()));
@@ -235,3 +235,8 @@ pub fn write_reply(out: &mut Vec<u8>, reply: Reply<'_>, is_third: bool) {
         }
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::ParseState as Partial;

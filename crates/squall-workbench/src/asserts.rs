@@ -33,13 +33,13 @@ const FIGURES: &[(&str, &[&str])] = &[
 ];
 
 /// A metric's name, and its path in the results.
-type Figure = (&'static str, Vec<&'static str>);
+type Metric = (&'static str, Vec<&'static str>);
 
 /// Returns [`FIGURES`] and the workloads' other metrics, which are fields of their checkers'
 /// results.
-fn all_figures() -> &'static [Figure] {
-    static ALL: std::sync::LazyLock<Vec<Figure>> = std::sync::LazyLock::new(|| {
-        let mut all: Vec<Figure> =
+fn all_metrics() -> &'static [Metric] {
+    static ALL: std::sync::LazyLock<Vec<Metric>> = std::sync::LazyLock::new(|| {
+        let mut all: Vec<Metric> =
             FIGURES.iter().map(|(name, path)| (*name, path.to_vec())).collect();
         for name in workloads::all().flat_map(|it| it.workload.figures) {
             if all.iter().all(|(known, _)| known != name) {
@@ -55,14 +55,14 @@ fn all_figures() -> &'static [Figure] {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assertion {
     name: String,
-    compare: Compare,
+    comparison: Comparison,
     /// The threshold, in millionths of the metric's unit. Latencies are in ms.
-    limit: i128,
+    threshold: i128,
     text: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Compare {
+enum Comparison {
     Less,
     AtMost,
     Greater,
@@ -70,12 +70,12 @@ enum Compare {
     Equal,
 }
 
-const COMPARES: &[(&str, Compare)] = &[
-    ("<=", Compare::AtMost),
-    (">=", Compare::AtLeast),
-    ("==", Compare::Equal),
-    ("<", Compare::Less),
-    (">", Compare::Greater),
+const COMPARES: &[(&str, Comparison)] = &[
+    ("<=", Comparison::AtMost),
+    (">=", Comparison::AtLeast),
+    ("==", Comparison::Equal),
+    ("<", Comparison::Less),
+    (">", Comparison::Greater),
 ];
 
 impl Assertion {
@@ -86,32 +86,32 @@ impl Assertion {
     pub fn parse(text: &str) -> Result<Self, String> {
         let found = COMPARES
             .iter()
-            .filter_map(|(op, compare)| text.find(op).map(|at| (at, op.len(), *compare)));
+            .filter_map(|(op, comparison)| text.find(op).map(|at| (at, op.len(), *comparison)));
         // Use the leftmost operator, preferring the longer one if two start at the same position.
         let first = found.min_by_key(|&(at, len, _)| (at, usize::MAX - len));
-        let Some((at, len, compare)) = first else {
+        let Some((at, len, comparison)) = first else {
             return Err(format!("{text:?} is not a comparison, such as msgs-per-op<30"));
         };
         let name = text[..at].trim();
-        if !all_figures().iter().any(|(known, _)| *known == name) {
-            let known: Vec<_> = all_figures().iter().map(|(name, _)| *name).collect();
+        if !all_metrics().iter().any(|(known, _)| *known == name) {
+            let known: Vec<_> = all_metrics().iter().map(|(name, _)| *name).collect();
             return Err(format!("unknown metric {name:?}; expected one of: {}", known.join(", ")));
         }
-        let limit = limit(text[at + len..].trim(), name)?;
-        Ok(Self { name: name.to_owned(), compare, limit, text: text.to_owned() })
+        let threshold = parse_threshold(text[at + len..].trim(), name)?;
+        Ok(Self { name: name.to_owned(), comparison, threshold, text: text.to_owned() })
     }
 
     /// Checks that runs of `workload` report the asserted metric.
     ///
     /// # Errors
     /// Fails if they do not. The error lists the available metrics.
-    pub fn fits(&self, workload: &Workload) -> Result<(), String> {
-        let has = |(name, path): &Figure| path[0] != "workload" || workload.figures.contains(name);
-        if all_figures().iter().any(|figure| figure.0 == self.name && has(figure)) {
+    pub fn validate_for(&self, workload: &Workload) -> Result<(), String> {
+        let has = |(name, path): &Metric| path[0] != "workload" || workload.figures.contains(name);
+        if all_metrics().iter().any(|figure| figure.0 == self.name && has(figure)) {
             return Ok(());
         }
         let known: Vec<_> =
-            all_figures().iter().filter(|it| has(it)).map(|(name, _)| *name).collect();
+            all_metrics().iter().filter(|it| has(it)).map(|(name, _)| *name).collect();
         let (name, workload) = (&self.name, workload.name);
         Err(format!("{workload} has no metric {name:?}; its metrics are: {}", known.join(", ")))
     }
@@ -120,14 +120,14 @@ impl Assertion {
     /// the metric is missing.
     #[must_use]
     pub fn check(&self, results: &Value) -> Option<(bool, String)> {
-        let figure = figure(results, &self.name)?;
-        let value = millionths(&figure)?;
-        let is_true = match self.compare {
-            Compare::Less => value < self.limit,
-            Compare::AtMost => value <= self.limit,
-            Compare::Greater => value > self.limit,
-            Compare::AtLeast => value >= self.limit,
-            Compare::Equal => value == self.limit,
+        let figure = metric_value(results, &self.name)?;
+        let value = parse_millionths(&figure)?;
+        let is_true = match self.comparison {
+            Comparison::Less => value < self.threshold,
+            Comparison::AtMost => value <= self.threshold,
+            Comparison::Greater => value > self.threshold,
+            Comparison::AtLeast => value >= self.threshold,
+            Comparison::Equal => value == self.threshold,
         };
         Some((is_true, figure))
     }
@@ -141,23 +141,26 @@ impl fmt::Display for Assertion {
 
 /// Returns the value of the metric `name`, formatted as a JSON number.
 #[must_use]
-pub fn figure(results: &Value, name: &str) -> Option<String> {
-    let (_, path) = all_figures().iter().find(|(known, _)| *known == name)?;
+pub fn metric_value(results: &Value, name: &str) -> Option<String> {
+    let (_, path) = all_metrics().iter().find(|(known, _)| *known == name)?;
     let mut at = results.clone();
     for key in path {
-        at = child(&at, key)?;
+        at = map_entry(&at, key)?;
     }
     Some(at.to_json()).filter(|text| text != "null")
 }
 
 /// Returns all metrics in `results`, by name.
 #[must_use]
-pub fn figures(results: &Value) -> BTreeMap<&'static str, String> {
-    all_figures().iter().filter_map(|(name, _)| Some((*name, figure(results, name)?))).collect()
+pub fn metric_values(results: &Value) -> BTreeMap<&'static str, String> {
+    all_metrics()
+        .iter()
+        .filter_map(|(name, _)| Some((*name, metric_value(results, name)?)))
+        .collect()
 }
 
 /// Looks up a map entry by the text of its key, which is a number in the case of quantiles.
-fn child(map: &Value, key: &str) -> Option<Value> {
+fn map_entry(map: &Value, key: &str) -> Option<Value> {
     if let Some(value) = map.get(key) {
         return Some(value.clone());
     }
@@ -166,11 +169,11 @@ fn child(map: &Value, key: &str) -> Option<Value> {
     found.map(|(_, value)| value.clone())
 }
 
-fn limit(text: &str, name: &str) -> Result<i128, String> {
+fn parse_threshold(text: &str, name: &str) -> Result<i128, String> {
     let split = text.find(|c: char| c.is_ascii_alphabetic() || c == '%').unwrap_or(text.len());
     let (number, unit) = (text[..split].trim(), text[split..].trim());
     let wrong = || format!("{text:?} is not a number with an optional unit (ns, us, ms, s, %)");
-    let number = millionths(number).ok_or_else(wrong)?;
+    let number = parse_millionths(number).ok_or_else(wrong)?;
     let is_time = ["stable-p", "stable-max", "latency-", "read-latency-"]
         .iter()
         .any(|it| name.starts_with(it));
@@ -187,7 +190,7 @@ fn limit(text: &str, name: &str) -> Result<i128, String> {
 }
 
 /// Parses a decimal number into millionths.
-fn millionths(text: &str) -> Option<i128> {
+fn parse_millionths(text: &str) -> Option<i128> {
     let (sign, digits) = match text.strip_prefix('-') {
         Some(digits) => (-1, digits),
         None => (1, text),

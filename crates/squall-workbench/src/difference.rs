@@ -27,14 +27,14 @@ impl Difference {
     /// Compares two traces, ignoring their headers and verdicts.
     #[must_use]
     pub fn between(first: &str, second: &str) -> Option<Self> {
-        let (a, b) = (lines(first), lines(second));
+        let (a, b) = (event_lines(first), event_lines(second));
         let same = a.iter().zip(&b).take_while(|(a, b)| a == b).count();
         if same == a.len() && same == b.len() {
             return None;
         }
-        let of = |lines: &[&str], at: usize| lines.get(at).map(|line| told(line, lines));
+        let of = |lines: &[&str], at: usize| lines.get(at).map(|line| describe_line(line, lines));
         let parsed = |lines: &[&'_ str]| -> Option<String> {
-            lines.get(same).and_then(|line| parse(line)).map(|line| line.a.into_owned())
+            lines.get(same).and_then(|line| parse_line(line)).map(|line| line.a.into_owned())
         };
         let actor = parsed(&a).or_else(|| parsed(&b));
         let before = &a[..same];
@@ -42,9 +42,11 @@ impl Difference {
             same: same.checked_sub(1).and_then(|last| of(&a, last)),
             first: of(&a, same),
             second: of(&b, same),
-            differs_in: differs_in(a.get(same).copied(), b.get(same).copied()),
-            state: actor.as_ref().and_then(|actor| Some((actor.clone(), state(before, actor)?))),
-            last_step: actor.and_then(|actor| last_step(before, &actor)),
+            differs_in: describe_differences(a.get(same).copied(), b.get(same).copied()),
+            state: actor
+                .as_ref()
+                .and_then(|actor| Some((actor.clone(), last_view(before, actor)?))),
+            last_step: actor.and_then(|actor| describe_last_step(before, &actor)),
         })
     }
 }
@@ -68,20 +70,20 @@ impl fmt::Display for Difference {
     }
 }
 
-fn lines(trace: &str) -> Vec<&str> {
+fn event_lines(trace: &str) -> Vec<&str> {
     let is_verdict = |line: &&str| line.contains("\"k\":\"verdict\"");
     trace.lines().skip(1).filter(|line| !is_verdict(line)).collect()
 }
 
-fn parse(line: &str) -> Option<Line<'_>> {
+fn parse_line(line: &str) -> Option<Line<'_>> {
     serde_json::from_str(line).ok()
 }
 
 /// Describes a trace line. `all` holds every line of the trace, indexed by event number.
-fn told(text: &str, all: &[&str]) -> String {
-    let Some(line) = parse(text) else { return text.to_owned() };
+fn describe_line(text: &str, all: &[&str]) -> String {
+    let Some(line) = parse_line(text) else { return text.to_owned() };
     let word = |text: &Option<std::borrow::Cow<'_, str>>| text.as_deref().unwrap_or("").to_owned();
-    let raw = |value: Option<&RawValue>| value.map_or_else(String::new, |v| cut(v.get()));
+    let raw = |value: Option<&RawValue>| value.map_or_else(String::new, |v| truncate(v.get()));
     let what = match line.k {
         Kind::Send => match &line.text {
             // For a binary body, show its text form.
@@ -90,7 +92,7 @@ fn told(text: &str, all: &[&str]) -> String {
         },
         Kind::Recv | Kind::Lost => {
             let sent = line.of.and_then(|of| all.get(usize::try_from(of).ok()?).copied());
-            let sent = sent.and_then(parse);
+            let sent = sent.and_then(parse_line);
             let (name, from) =
                 sent.map_or_else(Default::default, |sent| (word(&sent.name), sent.a.into_owned()));
             let verb = if line.k == Kind::Recv { "message" } else { "lost" };
@@ -105,16 +107,16 @@ fn told(text: &str, all: &[&str]) -> String {
         Kind::Fault => format!("fault {} {}", word(&line.what), word(&line.what_is_done)),
         Kind::Life => format!("life {} {}", word(&line.what_is_done), word(&line.status)),
         Kind::Note | Kind::View => {
-            format!("{} {} {}", kind(line.k), word(&line.name), raw(line.fields))
+            format!("{} {} {}", kind_name(line.k), word(&line.name), raw(line.fields))
         }
         Kind::Line => format!("line {}", word(&line.text)),
-        Kind::Phase | Kind::Verdict => format!("{} {}", kind(line.k), word(&line.name)),
+        Kind::Phase | Kind::Verdict => format!("{} {}", kind_name(line.k), word(&line.name)),
     };
     let (seconds, ns) = (line.t / 1_000_000_000, line.t % 1_000_000_000);
     format!("#{}  t={seconds}.{ns:09}s  {}  {}", line.e, line.a, what.trim_end())
 }
 
-fn kind(kind: Kind) -> &'static str {
+fn kind_name(kind: Kind) -> &'static str {
     match kind {
         Kind::Send => "send",
         Kind::Recv => "message",
@@ -132,7 +134,7 @@ fn kind(kind: Kind) -> &'static str {
     }
 }
 
-fn cut(text: &str) -> String {
+fn truncate(text: &str) -> String {
     const SHOWN_MAX: usize = 80;
     match text.char_indices().nth(SHOWN_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -140,13 +142,13 @@ fn cut(text: &str) -> String {
     }
 }
 
-fn differs_in(a: Option<&str>, b: Option<&str>) -> String {
-    let (Some(a), Some(b)) = (a.and_then(parse), b.and_then(parse)) else {
+fn describe_differences(a: Option<&str>, b: Option<&str>) -> String {
+    let (Some(a), Some(b)) = (a.and_then(parse_line), b.and_then(parse_line)) else {
         return "length: one of the traces ends here".to_owned();
     };
     let mut parts = Vec::new();
     if a.k != b.k {
-        parts.push(format!("kind of event ({} | {})", kind(a.k), kind(b.k)));
+        parts.push(format!("kind of event ({} | {})", kind_name(a.k), kind_name(b.k)));
     }
     if a.a != b.a {
         parts.push(format!("actor ({} | {})", a.a, b.a));
@@ -173,10 +175,10 @@ fn differs_in(a: Option<&str>, b: Option<&str>) -> String {
 }
 
 /// Returns the view of `actor` after the lines in `before`.
-fn state(before: &[&str], actor: &str) -> Option<String> {
+fn last_view(before: &[&str], actor: &str) -> Option<String> {
     let mut values: BTreeMap<String, serde_json::Value> = BTreeMap::new();
     for line in before.iter().filter(|line| line.contains("\"k\":\"view\"")) {
-        let Some(line) = parse(line).filter(|line| line.a == actor) else { continue };
+        let Some(line) = parse_line(line).filter(|line| line.a == actor) else { continue };
         let fields = line.fields.map_or("{}", RawValue::get);
         let changed: BTreeMap<String, serde_json::Value> =
             serde_json::from_str(fields).unwrap_or_default();
@@ -186,11 +188,11 @@ fn state(before: &[&str], actor: &str) -> Option<String> {
     Some(shown.join("   ")).filter(|text| !text.is_empty())
 }
 
-fn last_step(before: &[&str], actor: &str) -> Option<String> {
+fn describe_last_step(before: &[&str], actor: &str) -> Option<String> {
     let is_step = |line: &&&str| {
-        parse(line).is_some_and(|line| {
+        parse_line(line).is_some_and(|line| {
             line.a == actor && matches!(line.k, Kind::Recv | Kind::Timer | Kind::Life)
         })
     };
-    before.iter().rev().find(is_step).map(|line| told(line, before))
+    before.iter().rev().find(is_step).map(|line| describe_line(line, before))
 }

@@ -6,36 +6,36 @@ use std::collections::BTreeMap;
 
 use squall_check::Anomaly;
 use squall_history::Value;
-use squall_view::{Conflict, Log, LogLine};
+use squall_view::{Conflict, LogDiagram, LogLine};
 
-use crate::conflicts::conflict;
-use crate::judge::Judged;
-use crate::logs::file_name;
+use crate::check::CheckedRun;
+use crate::conflicts::conflict_diagram;
+use crate::kafka_plots::file_name;
 
 const INCOMPATIBLE_ORDER: &str = "incompatible-order";
 
 /// The cycles that were found, each with its transactions.
-fn cycles(judged: &Judged) -> impl Iterator<Item = (&Anomaly, &[Value])> {
+fn cycles(judged: &CheckedRun) -> impl Iterator<Item = (&Anomaly, &[Value])> {
     let anomalies = judged.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
     // Only cycle anomalies have a `cycle` detail.
     anomalies.filter_map(|it| Some((it, it.details.get("cycle").and_then(Value::as_list)?)))
 }
 
 /// Returns a diagram of each cycle, numbered from 0 within its class.
-pub(crate) fn pictures(judged: &Judged) -> Vec<(String, Conflict)> {
+pub(crate) fn cycle_diagrams(judged: &CheckedRun) -> Vec<(String, Conflict)> {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     let picture = |(anomaly, _): (&Anomaly, _)| {
         let (class, n) = (anomaly.class.name, counts.entry(anomaly.class.name).or_default());
         *n += 1;
-        (format!("elle/{class}/{}.svg", *n - 1), conflict(anomaly, &judged.history))
+        (format!("elle/{class}/{}.svg", *n - 1), conflict_diagram(anomaly, &judged.history))
     };
     cycles(judged).map(picture).collect()
 }
 
 /// Returns a diagram for each key whose reads have incompatible orders. Each read is a row, and
 /// elements that differ from the first read are highlighted.
-pub(crate) fn orders(judged: &Judged) -> BTreeMap<String, Log> {
-    let mut orders: BTreeMap<String, Log> = BTreeMap::new();
+pub(crate) fn incompatible_order_diagrams(judged: &CheckedRun) -> BTreeMap<String, LogDiagram> {
+    let mut orders: BTreeMap<String, LogDiagram> = BTreeMap::new();
     let anomalies = judged.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
     for anomaly in anomalies.filter(|anomaly| anomaly.class.name == INCOMPATIBLE_ORDER) {
         let lists = anomaly.details.get("values").and_then(Value::as_list).unwrap_or_default();
@@ -61,7 +61,7 @@ pub(crate) fn orders(judged: &Judged) -> BTreeMap<String, Log> {
 }
 
 /// Returns a text file for each class of cycle that was found.
-pub(crate) fn texts(judged: &Judged) -> BTreeMap<String, String> {
+pub(crate) fn cycle_reports(judged: &CheckedRun) -> BTreeMap<String, String> {
     let mut texts = BTreeMap::new();
     for (anomaly, cycle) in cycles(judged) {
         let text: &mut String =
@@ -69,12 +69,12 @@ pub(crate) fn texts(judged: &Judged) -> BTreeMap<String, String> {
         if !text.is_empty() {
             text.push_str("\n\n");
         }
-        text.push_str(&proof(anomaly, cycle));
+        text.push_str(&explain_cycle(anomaly, cycle));
     }
     texts
 }
 
-fn proof(anomaly: &Anomaly, cycle: &[Value]) -> String {
+fn explain_cycle(anomaly: &Anomaly, cycle: &[Value]) -> String {
     let mut text = "Let:\n".to_owned();
     // The first transaction is repeated at the end of the cycle.
     for (at, event) in cycle.iter().take(cycle.len().saturating_sub(1)).enumerate() {

@@ -4,11 +4,11 @@ use squall_history::Value;
 use squall_node::{Refusal, code};
 
 use squall_workload::Body;
-use squall_workload::shown;
+use squall_workload::truncate_for_display;
 
 /// An error response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Error {
+pub(crate) struct ErrorResponse {
     /// The error code and text.
     pub refusal: Refusal,
     /// The error's name in histories.
@@ -42,7 +42,7 @@ pub static ERRORS: &[(u64, &str)] = &[
 
 /// Returns the code, name and text of an error in a history, or `None` if the error was detected by
 /// the client rather than sent by a node.
-pub(crate) fn answered(error: &Value) -> Option<(u64, &'static str, &str)> {
+pub(crate) fn parse_history_error(error: &Value) -> Option<(u64, &'static str, &str)> {
     let (name, text) = error.as_pair()?;
     let (name, text) = (name.as_text()?, text.as_text()?);
     if name == MALFORMED_REPLY {
@@ -55,7 +55,7 @@ pub(crate) fn answered(error: &Value) -> Option<(u64, &'static str, &str)> {
 
 /// Parses an error response. Never fails: a missing or undefined code is named `unknown`.
 #[must_use]
-pub(crate) fn read(body: &Body<'_>) -> Error {
+pub(crate) fn parse_response(body: &Body<'_>) -> ErrorResponse {
     let raw = body.field("code").map(|code| code.get());
     let number = raw.and_then(|code| code.parse::<u64>().ok());
     let text = body.text("text").unwrap_or_default();
@@ -64,10 +64,12 @@ pub(crate) fn read(body: &Body<'_>) -> Error {
     let is_own = number.is_some_and(|number| number >= 1_000);
     let wrong = match raw {
         _ if known.is_some() || is_own => None,
-        Some(raw) => Some(format!("error code {} is not defined by the protocol", shown(raw))),
+        Some(raw) => {
+            Some(format!("error code {} is not defined by the protocol", truncate_for_display(raw)))
+        }
         None => Some("the error has no \"code\"".to_owned()),
     };
-    Error {
+    ErrorResponse {
         refusal: Refusal { code: number.unwrap_or(code::CRASH), text },
         name: known.map_or(UNKNOWN, |(_, name)| name),
         wrong,

@@ -3,7 +3,7 @@
 use squall_terminal::exit::Failure;
 
 use crate::shim::ProgramError;
-use crate::{KeptError, RunError, StoreError};
+use crate::{RunError, SavedRunError, StoreError};
 
 impl From<RunError> for Failure {
     fn from(error: RunError) -> Self {
@@ -36,11 +36,11 @@ impl From<StoreError> for Failure {
     }
 }
 
-impl From<KeptError> for Failure {
-    fn from(error: KeptError) -> Self {
+impl From<SavedRunError> for Failure {
+    fn from(error: SavedRunError) -> Self {
         match &error {
-            KeptError::Read(..) => Self::no_input(error.to_string()),
-            KeptError::Damaged(..) => Self::data(error.to_string()),
+            SavedRunError::Read(..) => Self::no_input(error.to_string()),
+            SavedRunError::Damaged(..) => Self::data(error.to_string()),
         }
     }
 }

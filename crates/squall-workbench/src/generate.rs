@@ -18,7 +18,7 @@ use crate::clients::slot_gap;
 use crate::liveness;
 use crate::run::VOUCHED;
 use crate::settings::{NodeChoice, Settings};
-use crate::words::Talk;
+use crate::traffic::TrafficSummary;
 use crate::workloads::descriptor;
 
 const DOMAIN_PLAN: u64 = 0x706c_616e_0000_0001;
@@ -55,27 +55,37 @@ pub fn setup_request(
     nodes: &[String],
     index: usize,
 ) -> Option<squall_workload::Request> {
-    let usual = Settings::short(workload, NodeChoice::Program(std::path::PathBuf::new()));
+    let usual = Settings::for_short_test(workload, NodeChoice::Program(std::path::PathBuf::new()));
     (workload.machine)(&plan(&Settings { nodes: nodes.to_vec(), ..usual }, 0)).setup(index)
 }
 
 /// Like [`plan`], but external programs run on `clock`. A run with only built-in nodes always uses
 /// virtual time.
 ///
-/// `words` lists the types of messages between nodes (see [`listen`](crate::listen)). Most
-/// faults are then triggered by one of them, so that rare events such as elections are hit as often
-/// as common ones.
+/// `words` lists the types of messages between nodes (see
+/// [`observe_traffic`](crate::observe_traffic)). Most faults are then triggered by one of them, so
+/// that rare events such as elections are hit as often as common ones.
 #[must_use]
 pub fn plan_with(settings: &Settings, seed: u64, clock: Clock, words: &[String]) -> Plan {
-    plan_aimed(settings, seed, clock, &Talk { words: words.to_owned(), leader: None })
+    plan_with_traffic(
+        settings,
+        seed,
+        clock,
+        &TrafficSummary { words: words.to_owned(), leader: None },
+    )
 }
 
-/// Like [`plan_with`], but uses the traffic observed by [`listen`](crate::listen) to also target
-/// leaders.
+/// Like [`plan_with`], but uses the traffic observed by [`observe_traffic`](crate::observe_traffic)
+/// to also target leaders.
 #[must_use]
-pub fn plan_aimed(settings: &Settings, seed: u64, clock: Clock, talk: &Talk) -> Plan {
+pub fn plan_with_traffic(
+    settings: &Settings,
+    seed: u64,
+    clock: Clock,
+    talk: &TrafficSummary,
+) -> Plan {
     let is_wall = clock == Clock::Wall && settings.has_program();
-    let mut knobs = knobs(settings);
+    let mut knobs = build_knobs(settings);
     if clock == Clock::Vouched && settings.has_program() {
         knobs.insert(VOUCHED.to_owned(), json!(true));
     }
@@ -94,37 +104,37 @@ pub fn plan_aimed(settings: &Settings, seed: u64, clock: Clock, talk: &Talk) -> 
         },
         disk: DiskPlan { sync_us: SYNC_US, read_us: READ_US },
         phases: PhasesPlan { main_ms: settings.time_limit_ms, recovery_ms: settings.recovery_ms },
-        ops: ops(settings, seed),
+        ops: generate_ops(settings, seed),
         events: match settings.fault_interval_ms {
             Settings::NO_FAULT_INTERVAL => {
-                let usual = schedule::events(settings, seed, &talk.words);
+                let usual = schedule::generate_events(settings, seed, &talk.words);
                 match &talk.leader {
                     Some(sign) => leaders::add_leader_faults(settings, seed, sign, usual),
                     None => usual,
                 }
             }
-            interval_ms => events(settings, seed, interval_ms),
+            interval_ms => generate_events(settings, seed, interval_ms),
         },
         edits: Vec::new(),
         law_breaker: settings.law_breaker.clone(),
         expect: None,
     };
-    plan.events.iter_mut().for_each(wait_for_write);
+    plan.events.iter_mut().for_each(trigger_on_write);
     liveness::schedule_outages(&mut plan);
     twins::add_partitions(&mut plan);
     plan
 }
 
 /// Makes a torn write wait for its node's next write.
-fn wait_for_write(event: &mut EventPlan) {
+fn trigger_on_write(event: &mut EventPlan) {
     if faults::find(&event.what).is_some_and(Fault::tears_writes) {
-        let node = targets(&event.words).next().map(str::to_owned);
+        let node = target_nodes(&event.words).next().map(str::to_owned);
         let write = Some(Trigger::ANY_FILE.to_owned());
         event.when = Some(Trigger { write, node, ..Trigger::default() });
     }
 }
 
-fn knobs(settings: &Settings) -> BTreeMap<String, Value> {
+fn build_knobs(settings: &Settings) -> BTreeMap<String, Value> {
     let mut knobs = BTreeMap::new();
     let mut set = |name: &str, value: Value| knobs.insert(name.to_owned(), value);
     match &settings.node {
@@ -163,7 +173,7 @@ fn knobs(settings: &Settings) -> BTreeMap<String, Value> {
     if let Some(replicas) = settings.lww_replicas {
         set("lww_replicas", json!(replicas));
     }
-    set("availability_ppm", availability(settings));
+    set("availability_ppm", availability_knob(settings));
     let has_twins = settings.options.iter().any(|(name, _)| *name == BYZANTINE);
     let has_faults = !settings.has_program() && !settings.faults.is_empty();
     if settings.workload.shows_progress && (has_faults || has_twins) {
@@ -184,7 +194,7 @@ fn knobs(settings: &Settings) -> BTreeMap<String, Value> {
     knobs
 }
 
-fn availability(settings: &Settings) -> Value {
+fn availability_knob(settings: &Settings) -> Value {
     use squall_check::statistics::Target;
     match settings.availability {
         Target::None => Value::Null,
@@ -195,7 +205,7 @@ fn availability(settings: &Settings) -> Value {
 
 /// Returns as many slots as fit in the time limit. Gaps are keyed by slot number, so all slot times
 /// are known in advance.
-fn ops(settings: &Settings, seed: u64) -> OpsPlan {
+fn generate_ops(settings: &Settings, seed: u64) -> OpsPlan {
     if settings.rate_millionths == 0 {
         return OpsPlan::default();
     }
@@ -215,7 +225,7 @@ fn ops(settings: &Settings, seed: u64) -> OpsPlan {
 
 /// Schedules faults at random gaps, uniform up to twice the interval. Each step picks a kind of
 /// fault and toggles it on or off. The first step is at time 0 if its kind begins at once.
-fn events(settings: &Settings, seed: u64, interval_ms: u64) -> Vec<EventPlan> {
+fn generate_events(settings: &Settings, seed: u64, interval_ms: u64) -> Vec<EventPlan> {
     let mut events: Vec<EventPlan> = Vec::new();
     // The index in `events` and the start time of each active fault.
     let mut active: BTreeMap<&str, (usize, u64)> = BTreeMap::new();
@@ -235,7 +245,7 @@ fn events(settings: &Settings, seed: u64, interval_ms: u64) -> Vec<EventPlan> {
             Some((begun, begun_us)) => events[begun].for_us = at_us - begun_us,
             None => {
                 active.insert(fault.name, (events.len(), at_us));
-                events.push(event(settings, seed, fault, &events, at_us));
+                events.push(generate_event(settings, seed, fault, &events, at_us));
             }
         }
         at_us = at_us.saturating_add(random.below(2 * interval_us + 1));
@@ -247,14 +257,14 @@ fn events(settings: &Settings, seed: u64, interval_ms: u64) -> Vec<EventPlan> {
     for event in kills {
         let mut random = Random::new(draw_key(seed, DOMAIN_AIM, event.id, 0));
         if random.below(2) == 0 {
-            aim(settings, event, &mut random);
-            keep_power(settings, event);
+            add_kill_trigger(settings, event, &mut random);
+            downgrade_power_loss(settings, event);
         }
     }
     events
 }
 
-fn event(
+fn generate_event(
     settings: &Settings,
     seed: u64,
     fault: &'static Fault,
@@ -270,19 +280,19 @@ fn event(
         if let Value::Object(words) = (fault.draw)(&mut random, &settings.nodes) {
             event.words = words;
         }
-        if event.load(&of).is_ok_and(|act| act.strikes()) {
+        if event.to_action(&of).is_ok_and(|act| act.affects_any_node()) {
             break;
         }
     }
-    keep_power(settings, &mut event);
+    downgrade_power_loss(settings, &mut event);
     event
 }
 
 /// Turns a power loss into a plain kill if it targets only external programs, whose unsynced writes
 /// cannot be discarded.
-fn keep_power(settings: &Settings, event: &mut EventPlan) {
+fn downgrade_power_loss(settings: &Settings, event: &mut EventPlan) {
     let loses_power = event.words.get("power") == Some(&json!(true));
-    if loses_power && !targets(&event.words).any(|name| is_embedded(settings, name)) {
+    if loses_power && !target_nodes(&event.words).any(|name| is_built_in(settings, name)) {
         event.words.insert("power".to_owned(), json!(false));
     }
 }
@@ -290,11 +300,11 @@ fn keep_power(settings: &Settings, event: &mut EventPlan) {
 /// Delays a kill until one of its targets sends a client response or a protocol message that others
 /// rely on. Durability bugs show up right after such an acknowledgment, and rarely at other times.
 /// This applies to half of all kills, and half of those become a cluster-wide power loss.
-fn aim(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
+fn add_kill_trigger(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
     if random.below(2) == 0 {
         make_global_power_loss(settings, event);
     }
-    wait_for_promise(settings, event, random);
+    trigger_on_acknowledgment(settings, event, random);
 }
 
 /// Turns a kill into a power loss on all nodes.
@@ -304,7 +314,7 @@ fn make_global_power_loss(settings: &Settings, event: &mut EventPlan) {
 }
 
 /// Delays a kill until one of its targets has sent a response that others rely on.
-fn wait_for_promise(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
+fn trigger_on_acknowledgment(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
     let answers =
         settings.workload.functions.iter().map(|function| format!("{}_ok", function.name));
     let own = match &settings.node {
@@ -312,17 +322,17 @@ fn wait_for_promise(settings: &Settings, event: &mut EventPlan, random: &mut Ran
         NodeChoice::Program(_) | NodeChoice::Own => &[],
     };
     let words: Vec<_> = answers.chain(own.iter().map(|&name| name.to_owned())).collect();
-    let nodes: Vec<_> = targets(&event.words).collect();
+    let nodes: Vec<_> = target_nodes(&event.words).collect();
     let (sent, from) = (random.pick(&words).cloned(), random.pick(&nodes).map(|&it| it.to_owned()));
     event.when = Some(Trigger { sent, from, ..Trigger::default() });
 }
 
-fn targets(words: &serde_json::Map<String, Value>) -> impl Iterator<Item = &str> {
+fn target_nodes(words: &serde_json::Map<String, Value>) -> impl Iterator<Item = &str> {
     let nodes = words.get("nodes").and_then(Value::as_array);
     nodes.into_iter().flatten().filter_map(Value::as_str)
 }
 
-fn is_embedded(settings: &Settings, node: &str) -> bool {
+fn is_built_in(settings: &Settings, node: &str) -> bool {
     !matches!(settings.node, NodeChoice::Program(_))
         && settings.mixed.iter().all(|(name, _)| name != node)
 }

@@ -7,11 +7,11 @@ use squall_history::formats::edn;
 use squall_history::{History, Value};
 use squall_view::Conflict;
 
+use crate::check::CheckedRun;
 use crate::conflicts;
-use crate::judge::Judged;
 
 /// The history and result of one key.
-pub(crate) struct Part {
+pub(crate) struct KeyHistory {
     key: i64,
     pub(crate) history: History,
     result: Value,
@@ -21,17 +21,18 @@ pub(crate) struct Part {
 
 /// Splits a history by key, if its result has an entry per key. Workloads use integer keys, and no
 /// other key is used as a directory name.
-pub(crate) fn parts(judged: &Judged) -> Vec<Part> {
+pub(crate) fn split_by_key(judged: &CheckedRun) -> Vec<KeyHistory> {
     let results = judged.results.get("workload").and_then(|workload| workload.get("results"));
     let results = results.and_then(Value::as_pairs).unwrap_or_default();
     let part = |(key, result): (&Value, &Value)| {
         let conflict = judged.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
         let mut conflict = conflict.filter(|it| it.details.get("key") == Some(key));
-        let conflict = conflict.next().map(|anomaly| conflicts::conflict(anomaly, &judged.history));
+        let conflict =
+            conflict.next().map(|anomaly| conflicts::conflict_diagram(anomaly, &judged.history));
         let (key, history, result) = (key.as_int()?, History::default(), result.clone());
-        Some(Part { key, history, result, conflict })
+        Some(KeyHistory { key, history, result, conflict })
     };
-    let mut parts: Vec<Part> = results.into_iter().filter_map(part).collect();
+    let mut parts: Vec<KeyHistory> = results.into_iter().filter_map(part).collect();
     let places: BTreeMap<i64, usize> = parts.iter().map(|part| part.key).zip(0..).collect();
     for event in &judged.history.events {
         if !event.process.is_client() {
@@ -47,9 +48,9 @@ pub(crate) fn parts(judged: &Judged) -> Vec<Part> {
     parts
 }
 
-impl Part {
+impl KeyHistory {
     /// Returns the path of the file `name` in this key's directory.
-    pub(crate) fn file(&self, name: &str) -> String {
+    pub(crate) fn file_path(&self, name: &str) -> String {
         format!("independent/{}/{name}", self.key)
     }
 

@@ -8,7 +8,7 @@ use squall_check::consistency::Model;
 use squall_world::{EventPlan, LateDelivery, Plan, Twins, faults};
 
 use crate::asserts::Assertion;
-use crate::clients::{Asked, ByHand, Load};
+use crate::clients::{LoadChange, ManualActions, ManualRequest};
 use crate::liveness::OUTAGE_KINDS;
 use crate::nodes;
 use crate::run::{RunError, is_program, server_names};
@@ -69,9 +69,9 @@ struct Knobs {
     #[serde(default)]
     asserts: Vec<String>,
     #[serde(rename = "asks")]
-    _asks: Option<Vec<Asked>>,
+    _asks: Option<Vec<ManualRequest>>,
     #[serde(default, rename = "loads")]
-    _loads: Vec<Load>,
+    _loads: Vec<LoadChange>,
     #[serde(default, rename = "late")]
     _late: Vec<LateDelivery>,
     #[serde(rename = "hunt")]
@@ -129,9 +129,9 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
         RunError::Plan(format!("the plan's knob {knob} is {value:?}, expected one of: {known}"))
     };
     if let Some(name) = &knobs.r#impl
-        && !nodes::of_workload(workload.name).any(|node| node.name == name)
+        && !nodes::for_workload(workload.name).any(|node| node.name == name)
     {
-        let known: Vec<_> = nodes::of_workload(workload.name).map(|node| node.name).collect();
+        let known: Vec<_> = nodes::for_workload(workload.name).map(|node| node.name).collect();
         return Err(wrong("impl", name, &known));
     }
     for name in knobs.functions.iter().flat_map(|list| list.split(',')) {
@@ -167,10 +167,12 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), RunError> {
     check_limits(plan, &knobs)?;
     for text in &knobs.asserts {
         Assertion::parse(text)
-            .and_then(|assertion| assertion.fits(workload))
+            .and_then(|assertion| assertion.validate_for(workload))
             .map_err(|why| RunError::Plan(format!("invalid knob asserts in the plan: {why}")))?;
     }
-    ByHand::of(plan).and_then(|by_hand| by_hand.check(plan)).map_err(RunError::Plan)?;
+    ManualActions::from_plan(plan)
+        .and_then(|by_hand| by_hand.check(plan))
+        .map_err(RunError::Plan)?;
     for event in &plan.events {
         check_trigger(plan, event)?;
     }
@@ -200,7 +202,7 @@ fn check_limits(plan: &Plan, knobs: &Knobs) -> Result<(), RunError> {
         let text = "the plan's knob byzantine leaves no honest node".to_owned();
         return Err(RunError::Plan(text));
     }
-    let size = Twins::of(plan).identities() as u64;
+    let size = Twins::from_plan(plan).identity_count() as u64;
     if knobs.matching_replies.is_some_and(|count| count == 0 || count > size) {
         let text = format!("the number of matching replies must be between 1 and {size}");
         return Err(RunError::Node(text));
@@ -220,7 +222,7 @@ fn unknown_model<'l>(workload: &Workload, list: &'l str) -> Option<(&'l str, Vec
         let known = keys.levels.iter().map(|level| level.name);
         return keys.level(list).is_none().then(|| (list, known.collect()));
     }
-    let name = list.split(',').find(|name| Model::named(name).is_none())?;
+    let name = list.split(',').find(|name| Model::from_name(name).is_none())?;
     Some((name, Model::all().map(Model::friendly).collect()))
 }
 

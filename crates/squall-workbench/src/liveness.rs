@@ -4,7 +4,7 @@ use serde_json::{Map, json};
 use squall_check::serving::{self, Outage, Service};
 use squall_check::{FaultSpan, Outcome};
 use squall_history::{History, Operation};
-use squall_world::{EventPlan, Plan, Recorded, RecordedWhat, node_id};
+use squall_world::{EventPlan, HistoryRecord, Plan, RecordKind, node_id};
 
 use crate::workloads::{Machine, Workload};
 
@@ -40,19 +40,19 @@ pub(crate) fn schedule_outages(plan: &mut Plan) {
 }
 
 /// Returns the faults of a run that disabled exactly one node.
-pub(crate) fn outages(plan: &Plan, recorded: &[Recorded]) -> Vec<Outage> {
+pub(crate) fn find_outages(plan: &Plan, recorded: &[HistoryRecord]) -> Vec<Outage> {
     if plan.number_knob(FAILOVER).is_none() {
         return Vec::new();
     }
     let faults = recorded.iter().filter_map(|entry| match entry.what {
-        RecordedWhat::Fault { event, begins, .. } => Some((event, begins, entry.time_ns)),
+        RecordKind::Fault { event, begins, .. } => Some((event, begins, entry.time_ns)),
         _ => None,
     });
     let faults: Vec<_> = faults.collect();
     let outage = |&(event, _, end_ns): &(usize, bool, u64)| {
         let &(.., begin_ns) = faults.iter().find(|(begun, ..)| *begun == event)?;
-        let act = plan.events[event].load(&|name| node_id(&plan.nodes, name)).ok()?;
-        let [node] = act.disabled(plan.nodes.len())[..] else { return None };
+        let act = plan.events[event].to_action(&|name| node_id(&plan.nodes, name)).ok()?;
+        let [node] = act.disabled_nodes(plan.nodes.len())[..] else { return None };
         let node = plan.nodes[node.index()].clone();
         Some(Outage { node, span: FaultSpan { begin_ns, end_ns } })
     };
@@ -60,28 +60,28 @@ pub(crate) fn outages(plan: &Plan, recorded: &[Recorded]) -> Vec<Outage> {
 }
 
 /// Checks liveness. The guarantee about fault-free periods is listed only if it did not hold.
-pub(crate) fn promises(
+pub(crate) fn check_liveness(
     (plan, workload): (&Plan, &Workload),
     history: &History,
     faults: &[FaultSpan],
     outages: &[Outage],
 ) -> Vec<(&'static str, Outcome)> {
-    let service = Judge { workload, machine: (workload.machine)(plan) };
+    let service = WorkloadClassifier { workload, machine: (workload.machine)(plan) };
     let recovery_ns = plan.phases.recovery_ms.saturating_mul(1_000_000);
-    let serves = serving::without_faults(history, &service, (faults, recovery_ns));
+    let serves = serving::check_without_faults(history, &service, (faults, recovery_ns));
     let fails_over = plan.number_knob(FAILOVER).map(|failover_ms| {
         let failover_ns = failover_ms.saturating_mul(1_000_000);
-        (FAILS_OVER, serving::during_outages(history, &service, (outages, failover_ns)))
+        (FAILS_OVER, serving::check_during_outages(history, &service, (outages, failover_ns)))
     });
     serves.map(|outcome| (SERVES, outcome)).into_iter().chain(fails_over).collect()
 }
 
-struct Judge<'a> {
+struct WorkloadClassifier<'a> {
     workload: &'a Workload,
     machine: Box<dyn Machine>,
 }
 
-impl Service for Judge<'_> {
+impl Service for WorkloadClassifier<'_> {
     fn is_result(&self, f: &str, error: &str) -> bool {
         self.machine.is_result(f, error)
     }

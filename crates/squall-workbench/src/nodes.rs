@@ -2,7 +2,7 @@
 
 use squall_workloads::DESCRIPTORS;
 
-pub use squall_workload::{Embedded, Rule, Seat, ServeError, kv};
+pub use squall_workload::{BuiltInNode, NodeSetup, Rule, ServeError, kv};
 pub use squall_workloads::broadcast::node as broadcast;
 pub use squall_workloads::chat::node as chat;
 pub use squall_workloads::clocks::node as clocks;
@@ -26,8 +26,8 @@ pub use squall_workloads::unique_ids::node as unique_ids;
 pub use squall_workloads::unique_ids::tso;
 
 /// All built-in nodes, grouped by workload. The first node of a workload is its default.
-pub static NODES: &[Embedded] = &{
-    let mut nodes = [DESCRIPTORS[0].nodes[0]; count()];
+pub static NODES: &[BuiltInNode] = &{
+    let mut nodes = [DESCRIPTORS[0].nodes[0]; node_count()];
     let (mut filled, mut at) = (0, 0);
     while at < DESCRIPTORS.len() {
         let own = DESCRIPTORS[at].nodes;
@@ -37,7 +37,7 @@ pub static NODES: &[Embedded] = &{
     nodes
 };
 
-const fn count() -> usize {
+const fn node_count() -> usize {
     let (mut count, mut at) = (0, 0);
     while at < DESCRIPTORS.len() {
         (count, at) = (count + DESCRIPTORS[at].nodes.len(), at + 1);
@@ -46,7 +46,7 @@ const fn count() -> usize {
 }
 
 /// Returns the built-in nodes of a workload. The first is the default.
-pub fn of_workload(workload: &str) -> impl Iterator<Item = &'static Embedded> {
+pub fn for_workload(workload: &str) -> impl Iterator<Item = &'static BuiltInNode> {
     NODES.iter().filter(move |node| node.workload == workload)
 }
 
@@ -57,7 +57,7 @@ pub fn rules() -> impl Iterator<Item = (&'static str, &'static str, &'static Rul
 
 /// Returns whether the plan's nodes deduplicate retried requests. For other than built-in nodes,
 /// passing `--retries` implies that they do.
-pub(crate) fn recognise_repetitions(plan: &squall_world::Plan) -> bool {
+pub(crate) fn deduplicates_requests(plan: &squall_world::Plan) -> bool {
     let known = crate::workloads::descriptor(&plan.workload).map_or(&[][..], |it| it.deduplicating);
     plan.text_knob("impl").is_none_or(|name| known.contains(&name))
 }
@@ -66,3 +66,8 @@ pub(crate) fn recognise_repetitions(plan: &squall_world::Plan) -> bool {
 pub(crate) fn has_matching_replies(workload: &str, node: &str) -> bool {
     crate::workloads::descriptor(workload).is_some_and(|it| it.byzantine_tolerant.contains(&node))
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{BuiltInNode as Embedded, NodeSetup as Seat, for_workload as of_workload};

@@ -2,7 +2,7 @@
 //! running, so that tests can check the error message and the cleanup.
 
 use squall_node::{ActorId, Moment};
-use squall_world::{Host, HostInput, Life, Output, Outputs, Phase, Progress};
+use squall_world::{Host, HostInput, LifecycleChange, Output, Outputs, Phase, Progress};
 
 use crate::clients::Clients;
 
@@ -18,7 +18,13 @@ impl Host for PanickingClients {
         progress
     }
 
-    fn life(&mut self, at: Moment, actor: ActorId, change: Life, out: &mut Outputs) -> Progress {
+    fn life(
+        &mut self,
+        at: Moment,
+        actor: ActorId,
+        change: LifecycleChange,
+        out: &mut Outputs,
+    ) -> Progress {
         self.0.life(at, actor, change, out)
     }
 

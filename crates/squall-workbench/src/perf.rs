@@ -12,7 +12,7 @@ const QUANTILES: [(&str, usize); 4] = [("0.5", 50), ("0.95", 95), ("0.99", 99), 
 
 /// Returns `:ok-rate` in successes per second and, if any operation succeeded, `:latencies` and
 /// `:read-latencies` as maps from quantile to milliseconds.
-pub(crate) fn map(plan: &Plan, history: &History) -> Value {
+pub(crate) fn compute_stats(plan: &Plan, history: &History) -> Value {
     let operations = history.operations();
     let under_load = operations.list.iter().filter(|it| !it.invocation.is_final);
     let took = under_load.filter(|it| it.invocation.process.is_client()).filter_map(|operation| {

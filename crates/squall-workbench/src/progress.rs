@@ -8,7 +8,7 @@ use crate::clients::ASKS;
 use crate::run::has_program;
 
 /// Returns whether workers send a final request after recovery, which every node must answer.
-pub(crate) fn shows_progress(plan: &Plan) -> bool {
+pub(crate) fn has_progress_check(plan: &Plan) -> bool {
     plan.knobs.get("progress").and_then(serde_json::Value::as_bool) == Some(true)
 }
 

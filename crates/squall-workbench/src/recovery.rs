@@ -9,7 +9,7 @@ use squall_check::{FaultSpan, Outcome, Reason, ReasonCode, Verdict};
 use squall_history::History;
 use squall_world::Plan;
 
-use crate::account::Account;
+use crate::run_record::RunRecord;
 
 /// Maximum recovery time after a fault, in ns. Also the default for `--recovery`.
 const RECOVERY_MAX_NS: u64 = 10_000_000_000;
@@ -21,7 +21,10 @@ const GOSSIP_NS: u64 = 1_000_000_000;
 const HOPS: u64 = 10;
 
 /// Returns whether the run has a violation that more recovery time might have prevented.
-pub(crate) fn may_matter(promises: &[(&'static str, Outcome)], run: &Account) -> bool {
+pub(crate) fn may_need_more_recovery(
+    promises: &[(&'static str, Outcome)],
+    run: &RunRecord,
+) -> bool {
     promises.iter().any(|(_, outcome)| outcome.verdict == Verdict::Broken)
         || run.findings.iter().any(|(finding, _)| finding.code == REPLICATED)
 }
@@ -32,41 +35,41 @@ const RECOVERY_S: &str = "recovery_s";
 /// Returns the recovery time in seconds that a verdict requires, if `reason` is that the run was
 /// too short.
 #[must_use]
-pub fn enough_recovery(reason: &Reason) -> Option<u64> {
+pub fn required_recovery_secs(reason: &Reason) -> Option<u64> {
     reason.numbers.iter().find(|(name, _)| *name == RECOVERY_S).map(|(_, seconds)| *seconds)
 }
 
 /// Returns a recovery time in seconds that suffices for any faults in a main phase of `main_ms`.
 #[must_use]
-pub fn recovery_for(main_ms: u64) -> u64 {
+pub fn sufficient_recovery_secs(main_ms: u64) -> u64 {
     main_ms.div_ceil(1_000).clamp(GOSSIP_NS / 1_000_000_000, RECOVERY_MAX_NS / 1_000_000_000)
 }
 
 /// Returns a reason if the run ended so early that missing data may still have been in transit.
-pub(crate) fn too_short(plan: &Plan, run: &Account) -> Option<Reason> {
+pub(crate) fn too_short_reason(plan: &Plan, run: &RunRecord) -> Option<Reason> {
     if plan.has_servers() && plan.nodes.len() == 1 {
         // A single server has no peer to get its data from.
         return None;
     }
     let is_silent = run.net.servers.msg == 0 && !plan.has_servers();
-    if plan.nodes.len() > 1 && is_silent && !run.struck.contains_key("kill") {
+    if plan.nodes.len() > 1 && is_silent && !run.fault_counts.contains_key("kill") {
         // If nodes exchange no messages and none was restarted, there is nothing to wait for.
         return None;
     }
     let last_reads = run.history.events.iter().find(|event| event.is_final);
-    let end_ns = last_reads.map_or(run.last.0, |event| event.time);
+    let end_ns = last_reads.map_or(run.trace_end.0, |event| event.time);
     let given_ns = plan.phases.recovery_ms.saturating_mul(1_000_000);
     let travel_ns = if plan.nodes.len() > 1 {
         GOSSIP_NS.max(plan.network.latency_us.saturating_mul(1_000 * HOPS))
     } else {
         0
     };
-    let recovered_ns = recovered(&run.in_force, end_ns);
+    let recovered_ns = recovered_at_ns(&run.fault_spans, end_ns);
     let missing_ns = recovered_ns.saturating_sub(end_ns).max(travel_ns.saturating_sub(given_ns));
     (missing_ns > 0).then(|| {
         // Another run of the same plan may need more time, so suggest the upper bound.
         let seconds = (given_ns + missing_ns).div_ceil(1_000_000_000);
-        let seconds = seconds.max(recovery_for(plan.phases.main_ms));
+        let seconds = seconds.max(sufficient_recovery_secs(plan.phases.main_ms));
         Reason {
             code: ReasonCode::Undecided,
             text: "the run ended too early: the missing data may still have been in transit".into(),
@@ -80,7 +83,7 @@ pub(crate) fn too_short(plan: &Plan, run: &Account) -> Option<Reason> {
 
 /// Returns the time by which a correct node has recovered from all faults that ended before
 /// `end_ns`.
-fn recovered(faults: &[FaultSpan], end_ns: u64) -> u64 {
+fn recovered_at_ns(faults: &[FaultSpan], end_ns: u64) -> u64 {
     let (mut begin_ns, mut over_ns, mut recovered_ns) = (0, 0, 0);
     for fault in faults.iter().filter(|fault| fault.end_ns < end_ns) {
         if fault.begin_ns >= recovered_ns {
@@ -93,16 +96,16 @@ fn recovered(faults: &[FaultSpan], end_ns: u64) -> u64 {
 }
 
 /// Returns the history as if the run had been cut off before its final reads.
-pub(crate) fn without_end(history: &History) -> History {
+pub(crate) fn without_final_reads(history: &History) -> History {
     let mut history = history.clone();
     history.events.iter_mut().for_each(|event| event.is_final = false);
-    history.cut_off();
+    history.mark_interrupted();
     history
 }
 
 /// Downgrades violations to `not exercised` for a run that was too short, unless they also appear
 /// in `early`, the outcomes without the final reads.
-pub(crate) fn excuse(
+pub(crate) fn downgrade_violations(
     promises: &mut [(&'static str, Outcome)],
     early: &[(&'static str, Outcome)],
     reason: &Reason,

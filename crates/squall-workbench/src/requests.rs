@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_check::{Anomaly, FaultSpan, Outcome, Reason, ReasonCode, Verdict, in_force};
-use squall_history::{Event, History, Kind, Name, Operation, Process, Value, name, shorten};
+use squall_history::{Event, History, Kind, Name, Operation, Process, Value, shorten, to_name};
 use squall_node::{Refusal, code};
 use squall_world::Finding;
 
@@ -30,7 +30,10 @@ pub(crate) const EXCEPTION: &str = "SQ12";
 const TEXT_MAX: usize = 200;
 
 /// Returns a history in which each request is a separate operation.
-pub(crate) fn each<'h>(history: &'h History, workload: &Workload) -> Cow<'h, History> {
+pub(crate) fn split_into_requests<'h>(
+    history: &'h History,
+    workload: &Workload,
+) -> Cow<'h, History> {
     if !history.events.iter().any(|event| last_request(event).is_some()) {
         return Cow::Borrowed(history);
     }
@@ -44,13 +47,13 @@ pub(crate) fn each<'h>(history: &'h History, workload: &Workload) -> Cow<'h, His
         if let (Some(request), Some(&begun)) = (last_request(event), open.get(&event.process)) {
             if is_request(&event.f) {
                 // The first request succeeded, or there would have been no follow-up.
-                let invocation = Event { f: name(request), ..events[begun].clone() };
+                let invocation = Event { f: to_name(request), ..events[begun].clone() };
                 let first = Event { kind: Kind::Ok, error: None, ..event.clone() };
                 events.extend([first, invocation]);
             } else {
-                events[begun].f = name(request);
+                events[begun].f = to_name(request);
             }
-            events.push(Event { f: name(request), ..event.clone() });
+            events.push(Event { f: to_name(request), ..event.clone() });
         } else {
             events.push(event.clone());
         }
@@ -68,16 +71,16 @@ fn is_unanswered(operation: &Operation<'_>) -> bool {
 
 /// The requests to one node that had no reply although no fault was in force.
 #[derive(Default)]
-struct Unanswered<'h> {
+struct UnansweredRequests<'h> {
     /// The first unanswered request and the count, by function.
     functions: BTreeMap<&'h str, (String, u64)>,
     /// The time at which each request was sent.
-    begins_ns: Vec<u64>,
+    sent_at_ns: Vec<u64>,
 }
 
 /// The times of a node's latest response.
 #[derive(Clone, Copy, Default)]
-struct Answered {
+struct LastResponse {
     /// The time at which the last answered request was sent.
     begin_ns: u64,
     /// The time of the node's latest response.
@@ -86,7 +89,7 @@ struct Answered {
 
 /// Returns findings for requests that got no reply while no fault was in force, which points to a
 /// bug in the node. Skips nodes that are already known to have stopped responding.
-pub(crate) fn unanswered(
+pub(crate) fn unanswered_findings(
     requests: &History,
     faults: &[FaultSpan],
     is_known: impl Fn(&str) -> bool,
@@ -96,8 +99,8 @@ pub(crate) fn unanswered(
         return Vec::new();
     }
     let operations = requests.operations().list;
-    let (mut functions, mut answered) = (BTreeSet::new(), BTreeMap::<&str, Answered>::new());
-    let mut nodes: BTreeMap<&str, Unanswered<'_>> = BTreeMap::new();
+    let (mut functions, mut answered) = (BTreeSet::new(), BTreeMap::<&str, LastResponse>::new());
+    let mut nodes: BTreeMap<&str, UnansweredRequests<'_>> = BTreeMap::new();
     for operation in &operations {
         let Some(node) = operation.invocation.node.as_deref() else { continue };
         let (begin_ns, end_ns) = (operation.invocation.time, operation.last_event().time);
@@ -109,31 +112,31 @@ pub(crate) fn unanswered(
             }
         } else if !in_force(faults, begin_ns, end_ns) && !is_known(node) {
             let found = nodes.entry(node).or_default();
-            found.begins_ns.push(begin_ns);
-            let first = || (operation.invocation.text(), 0);
+            found.sent_at_ns.push(begin_ns);
+            let first = || (operation.invocation.summary(), 0);
             found.functions.entry(operation.f()).or_insert_with(first).1 += 1;
         }
     }
-    let findings = |(node, found): (&str, Unanswered<'_>)| {
+    let findings = |(node, found): (&str, UnansweredRequests<'_>)| {
         let has_worked = found.functions.keys().any(|f| functions.contains(f));
         match answered.get(node) {
-            Some(last) if has_worked && found.is_silent_after(last.begin_ns) => {
-                vec![found.silent_since(last.end_ns, node)]
+            Some(last) if has_worked && found.is_unresponsive_after(last.begin_ns) => {
+                vec![found.unresponsive_finding(last.end_ns, node)]
             }
-            _ => found.each(&functions, node),
+            _ => found.findings_by_function(&functions, node),
         }
     };
     nodes.into_iter().flat_map(findings).collect()
 }
 
-impl Unanswered<'_> {
+impl UnansweredRequests<'_> {
     /// Returns whether more than one unanswered request was sent after `last_ns`.
-    fn is_silent_after(&self, last_ns: u64) -> bool {
-        self.begins_ns.iter().filter(|begin_ns| **begin_ns > last_ns).count() > 1
+    fn is_unresponsive_after(&self, last_ns: u64) -> bool {
+        self.sent_at_ns.iter().filter(|begin_ns| **begin_ns > last_ns).count() > 1
     }
 
     /// Returns a finding that the node stopped responding at `last_ns`.
-    fn silent_since(self, last_ns: u64, node: &str) -> (Finding, u64) {
+    fn unresponsive_finding(self, last_ns: u64, node: &str) -> (Finding, u64) {
         let ms = last_ns / 1_000_000;
         let (seconds, ms) = (ms / 1_000, ms % 1_000);
         let what = format!(
@@ -143,13 +146,13 @@ impl Unanswered<'_> {
             "check what it was doing at that time: a handler that blocks forever prevents all \
              others from running"
                 .to_owned();
-        let count = self.begins_ns.len() as u64;
+        let count = self.sent_at_ns.len() as u64;
         let first = self.functions.into_values().next().map(|(first, _)| first);
-        (finding(UNANSWERED, node, (what, help), &first.unwrap_or_default()), count)
+        (request_finding(UNANSWERED, node, (what, help), &first.unwrap_or_default()), count)
     }
 
     /// Returns a finding for each function.
-    fn each(self, answered: &BTreeSet<&str>, node: &str) -> Vec<(Finding, u64)> {
+    fn findings_by_function(self, answered: &BTreeSet<&str>, node: &str) -> Vec<(Finding, u64)> {
         let finding = |(f, (first, count)): (&str, (String, u64))| {
             let what = format!("{f} got no reply, although no fault was in force");
             let help = if answered.contains(f) {
@@ -162,13 +165,13 @@ impl Unanswered<'_> {
                      timeout (--rpc-timeout)"
                 )
             };
-            (finding(UNANSWERED, node, (what, help), &first), count)
+            (request_finding(UNANSWERED, node, (what, help), &first), count)
         };
         self.functions.into_iter().map(finding).collect()
     }
 }
 
-fn finding(
+fn request_finding(
     code: &'static str,
     node: &str,
     (what, help): (String, String),
@@ -180,7 +183,7 @@ fn finding(
 
 /// The interpretation of an error response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Meaning {
+enum RefusalKind {
     /// A valid result given the current state: the key does not exist, has a different value, or
     /// nothing is available yet.
     Answer,
@@ -191,10 +194,10 @@ enum Meaning {
     Defect,
 }
 
-impl Meaning {
-    const fn of(refusal: &Refusal) -> Self {
+impl RefusalKind {
+    const fn from_refusal(refusal: &Refusal) -> Self {
         match refusal.code {
-            _ if refusal.is_of_the_state() => Self::Answer,
+            _ if refusal.is_state_error() => Self::Answer,
             code::NOT_YET => Self::Answer,
             code::TEMPORARILY_UNAVAILABLE => Self::Later,
             _ => Self::Defect,
@@ -212,14 +215,14 @@ const REFUSED_BY_CHANCE_MAX: usize = 50;
 /// Returns the functions whose refusals count as responses. A function that was always refused may
 /// be broken. It is excused only if no error code indicates a bug, and either faults occurred or
 /// the refusals were few.
-pub(crate) fn refusals_count(requests: &History, has_faults: bool) -> Vec<Name> {
+pub(crate) fn functions_with_valid_refusals(requests: &History, has_faults: bool) -> Vec<Name> {
     const CAS: &str = "cas";
     let is_refused = |event: &&Event| event.kind == Kind::Fail && event.f == CAS;
     let refused: Vec<&Event> = requests.events.iter().filter(is_refused).collect();
     let may_be_right = |event: &&Event| {
-        let error = event.error.as_ref().and_then(errors::answered);
+        let error = event.error.as_ref().and_then(errors::parse_history_error);
         error.is_some_and(|(code, ..)| {
-            Meaning::of(&Refusal { code, text: String::new() }) != Meaning::Defect
+            RefusalKind::from_refusal(&Refusal { code, text: String::new() }) != RefusalKind::Defect
         })
     };
     let is_rare = has_faults || refused.len() <= REFUSED_BY_CHANCE_MAX;
@@ -246,7 +249,7 @@ pub(crate) fn remove_reported_exceptions(
 
 /// A function that never succeeded, and was refused while no fault was in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Refused {
+pub(crate) struct RefusedFunction {
     f: String,
     /// The most frequent error, and its name in histories.
     refusal: Refusal,
@@ -256,16 +259,19 @@ pub(crate) struct Refused {
 }
 
 /// Returns the functions that never succeeded, and were refused while no fault was in force.
-pub(crate) fn refused(requests: &History, faults: &[FaultSpan]) -> Vec<Refused> {
+pub(crate) fn find_refused_functions(
+    requests: &History,
+    faults: &[FaultSpan],
+) -> Vec<RefusedFunction> {
     let is_refusal = |error: &Value| error.as_list().is_some();
     if !requests.events.iter().any(|event| event.error.as_ref().is_some_and(is_refusal)) {
         return Vec::new();
     }
     let operations = requests.operations().list;
-    let mut functions: BTreeMap<&str, Vec<(&Operation<'_>, Error<'_>)>> = BTreeMap::new();
+    let mut functions: BTreeMap<&str, Vec<(&Operation<'_>, ErrorDetails<'_>)>> = BTreeMap::new();
     for operation in &operations {
         let (begin, end) = (operation.invocation.time, operation.last_event().time);
-        if let Some(error) = operation.error().and_then(errors::answered)
+        if let Some(error) = operation.error().and_then(errors::parse_history_error)
             && !in_force(faults, begin, end)
         {
             functions.entry(operation.f()).or_default().push((operation, error));
@@ -274,20 +280,23 @@ pub(crate) fn refused(requests: &History, faults: &[FaultSpan]) -> Vec<Refused> 
     for operation in operations.iter().filter(|operation| operation.outcome() == Kind::Ok) {
         functions.remove(operation.f());
     }
-    functions.into_iter().filter_map(|(f, refusals)| Refused::of(f, &refusals)).collect()
+    functions
+        .into_iter()
+        .filter_map(|(f, refusals)| RefusedFunction::from_refusals(f, &refusals))
+        .collect()
 }
 
 /// An error's code and name, and the text that the node sent.
-type Error<'h> = (u64, &'static str, &'h str);
+type ErrorDetails<'h> = (u64, &'static str, &'h str);
 
-impl Refused {
-    fn of(f: &str, refusals: &[(&Operation<'_>, Error<'_>)]) -> Option<Self> {
-        let mut counts: BTreeMap<Error<'_>, u64> = BTreeMap::new();
+impl RefusedFunction {
+    fn from_refusals(f: &str, refusals: &[(&Operation<'_>, ErrorDetails<'_>)]) -> Option<Self> {
+        let mut counts: BTreeMap<ErrorDetails<'_>, u64> = BTreeMap::new();
         let mut nodes: BTreeMap<Name, (String, u64)> = BTreeMap::new();
         for (operation, error) in refusals {
             *counts.entry(*error).or_default() += 1;
             if let Some(node) = &operation.invocation.node {
-                let first = || (operation.invocation.text(), 0);
+                let first = || (operation.invocation.summary(), 0);
                 nodes.entry(node.clone()).or_insert_with(first).1 += 1;
             }
         }
@@ -296,12 +305,12 @@ impl Refused {
         Some(Self { f: f.to_owned(), refusal, error, nodes })
     }
 
-    fn is_an_answer(&self) -> bool {
-        Meaning::of(&self.refusal) == Meaning::Answer
+    fn is_valid_result(&self) -> bool {
+        RefusalKind::from_refusal(&self.refusal) == RefusalKind::Answer
     }
 
     /// Describes the refusals in one sentence.
-    fn what(&self) -> String {
+    fn describe(&self) -> String {
         let (f, text) = (&self.f, &self.refusal.text);
         let error = match self.error {
             errors::UNKNOWN => String::new(),
@@ -316,16 +325,16 @@ impl Refused {
     }
 
     /// Returns whether the handler reported `field` as missing.
-    fn is_missing(&self, field: &str) -> bool {
+    fn reports_missing_field(&self, field: &str) -> bool {
         let text = &self.refusal.text;
         self.refusal.code == code::MALFORMED_REQUEST
             && text.starts_with(&format!("missing field \"{field}\""))
     }
 
     /// Returns a hint on how to fix the handler.
-    fn help(&self, workload: &Workload) -> String {
+    fn hint(&self, workload: &Workload) -> String {
         let f = &self.f;
-        if let Some(field) = ENVELOPE.iter().find(|field| self.is_missing(field)) {
+        if let Some(field) = ENVELOPE.iter().find(|field| self.reports_missing_field(field)) {
             return match *field {
                 "body" => "read the field directly by its name, not through \"body\": Python \
                      msg[\"message\"], JavaScript msg.get(\"message\")"
@@ -334,11 +343,13 @@ impl Refused {
             };
         }
         match self.refusal.code {
-            code::NOT_SUPPORTED => format!("add a handler for {f}; {}", protocol(workload)),
+            code::NOT_SUPPORTED => {
+                format!("add a handler for {f}; {}", describe_protocol(workload))
+            }
             code::MALFORMED_REQUEST => {
                 format!(
                     "compare the fields that the {f} handler expects with {}",
-                    protocol(workload)
+                    describe_protocol(workload)
                 )
             }
             code::CRASH => format!("fix the {f} handler: the error text shows where it failed"),
@@ -349,26 +360,27 @@ impl Refused {
     /// Returns a finding for each node that refused the function, unless the refusals were
     /// legitimate.
     pub(crate) fn findings(&self, workload: &Workload, has_faults: bool) -> Vec<(Finding, u64)> {
-        match Meaning::of(&self.refusal) {
-            Meaning::Answer => return Vec::new(),
-            Meaning::Later if has_faults => return Vec::new(),
-            Meaning::Later | Meaning::Defect => {}
+        match RefusalKind::from_refusal(&self.refusal) {
+            RefusalKind::Answer => return Vec::new(),
+            RefusalKind::Later if has_faults => return Vec::new(),
+            RefusalKind::Later | RefusalKind::Defect => {}
         }
         let finding = |(node, (first, count)): (&Name, &(String, u64))| {
-            (finding(REFUSED, node, (self.what(), self.help(workload)), first), *count)
+            (request_finding(REFUSED, node, (self.describe(), self.hint(workload)), first), *count)
         };
         self.nodes.iter().map(finding).collect()
     }
 }
 
-fn protocol(workload: &Workload) -> String {
+fn describe_protocol(workload: &Workload) -> String {
     format!("the {} protocol: {}", workload.name, workload.rpcs)
 }
 
 /// For a guarantee that was not exercised, names the functions that must be fixed first, since a
 /// longer run would not help.
-pub(crate) fn explain(refused: &[Refused], outcome: &mut Outcome) {
-    let mistakes: Vec<&Refused> = refused.iter().filter(|it| !it.is_an_answer()).collect();
+pub(crate) fn explain_not_exercised(refused: &[RefusedFunction], outcome: &mut Outcome) {
+    let mistakes: Vec<&RefusedFunction> =
+        refused.iter().filter(|it| !it.is_valid_result()).collect();
     let is_idle = |reason: &&mut Reason| {
         matches!(reason.code, ReasonCode::Empty | ReasonCode::NoFinalRead) && !mistakes.is_empty()
     };
@@ -380,7 +392,7 @@ pub(crate) fn explain(refused: &[Refused], outcome: &mut Outcome) {
 
 /// Withdraws "never polled" anomalies if no commit was ever answered. A poll completes only once
 /// its offsets are committed, so none could have completed.
-pub(crate) fn excuse_polls(requests: &History, outcome: &mut Outcome) {
+pub(crate) fn withdraw_poll_anomalies(requests: &History, outcome: &mut Outcome) {
     const COMMIT: &str = "commit_offsets";
     const UNSEEN: &str = "unseen";
     let is_unseen = |anomaly: &Anomaly| anomaly.class.name == UNSEEN;
@@ -404,14 +416,14 @@ pub(crate) fn excuse_polls(requests: &History, outcome: &mut Outcome) {
 }
 
 /// Adds to the outcome the reason why some functions never succeeded.
-pub(crate) fn explain_answers(refused: &[Refused], outcome: &mut Outcome) {
+pub(crate) fn explain_refusals(refused: &[RefusedFunction], outcome: &mut Outcome) {
     if outcome.verdict != Verdict::NotExercised || refused.is_empty() {
         return;
     }
-    let are_answers = refused.iter().all(Refused::is_an_answer);
-    let told = refused.iter().filter(|it| it.is_an_answer() == are_answers);
+    let are_answers = refused.iter().all(RefusedFunction::is_valid_result);
+    let told = refused.iter().filter(|it| it.is_valid_result() == are_answers);
     if let Some(reason) = &mut outcome.reason {
-        reason.text = told.map(Refused::what).collect::<Vec<_>>().join("; ");
+        reason.text = told.map(RefusedFunction::describe).collect::<Vec<_>>().join("; ");
     }
-    explain(refused, outcome);
+    explain_not_exercised(refused, outcome);
 }

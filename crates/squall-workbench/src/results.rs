@@ -6,9 +6,9 @@ use squall_history::{Kind, Value};
 use squall_world::real::CLUSTER;
 use squall_world::{Counts, End, Finding, Plan};
 
-use crate::account::Account;
-use crate::judge::{ANSWERS, Asserted};
+use crate::check::{ANSWERS, AssertionResult};
 use crate::perf;
+use crate::run_record::RunRecord;
 
 /// The key for the back end. Only runs of real servers have it.
 pub(crate) const NETWORK: &str = "network";
@@ -25,7 +25,7 @@ const CLOSING_NODE: &str = "A node failed; apart from that, no anomalies found. 
 
 /// The verdict of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Word {
+pub enum RunVerdict {
     /// All guarantees were checked and exercised, and none was violated.
     Held,
     /// Too little happened to test the guarantees.
@@ -38,7 +38,7 @@ pub enum Word {
     Broken,
 }
 
-impl Word {
+impl RunVerdict {
     /// Returns the verdict as it appears in reports.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -53,7 +53,7 @@ impl Word {
 
     /// Returns the exit code for this verdict.
     #[must_use]
-    pub const fn exit(self) -> u8 {
+    pub const fn exit_code(self) -> u8 {
         match self {
             Self::Held => 0,
             Self::Broken => 1,
@@ -64,7 +64,7 @@ impl Word {
 
     /// Returns the closing line, which scripts look for.
     #[must_use]
-    pub const fn closing(self) -> &'static str {
+    pub const fn closing_line(self) -> &'static str {
         match self {
             Self::Held => CLOSING_HELD,
             Self::Broken => CLOSING_BROKEN,
@@ -73,7 +73,7 @@ impl Word {
         }
     }
 
-    fn valid(self) -> Value {
+    fn to_valid_value(self) -> Value {
         match self {
             Self::Held => Value::Bool(true),
             Self::Broken => Value::Bool(false),
@@ -83,33 +83,33 @@ impl Word {
 }
 
 /// The inputs to the result map.
-pub(crate) struct Parts<'a> {
+pub(crate) struct ResultInputs<'a> {
     pub(crate) plan: &'a Plan,
-    pub(crate) run: &'a Account,
-    pub(crate) promises: &'a [(&'static str, Outcome)],
-    pub(crate) others: &'a [(&'static str, Outcome)],
+    pub(crate) run: &'a RunRecord,
+    pub(crate) guarantees: &'a [(&'static str, Outcome)],
+    pub(crate) statistics: &'a [(&'static str, Outcome)],
     pub(crate) findings: &'a [(Finding, u64)],
 }
 
 /// Builds the result map of a run, without the verdict.
-pub(crate) fn map(parts: &Parts<'_>) -> Value {
+pub(crate) fn build_map(parts: &ResultInputs<'_>) -> Value {
     let mut pairs: Vec<(&str, Value)> = Vec::new();
-    for (name, outcome) in parts.others {
+    for (name, outcome) in parts.statistics {
         pairs.push((name, outcome.result.clone()));
     }
-    pairs.push(("net", net(parts)));
-    pairs.push(("perf", perf::map(parts.plan, &parts.run.history)));
-    if let Some((_, outcome)) = parts.promises.first() {
+    pairs.push(("net", network_stats(parts)));
+    pairs.push(("perf", perf::compute_stats(parts.plan, &parts.run.history)));
+    if let Some((_, outcome)) = parts.guarantees.first() {
         pairs.push(("workload", outcome.result.clone()));
     }
-    if let Some((_, outcome)) = parts.promises.iter().find(|(name, _)| *name == ANSWERS) {
+    if let Some((_, outcome)) = parts.guarantees.iter().find(|(name, _)| *name == ANSWERS) {
         pairs.push(("answers", outcome.result.clone()));
     }
-    pairs.push(("promises", parts.promises.iter().map(promise).collect()));
+    pairs.push(("promises", parts.guarantees.iter().map(guarantee_to_value).collect()));
     let of_run = parts.run.findings.len();
-    let told = |(at, found): (usize, &(Finding, u64))| finding(found, at >= of_run);
+    let told = |(at, found): (usize, &(Finding, u64))| finding_to_value(found, at >= of_run);
     pairs.push(("findings", parts.findings.iter().enumerate().map(told).collect()));
-    pairs.push(("faults", faults(parts.run)));
+    pairs.push(("faults", faults_to_value(parts.run)));
     if !parts.run.exits.is_empty() {
         let exit = |(node, how): &(String, String)| {
             Value::record([("node", Value::str(&**node)), ("status", Value::str(&**how))])
@@ -121,8 +121,8 @@ pub(crate) fn map(parts: &Parts<'_>) -> Value {
         let goals = parts.run.goals.iter().map(|(name, n)| (Value::str(&**name), count(*n)));
         pairs.push(("goals", Value::map(goals)));
     }
-    if !parts.run.unmet.is_empty() {
-        let unmet = parts.run.unmet.iter().map(|text| Value::str(&**text));
+    if !parts.run.unmet_goals.is_empty() {
+        let unmet = parts.run.unmet_goals.iter().map(|text| Value::str(&**text));
         pairs.push(("unmet", unmet.collect()));
     }
     if let Some(functions) = parts.plan.text_knob("functions") {
@@ -133,19 +133,19 @@ pub(crate) fn map(parts: &Parts<'_>) -> Value {
     }
     pairs.push(("seed", Value::str(format!("0x{:x}", parts.plan.seed))));
     pairs.push(("hash", Value::str(format!("{:016x}", parts.run.hash))));
-    pairs.push(("end", Value::str(end(&parts.run.end))));
+    pairs.push(("end", Value::str(describe_end(&parts.run.end))));
     Value::record(pairs)
 }
 
 /// Appends the assertions and the verdict to the result map.
-pub(crate) fn conclude(
+pub(crate) fn append_verdict(
     map: Value,
-    asserted: &[Asserted],
+    asserted: &[AssertionResult],
     advice: Option<Advice>,
-    word: Word,
+    word: RunVerdict,
 ) -> Value {
     let Value::Map(pairs) = map else { return map };
-    let assert = |asserted: &Asserted| {
+    let assert = |asserted: &AssertionResult| {
         let mut pairs = vec![
             ("assert", Value::str(&*asserted.text)),
             ("verdict", Value::str(asserted.verdict.as_str())),
@@ -161,15 +161,15 @@ pub(crate) fn conclude(
     }
     last.extend(advice.map(|advice| ("advice", Value::str(advice.text()))));
     last.push(("verdict", Value::str(word.as_str())));
-    last.push(("valid?", word.valid()));
+    last.push(("valid?", word.to_valid_value()));
     let last = last.into_iter().map(|(key, value)| (Value::keyword(key), value));
     Value::map(pairs.iter().cloned().chain(last))
 }
 
 /// Returns the fault counts and the periods in which faults were in force. An end time of nil means
 /// the end of the run.
-fn faults(run: &Account) -> Value {
-    let struck = run.struck.iter().map(|(kind, n)| (Value::str(&**kind), Value::uint(*n)));
+fn faults_to_value(run: &RunRecord) -> Value {
+    let struck = run.fault_counts.iter().map(|(kind, n)| (Value::str(&**kind), Value::uint(*n)));
     let span = |span: &FaultSpan| {
         let end = if span.end_ns == u64::MAX { Value::Nil } else { Value::uint(span.end_ns) };
         Value::list([Value::uint(span.begin_ns), end])
@@ -177,14 +177,14 @@ fn faults(run: &Account) -> Value {
     let fields = [
         ("struck", Value::map(struck)),
         ("edits", Value::uint(run.edits)),
-        ("in-force", run.in_force.iter().map(span).collect()),
+        ("in-force", run.fault_spans.iter().map(span).collect()),
     ];
     let cut = run.cut_messages.map(|count| ("cut-messages", Value::uint(count)));
     Value::record(fields.into_iter().chain(cut))
 }
 
 /// Describes how a run ended.
-pub(crate) fn end(end: &End) -> String {
+pub(crate) fn describe_end(end: &End) -> String {
     match end {
         End::Done => "done".to_owned(),
         End::Quiet => "stalled: no events remained, but the clients had not finished".to_owned(),
@@ -203,7 +203,7 @@ pub(crate) fn end(end: &End) -> String {
 }
 
 /// Parses a description produced by [`end`].
-pub(crate) fn end_of(text: &str) -> Option<End> {
+pub(crate) fn parse_end(text: &str) -> Option<End> {
     // Runs saved by earlier versions have these descriptions.
     match text {
         "nothing was left to happen before the clients were done" => return Some(End::Quiet),
@@ -212,7 +212,7 @@ pub(crate) fn end_of(text: &str) -> Option<End> {
         _ => {}
     }
     let plain = [End::Done, End::Quiet, End::EventStorm, End::QueueFull, End::Interrupted];
-    if let Some(found) = plain.into_iter().find(|known| end(known) == text) {
+    if let Some(found) = plain.into_iter().find(|known| describe_end(known) == text) {
         return Some(found);
     }
     let (_, names) = text.split_once("time stood still while ")?;
@@ -224,7 +224,7 @@ pub(crate) fn end_of(text: &str) -> Option<End> {
     Some(End::InstantStorm { busiest: names.split(" and ").map(busy).collect::<Option<_>>()? })
 }
 
-fn promise((name, outcome): &(&'static str, Outcome)) -> Value {
+fn guarantee_to_value((name, outcome): &(&'static str, Outcome)) -> Value {
     let mut pairs =
         vec![("name", Value::str(*name)), ("verdict", Value::str(outcome.verdict.as_str()))];
     if let Some(reason) = &outcome.reason {
@@ -238,7 +238,7 @@ fn promise((name, outcome): &(&'static str, Outcome)) -> Value {
 
 /// Converts a finding to a value. Checker findings are marked, because they are recomputed whenever
 /// the run is checked again.
-fn finding((finding, count): &(Finding, u64), is_judged: bool) -> Value {
+fn finding_to_value((finding, count): &(Finding, u64), is_judged: bool) -> Value {
     let number = |n: Option<u64>| n.map_or(Value::Nil, Value::uint);
     let mark = is_judged.then_some(("judged", Value::Bool(true)));
     let pairs = [
@@ -254,7 +254,7 @@ fn finding((finding, count): &(Finding, u64), is_judged: bool) -> Value {
     Value::record(pairs.into_iter().chain(mark))
 }
 
-fn net(parts: &Parts<'_>) -> Value {
+fn network_stats(parts: &ResultInputs<'_>) -> Value {
     let clients = || parts.run.history.events.iter().filter(|event| event.process.is_client());
     let ops = clients().filter(|event| event.kind == Kind::Invoke).count() as u64;
     let counts = |counts: Counts, per_op: bool| {

@@ -11,15 +11,15 @@ use std::sync::Arc;
 use squall_history::trace::{Header, Member, Role, TRACE_VERSION};
 use squall_node::{ActorId, Rules};
 use squall_workload::servers::Servers;
-use squall_world::faults::Harm;
+use squall_world::faults::DiskFault;
 use squall_world::{
-    Births, Bounds, ClockKind, Guard, HUNT_VARIABLE, Host, Place, Plan, PlanError, ProcessPool,
-    ProcessSpec, Processes, Report, Twins, World,
+    Bounds, ClockKind, Guard, HUNT_VARIABLE, Host, HostIdentity, Plan, PlanError, ProcessPool,
+    ProcessSpec, Processes, Report, SpawnMode, Twins, World,
 };
 
 use crate::clients::Clients;
 use crate::knobs;
-use crate::nodes::{self, Embedded, Seat};
+use crate::nodes::{self, BuiltInNode, NodeSetup};
 use crate::panicking_clients::PanickingClients;
 use crate::progress::is_hunt;
 use crate::sandbox;
@@ -67,16 +67,20 @@ impl From<PlanError> for RunError {
 /// # Errors
 /// If the plan refers to something that does not exist.
 pub fn build(plan: &Arc<Plan>) -> Result<World, RunError> {
-    build_within(plan, Bounds::WORKBENCH)
+    build_with_bounds(plan, Bounds::WORKBENCH)
 }
 
 /// Like [`build`], but with the given bounds.
-pub(crate) fn build_within(plan: &Arc<Plan>, bounds: Bounds) -> Result<World, RunError> {
+pub(crate) fn build_with_bounds(plan: &Arc<Plan>, bounds: Bounds) -> Result<World, RunError> {
     if plan.has_servers() {
         return Err(RunError::Plan("real servers cannot run in virtual time".to_owned()));
     }
-    let build = Build::new(plan, bounds)?;
-    if has_program(plan) { sandbox::settle(build, plan) } else { build.embedded() }
+    let build = WorldBuilder::new(plan, bounds)?;
+    if has_program(plan) {
+        sandbox::attach_program_nodes(build, plan)
+    } else {
+        build.build_with_built_in_nodes()
+    }
 }
 
 /// Runs a plan in virtual time, writing the trace to `sink` if one is given.
@@ -86,14 +90,14 @@ pub(crate) fn build_within(plan: &Arc<Plan>, bounds: Bounds) -> Result<World, Ru
 pub fn run(plan: &Arc<Plan>, sink: Option<Box<dyn Write>>) -> Result<Report, RunError> {
     let mut world = build(plan)?;
     if let Some(sink) = sink {
-        world.record(sink, &header(plan));
+        world.record(sink, &trace_header(plan));
     }
     Ok(world.run())
 }
 
 /// Returns the header line of a plan's trace.
 #[must_use]
-pub fn header(plan: &Plan) -> Header {
+pub fn trace_header(plan: &Plan) -> Header {
     let member = |(name, role): &(&str, Role)| Member { name: (*name).to_owned(), role: *role };
     Header {
         v: TRACE_VERSION,
@@ -107,108 +111,108 @@ pub fn header(plan: &Plan) -> Header {
             ClockKind::Virtual => "virtual".into(),
             ClockKind::Wall => "wall".into(),
         },
-        actors: members(plan).iter().map(member).collect(),
+        actors: actor_roles(plan).iter().map(member).collect(),
     }
 }
 
 /// Returns the actors in id order: nodes, services, servers, then the fault injector.
-fn members(plan: &Plan) -> Vec<(&str, Role)> {
+fn actor_roles(plan: &Plan) -> Vec<(&str, Role)> {
     let nodes = plan.nodes.iter().map(|name| (name.as_str(), Role::Node));
-    let services = services(plan).map(|service| (service.name, Role::Service));
+    let services = available_services(plan).map(|service| (service.name, Role::Service));
     let servers = server_names(plan).iter().map(|name| (name.as_str(), Role::Service));
     nodes.chain(services).chain(servers).chain([("nemesis", Role::Fault)]).collect()
 }
 
 /// Returns the description of the workload's own servers, if it has any.
-fn servers(plan: &Plan) -> Option<Servers> {
+fn workload_servers(plan: &Plan) -> Option<Servers> {
     workloads::descriptor(&plan.workload)?.servers
 }
 
 pub(crate) fn server_names(plan: &Plan) -> &'static [String] {
-    servers(plan).map_or(&[], |servers| servers.names(plan))
+    workload_servers(plan).map_or(&[], |servers| servers.names(plan))
 }
 
 /// Returns the services available in a run.
-fn services(plan: &Plan) -> impl Iterator<Item = &'static Service> {
+fn available_services(plan: &Plan) -> impl Iterator<Item = &'static Service> {
     let has_program = has_program(plan);
     SERVICES.iter().filter(move |service| has_program || !service.is_local)
 }
 
 /// A World under construction.
 #[derive(Debug)]
-pub struct Build {
+pub struct WorldBuilder {
     /// The World.
     pub world: World,
     plan: Arc<Plan>,
-    seat: Seat,
+    node_setup: NodeSetup,
 }
 
-impl Build {
+impl WorldBuilder {
     /// Creates a World with its services and clients, but no nodes yet.
     ///
     /// # Errors
     /// If the plan refers to something that does not exist.
     pub fn new(plan: &Arc<Plan>, bounds: Bounds) -> Result<Self, RunError> {
         let workload = check_plan(plan)?;
-        let members = members(plan);
+        let members = actor_roles(plan);
         let mut world = World::new(shim::with_latency(plan), &members, bounds)?;
         world.describe_bodies(squall_replica::describe);
-        world.end_storms();
+        world.stop_on_message_storm();
         let actor = |at: usize| ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
         let nodes: Vec<ActorId> = (0..plan.nodes.len()).map(actor).collect();
-        let seat = Seat {
+        let node_setup = NodeSetup {
             me: ActorId(0),
             roster: Arc::new(world.roster()),
-            members: nodes[..Twins::of(plan).identities()].into(),
-            rules: rules(plan)?,
+            members: nodes[..Twins::from_plan(plan).identity_count()].into(),
+            rules: driver_rules(plan)?,
             // If there are external programs, the arguments are meant for them.
-            args: if has_program(plan) { Vec::new() } else { args(plan) },
+            args: if has_program(plan) { Vec::new() } else { node_args(plan) },
         };
-        for (at, service) in services(plan).enumerate() {
+        for (at, service) in available_services(plan).enumerate() {
             let me = actor(plan.nodes.len() + at);
-            let host = (service.host)(Seat { me, ..seat.clone() }, plan);
+            let host = (service.host)(NodeSetup { me, ..node_setup.clone() }, plan);
             if service.is_local {
-                world.settle_local(me, host);
+                world.assign_local_host(me, host);
             } else {
-                world.settle(me, host);
+                world.assign_host(me, host);
             }
         }
-        if let Some(servers) = servers(plan) {
-            let first = plan.nodes.len() + services(plan).count();
+        if let Some(servers) = workload_servers(plan) {
+            let first = plan.nodes.len() + available_services(plan).count();
             for index in 0..servers.names(plan).len() {
                 let (me, launcher) = (actor(first + index), (servers.launch)(plan, index as u64));
-                world.settle(me, Seat { me, ..seat.clone() }.host(launcher));
+                world.assign_host(me, NodeSetup { me, ..node_setup.clone() }.into_host(launcher));
             }
         }
         let clients = Clients::new(plan, workload, nodes, actor(members.len()));
         if plan.law_breaker.as_deref() == Some(PANIC) {
-            world.settle_clients(Box::new(PanickingClients(clients)));
+            world.assign_client_host(Box::new(PanickingClients(clients)));
         } else {
-            world.settle_clients(Box::new(clients));
+            world.assign_client_host(Box::new(clients));
         }
-        Ok(Self { world, plan: Arc::clone(plan), seat })
+        Ok(Self { world, plan: Arc::clone(plan), node_setup })
     }
 
     /// Runs the plan's built-in node as every node, and returns the World.
     ///
     /// # Errors
     /// If the built-in node does not exist or rejects its arguments.
-    pub fn embedded(self) -> Result<World, RunError> {
-        let node = embedded(&self.plan)?;
+    pub fn build_with_built_in_nodes(self) -> Result<World, RunError> {
+        let node = find_built_in_node(&self.plan)?;
         let host = node.host;
-        self.all(host)
+        self.build_with_hosts(host)
     }
 
     /// Creates every node with `host`, and returns the World.
-    pub(crate) fn all(
+    pub(crate) fn build_with_hosts(
         mut self,
-        host: impl Fn(Seat) -> Result<Box<dyn Host>, String>,
+        host: impl Fn(NodeSetup) -> Result<Box<dyn Host>, String>,
     ) -> Result<World, RunError> {
         for at in 0..self.plan.nodes.len() {
-            self.settle(at, &host)?;
+            self.add_node(at, &host)?;
         }
         match self.plan.law_breaker.as_deref() {
-            Some(LYING_DISK) => self.world.harm_all(Harm::LyingSyncs),
+            Some(LYING_DISK) => self.world.inject_disk_fault_on_all(DiskFault::LyingSyncs),
             Some(NO_CHECKSUMS) => self.world.ignore_checksums(),
             _ => {}
         }
@@ -219,21 +223,24 @@ impl Build {
     ///
     /// # Errors
     /// If the built-in node does not exist or rejects its arguments.
-    pub fn settle_embedded(&mut self, at: usize) -> Result<(), RunError> {
-        let node = embedded(&self.plan)?;
-        self.settle(at, &node.host)
+    pub fn add_built_in_node(&mut self, at: usize) -> Result<(), RunError> {
+        let node = find_built_in_node(&self.plan)?;
+        self.add_node(at, &node.host)
     }
 
-    fn settle(
+    fn add_node(
         &mut self,
         at: usize,
-        host: &impl Fn(Seat) -> Result<Box<dyn Host>, String>,
+        host: &impl Fn(NodeSetup) -> Result<Box<dyn Host>, String>,
     ) -> Result<(), RunError> {
         let actor = ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
-        let seat = Seat { me: Twins::of(&self.plan).identity(actor), ..self.seat.clone() };
+        let seat = NodeSetup {
+            me: Twins::from_plan(&self.plan).identity(actor),
+            ..self.node_setup.clone()
+        };
         let mut host = host(seat).map_err(RunError::Node)?;
         host.act_as(actor);
-        self.world.settle(actor, host);
+        self.world.assign_host(actor, host);
         Ok(())
     }
 }
@@ -252,11 +259,11 @@ pub fn check_plan(plan: &Plan) -> Result<&'static Workload, RunError> {
 
 /// The environment for the processes of a run.
 #[derive(Debug)]
-pub struct Habitat {
+pub struct ProcessEnvironment {
     /// Kills the remaining processes if this process dies.
     pub guard: Option<Guard>,
     /// Whether this process may start other child processes during the run.
-    pub births: Births,
+    pub births: SpawnMode,
     /// The parent of the nodes' data directories.
     pub data: PathBuf,
     /// The directory for node logs.
@@ -271,7 +278,10 @@ pub struct Habitat {
 ///
 /// # Errors
 /// If the plan refers to something that does not exist, or a process cannot be set up.
-pub fn build_processes(plan: &Arc<Plan>, habitat: Habitat) -> Result<(World, Processes), RunError> {
+pub fn build_processes(
+    plan: &Arc<Plan>,
+    habitat: ProcessEnvironment,
+) -> Result<(World, Processes), RunError> {
     build_recording(plan, habitat, None)
 }
 
@@ -281,15 +291,15 @@ pub fn build_processes(plan: &Arc<Plan>, habitat: Habitat) -> Result<(World, Pro
 /// If the plan refers to something that does not exist, or a process cannot be set up.
 pub fn build_recording(
     plan: &Arc<Plan>,
-    habitat: Habitat,
+    habitat: ProcessEnvironment,
     inputs: Option<&Path>,
 ) -> Result<(World, Processes), RunError> {
-    let Habitat { guard, births, data, logs, shows_stderr, env } = habitat;
+    let ProcessEnvironment { guard, births, data, logs, shows_stderr, env } = habitat;
     // Go source must be compiled before the World exists, because that starts the wall clock.
     for name in &plan.nodes {
-        spec_of(plan, name, &data, &env)?;
+        process_spec_with_env(plan, name, &data, &env)?;
     }
-    let build = Build::new(plan, Bounds::WORKBENCH)?;
+    let build = WorldBuilder::new(plan, Bounds::WORKBENCH)?;
     let environment = |error: io::Error| RunError::Environment(error.to_string());
     let processes = Processes::new(guard, births).map_err(environment)?;
     let log = |name: &str| -> io::Result<Box<dyn Write + Send>> {
@@ -304,7 +314,7 @@ pub fn build_recording(
         inputs,
         kept: None,
     };
-    let world = settle_programs(build, plan, &process_context)?;
+    let world = add_program_nodes(build, plan, &process_context)?;
     Ok((world, processes))
 }
 
@@ -324,14 +334,16 @@ pub(crate) struct ProcessContext<'a> {
 }
 
 /// Adds the plan's external programs to the World, and uses its built-in node for all other nodes.
-pub(crate) fn settle_programs(
-    mut build: Build,
+pub(crate) fn add_program_nodes(
+    mut build: WorldBuilder,
     plan: &Arc<Plan>,
     process_context: &ProcessContext<'_>,
 ) -> Result<World, RunError> {
     for (at, name) in plan.nodes.iter().enumerate() {
-        let Some(spec) = spec_of(plan, name, process_context.data, process_context.env)? else {
-            build.settle_embedded(at)?;
+        let Some(spec) =
+            process_spec_with_env(plan, name, process_context.data, process_context.env)?
+        else {
+            build.add_built_in_node(at)?;
             continue;
         };
         if let Err(why) = spec.check() {
@@ -342,50 +354,51 @@ pub(crate) fn settle_programs(
         }
         let log = (process_context.log)(name);
         let log = log.map_err(|error| RunError::Environment(error.to_string()))?;
-        let (world, place) = place(&mut build, at);
+        let (world, place) = next_host_identity(&mut build, at);
         let actor = place.actor;
-        let mut host = process_context.processes.host(spec, place, log);
+        let mut host = process_context.processes.create_host(spec, place, log);
         if let Some(inputs) = process_context.inputs {
             let file = File::create(inputs.join(format!("{name}.jsonl")));
             let file = file.map_err(|error| RunError::Environment(error.to_string()))?;
-            host = host.recording_input(Box::new(BufWriter::new(file)));
+            host = host.with_input_log(Box::new(BufWriter::new(file)));
         }
         if plan.clock == ClockKind::Virtual {
-            host = host.in_turns(!is_vouched_for(plan));
+            host = host.with_turn_protocol(!is_virtual_time_forced(plan));
         }
         if let Some(kept) = &process_context.kept {
-            host = host.keeping(Arc::clone(kept));
+            host = host.with_keep_alive(Arc::clone(kept));
         }
-        world.settle(actor, Box::new(host));
+        world.assign_host(actor, Box::new(host));
     }
     Ok(build.world)
 }
 
-/// Like [`settle_programs`], but takes the processes from a pool.
-pub(crate) fn settle_pooled(
-    mut build: Build,
+/// Like [`add_program_nodes`], but takes the processes from a pool.
+pub(crate) fn add_pooled_nodes(
+    mut build: WorldBuilder,
     plan: &Plan,
     pool: &ProcessPool,
     data: &Path,
 ) -> Result<World, RunError> {
     for (at, name) in plan.nodes.iter().enumerate() {
-        match spec_of(plan, name, data, &[])? {
+        match process_spec_with_env(plan, name, data, &[])? {
             Some(spec) => {
-                let (world, place) = place(&mut build, at);
-                world.settle(place.actor, pool.host(spec, &place));
+                let (world, place) = next_host_identity(&mut build, at);
+                world.assign_host(place.actor, pool.create_host(spec, &place));
             }
-            None => build.settle_embedded(at)?,
+            None => build.add_built_in_node(at)?,
         }
     }
     Ok(build.world)
 }
 
 /// Returns the World, and the identity in it of the next host, which runs the node at index `at`.
-fn place(build: &mut Build, at: usize) -> (&mut World, Place) {
-    let Build { world, plan, .. } = build;
+fn next_host_identity(build: &mut WorldBuilder, at: usize) -> (&mut World, HostIdentity) {
+    let WorldBuilder { world, plan, .. } = build;
     let actor = ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
-    let name = plan.nodes[Twins::of(plan).identity(actor).index()].as_str().into();
-    let place = Place { actor, name, doorbell: world.doorbell(), place: world.next_place() };
+    let name = plan.nodes[Twins::from_plan(plan).identity(actor).index()].as_str().into();
+    let place =
+        HostIdentity { actor, name, doorbell: world.doorbell(), place: world.next_host_index() };
     (world, place)
 }
 
@@ -395,36 +408,36 @@ fn place(build: &mut Build, at: usize) -> (&mut World, Place) {
 /// # Errors
 /// If the node's program cannot be built.
 pub fn process_spec(plan: &Plan, node: &str, data: &Path) -> Result<Option<ProcessSpec>, RunError> {
-    spec_of(plan, node, data, &[])
+    process_spec_with_env(plan, node, data, &[])
 }
 
-fn spec_of(
+fn process_spec_with_env(
     plan: &Plan,
     name: &str,
     data: &Path,
     env: &[(OsString, OsString)],
 ) -> Result<Option<ProcessSpec>, RunError> {
-    let Some(program) = program_of(plan, name) else { return Ok(None) };
-    let own = [timer_is_here(), ("SQUALL_ASSERTIONS".into(), "1".into())];
+    let Some(program) = program_path(plan, name) else { return Ok(None) };
+    let own = [timer_service_env_var(), ("SQUALL_ASSERTIONS".into(), "1".into())];
     let hunt = is_hunt(plan).then(|| (HUNT_VARIABLE.into(), "1".into()));
     let hash_seed = plan.number_knob(HASH_SEED);
     let hash_seed = hash_seed.map(|seed| ("PYTHONHASHSEED".into(), seed.to_string().into()));
     let spec = ProcessSpec {
         program: program.into(),
-        args: args(plan).into_iter().map(Into::into).collect(),
+        args: node_args(plan).into_iter().map(Into::into).collect(),
         directory: plan.text_knob("node_cwd").map(PathBuf::from),
         data: data.join(name),
         seed: plan.seed,
         env: env.iter().cloned().chain(own).chain(hunt).chain(hash_seed).collect(),
     };
-    Ok(Some(shim::prepare(spec, Mode::of(plan))?))
+    Ok(Some(shim::prepare(spec, Mode::from_plan(plan))?))
 }
 
 /// The knob that fixes the seed of Python's string hashes, which otherwise follows the plan's seed.
 pub(crate) const HASH_SEED: &str = "hash_seed";
 
 /// Returns whether the user has guaranteed that the programs do not use their own clocks.
-pub(crate) fn is_vouched_for(plan: &Plan) -> bool {
+pub(crate) fn is_virtual_time_forced(plan: &Plan) -> bool {
     plan.knobs.get(VOUCHED) == Some(&true.into())
 }
 
@@ -434,7 +447,7 @@ pub(crate) const VOUCHED: &str = "vouched";
 /// Returns the environment variable that announces the `timer` service. Other harnesses reject
 /// requests to that service.
 #[must_use]
-pub fn timer_is_here() -> (OsString, OsString) {
+pub fn timer_service_env_var() -> (OsString, OsString) {
     ("SQUALL_TIMER".into(), "1".into())
 }
 
@@ -442,22 +455,22 @@ pub fn timer_is_here() -> (OsString, OsString) {
 struct TeeLog {
     log: File,
     name: String,
-    is_within_line: bool,
+    is_mid_line: bool,
 }
 
 impl TeeLog {
     fn new(log: File, name: &str) -> Self {
-        Self { log, name: format!("{name}: "), is_within_line: false }
+        Self { log, name: format!("{name}: "), is_mid_line: false }
     }
 
-    fn named(&mut self, bytes: &[u8]) -> Vec<u8> {
+    fn prefix_lines(&mut self, bytes: &[u8]) -> Vec<u8> {
         let mut named = Vec::with_capacity(bytes.len() + self.name.len());
         for line in bytes.split_inclusive(|byte| *byte == b'\n') {
-            if !self.is_within_line {
+            if !self.is_mid_line {
                 named.extend_from_slice(self.name.as_bytes());
             }
             named.extend_from_slice(line);
-            self.is_within_line = !line.ends_with(b"\n");
+            self.is_mid_line = !line.ends_with(b"\n");
         }
         named
     }
@@ -467,7 +480,7 @@ impl Write for TeeLog {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let count = self.log.write(bytes)?;
         // Only the log file matters; stderr may be closed.
-        io::stderr().write_all(&self.named(&bytes[..count])).ok();
+        io::stderr().write_all(&self.prefix_lines(&bytes[..count])).ok();
         Ok(count)
     }
 
@@ -477,8 +490,8 @@ impl Write for TeeLog {
 }
 
 /// Returns the built-in node that a plan selects.
-fn embedded(plan: &Plan) -> Result<&'static Embedded, RunError> {
-    let mut nodes = nodes::of_workload(&plan.workload);
+fn find_built_in_node(plan: &Plan) -> Result<&'static BuiltInNode, RunError> {
+    let mut nodes = nodes::for_workload(&plan.workload);
     let found = match plan.text_knob("impl") {
         None => nodes.next(),
         Some(name) => nodes.find(|node| node.name == name),
@@ -500,22 +513,22 @@ pub fn has_program(plan: &Plan) -> bool {
 
 /// Returns whether `node` is an external program.
 pub(crate) fn is_program(plan: &Plan, node: &str) -> bool {
-    plan.has_servers() || program_of(plan, node).is_some()
+    plan.has_servers() || program_path(plan, node).is_some()
 }
 
 /// Returns the path of a node's program, or `None` for a built-in node.
-fn program_of<'p>(plan: &'p Plan, node: &str) -> Option<&'p str> {
+fn program_path<'p>(plan: &'p Plan, node: &str) -> Option<&'p str> {
     let own = plan.knobs.get("bins").and_then(|bins| bins[node].as_str());
     own.or_else(|| plan.text_knob("bin"))
 }
 
-fn args(plan: &Plan) -> Vec<String> {
+fn node_args(plan: &Plan) -> Vec<String> {
     let args = plan.knobs.get("args").and_then(serde_json::Value::as_array);
     let text = |arg: &serde_json::Value| arg.as_str().map(str::to_owned);
     args.into_iter().flatten().filter_map(text).collect()
 }
 
-fn rules(plan: &Plan) -> Result<Rules, RunError> {
+fn driver_rules(plan: &Plan) -> Result<Rules, RunError> {
     let mut rules = Rules { release_before_sync: false, buggify: Some(plan.seed) };
     match plan.law_breaker.as_deref() {
         None | Some(PANIC) => {}

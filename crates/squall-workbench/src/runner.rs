@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use squall_world::{Bounds, Plan, ProcessPool, World};
 
-use crate::run::{Build, RunError, build_within, has_program, settle_pooled};
+use crate::run::{RunError, WorldBuilder, add_pooled_nodes, build_with_bounds, has_program};
 use crate::sandbox::{self, TempDir};
 use crate::shim::Mode;
 
@@ -38,17 +38,18 @@ impl Runner {
     ) -> Result<T, RunError> {
         if has_program(plan) {
             let mut slot = self.pool.borrow_mut();
-            let (pool, folder) = match &mut *slot {
+            let (pool, dir) = match &mut *slot {
                 Some(pool) => pool,
-                None => slot.insert(sandbox::pool(self.uses_launchers)?),
+                None => slot.insert(sandbox::create_pool(self.uses_launchers)?),
             };
-            let data = folder.path().join("data");
-            let result = drive(settle_pooled(Build::new(plan, bounds)?, plan, pool, &data)?);
+            let data = dir.path().join("data");
+            let result =
+                drive(add_pooled_nodes(WorldBuilder::new(plan, bounds)?, plan, pool, &data)?);
             if !pool.take_abandoned() {
                 return Ok(result);
             }
         }
-        build_within(plan, bounds).map(drive)
+        build_with_bounds(plan, bounds).map(drive)
     }
 
     /// Returns whether a program of the last pooled run created a file in its data directory.

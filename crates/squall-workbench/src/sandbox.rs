@@ -6,9 +6,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use squall_world::{Births, Guard, Plan, ProcessPool, Processes, World};
+use squall_world::{Guard, Plan, ProcessPool, Processes, SpawnMode, World};
 
-use crate::run::{Build, ProcessContext, RunError, settle_programs};
+use crate::run::{ProcessContext, RunError, WorldBuilder, add_program_nodes};
 
 /// Creates a guard that kills a run's processes if this process dies.
 type MakeGuard = fn() -> io::Result<Guard>;
@@ -17,7 +17,7 @@ static GUARDS: OnceLock<MakeGuard> = OnceLock::new();
 
 /// Sets the function that creates guards for the processes of unsaved runs. Without a guard, nodes
 /// exit on their own when this process is killed, because their input is closed.
-pub fn guard_programs_with(make: MakeGuard) {
+pub fn set_guard_factory(make: MakeGuard) {
     // Only the first call has an effect.
     GUARDS.set(make).ok();
 }
@@ -25,7 +25,7 @@ pub fn guard_programs_with(make: MakeGuard) {
 /// The processes of a run and their temporary directory.
 struct Sandbox {
     processes: Processes,
-    folder: TempDir,
+    dir: TempDir,
 }
 
 #[derive(Debug)]
@@ -49,37 +49,40 @@ impl Drop for TempDir {
     }
 }
 
-fn environment(error: io::Error) -> RunError {
+fn environment_error(error: io::Error) -> RunError {
     RunError::Environment(error.to_string())
 }
 
 /// Creates a temporary directory, and the guard that removes it if this process dies.
-fn guarded_folder(parent: &Path) -> Result<(TempDir, Option<Guard>), RunError> {
-    let folder = TempDir::new(parent).map_err(environment)?;
+fn create_guarded_dir(parent: &Path) -> Result<(TempDir, Option<Guard>), RunError> {
+    let dir = TempDir::new(parent).map_err(environment_error)?;
     let mut guard = GUARDS.get().and_then(|make| make().ok());
     if let Some(guard) = &mut guard {
-        guard.owns(&folder.0);
+        guard.register_dir(&dir.0);
     }
-    Ok((folder, guard))
+    Ok((dir, guard))
 }
 
 /// Creates a pool of processes and its temporary directory.
-pub(crate) fn pool(uses_launchers: bool) -> Result<(ProcessPool, TempDir), RunError> {
-    let (folder, guard) = guarded_folder(&ProcessPool::temp_dir())?;
-    Ok((ProcessPool::new(guard, &folder.0, uses_launchers), folder))
+pub(crate) fn create_pool(uses_launchers: bool) -> Result<(ProcessPool, TempDir), RunError> {
+    let (dir, guard) = create_guarded_dir(&ProcessPool::temp_dir())?;
+    Ok((ProcessPool::new(guard, &dir.0, uses_launchers), dir))
 }
 
 /// Adds the plan's external programs to the World as nodes.
-pub(crate) fn settle(build: Build, plan: &Arc<Plan>) -> Result<World, RunError> {
-    let (folder, guard) = guarded_folder(&std::env::temp_dir())?;
-    let processes = Processes::new(guard, Births::AmongOthers).map_err(environment)?;
-    let house = Arc::new(Sandbox { processes, folder });
-    settle_programs(
+pub(crate) fn attach_program_nodes(
+    build: WorldBuilder,
+    plan: &Arc<Plan>,
+) -> Result<World, RunError> {
+    let (dir, guard) = create_guarded_dir(&std::env::temp_dir())?;
+    let processes = Processes::new(guard, SpawnMode::AmongOthers).map_err(environment_error)?;
+    let house = Arc::new(Sandbox { processes, dir });
+    add_program_nodes(
         build,
         plan,
         &ProcessContext {
             processes: &house.processes,
-            data: &house.folder.0,
+            data: &house.dir.0,
             env: &[],
             log: &|_| Ok(Box::new(io::sink())),
             inputs: None,

@@ -10,9 +10,9 @@ use squall_world::real::{
 };
 use squall_world::{EventPlan, Plan};
 
-use crate::account::Account;
 use crate::errors;
-use crate::in_force::{POWER, TORN_WRITE, fault_name};
+use crate::fault_spans::{POWER, TORN_WRITE, fault_name};
+use crate::run_record::RunRecord;
 use crate::workloads::{Machine, Workload};
 
 const SERVES: &str = "every node serves its clients after the last fault";
@@ -38,13 +38,13 @@ const TIMEOUTS: &[&str] = &[
 
 /// Returns the only outcome of a run with `--keep-ports`, or `None` for any other run. The effects
 /// of other programs' requests would look like violations.
-pub(crate) fn unchecked(plan: &Plan) -> Option<(&'static str, Outcome)> {
+pub(crate) fn unchecked_outcome(plan: &Plan) -> Option<(&'static str, Outcome)> {
     let text = "other programs can send requests, which are not recorded".to_owned();
     let is_open = plan.knobs.get(CLUSTER)?["keep_ports"] == true;
-    is_open.then(|| (COMPLETE, outcome(Some((text, "run squall test")))))
+    is_open.then(|| (COMPLETE, outcome_from_reason(Some((text, "run squall test")))))
 }
 
-fn outcome(reason: Option<(String, &str)>) -> Outcome {
+fn outcome_from_reason(reason: Option<(String, &str)>) -> Outcome {
     let verdict = if reason.is_some() { Verdict::Unknown } else { Verdict::Held };
     let reason = reason.map(|(text, how)| Reason {
         code: ReasonCode::Undecided,
@@ -57,33 +57,33 @@ fn outcome(reason: Option<(String, &str)>) -> Outcome {
 
 /// Returns the outcomes of the checks. A node that never came back or a key that was never read may
 /// hide lost data, and traffic that bypassed the faults was not tested.
-pub(crate) fn promises(
+pub(crate) fn check_guarantees(
     plan: &Plan,
     workload: &Workload,
-    run: &Account,
+    run: &RunRecord,
 ) -> Vec<(&'static str, Outcome)> {
     let found = |code| run.findings.iter().find(|it| it.0.code == code).map(|it| it.0.what.clone());
     let mut promises = Vec::new();
-    if run.history.is_whole() {
+    if run.history.is_complete() {
         let how = "find the cause in node-logs, or allow more time with --recovery";
-        let reason = unserved(plan, workload, run).or_else(|| found(FOLLOWER_DOWN));
-        let is_complete = !plan.nodes.iter().any(|node| plan.may_lose(node));
+        let reason = describe_unserved(plan, workload, run).or_else(|| found(FOLLOWER_DOWN));
+        let is_complete = !plan.nodes.iter().any(|node| plan.may_lose_node(node));
         let name = if is_complete { SERVES } else { OTHERS_SERVE };
-        promises.push((name, outcome(reason.map(|text| (text, how)))));
+        promises.push((name, outcome_from_reason(reason.map(|text| (text, how)))));
     }
     if run.goals.contains_key(FINAL_WRITES) {
         let how = "find the cause in node-logs, or allow more time with --init-timeout";
-        promises.push((WRITES, outcome(found(REFUSES_WRITES).map(|text| (text, how)))));
+        promises.push((WRITES, outcome_from_reason(found(REFUSES_WRITES).map(|text| (text, how)))));
     }
     if let Some(bypass) = found(BYPASS) {
         let how = "make the nodes use only the addresses from placeholders";
-        promises.push((NO_BYPASS, outcome(Some((bypass, how)))));
+        promises.push((NO_BYPASS, outcome_from_reason(Some((bypass, how)))));
     }
     promises
 }
 
 /// Returns whether a request has no side effects.
-pub(crate) fn is_read(
+pub(crate) fn is_read_only(
     workload: &Workload,
     machine: &dyn Machine,
     (f, value): (&str, &str),
@@ -93,20 +93,21 @@ pub(crate) fn is_read(
 }
 
 /// Describes the nodes that served no final request, or else a final read that never succeeded.
-fn unserved(plan: &Plan, workload: &Workload, run: &Account) -> Option<String> {
+fn describe_unserved(plan: &Plan, workload: &Workload, run: &RunRecord) -> Option<String> {
     let (machine, operations) = ((workload.machine)(plan), run.history.operations());
     let is_served = |op: &&Operation<'_>| {
         let is_result = |(_, name, _)| {
             machine.is_result(op.f(), name)
                 && !machine.is_read_only(op.f(), &op.invocation.value.to_json())
         };
-        op.outcome() == Kind::Ok || op.error().and_then(errors::answered).is_some_and(is_result)
+        op.outcome() == Kind::Ok
+            || op.error().and_then(errors::parse_history_error).is_some_and(is_result)
     };
     let is_real = |op: &&Operation<'_>| op.is_final() && machine.assumed_response(op.f()).is_none();
     let (served, failed): (Vec<&Operation<'_>>, Vec<_>) =
         operations.list.iter().filter(is_real).partition(is_served);
     let node = |op: &Operation<'_>| op.invocation.node.as_deref().unwrap_or_default().to_owned();
-    let error = |op: &Operation<'_>| match op.error().and_then(errors::answered) {
+    let error = |op: &Operation<'_>| match op.error().and_then(errors::parse_history_error) {
         Some((.., text)) => format!("; the last error was: {text}"),
         None => String::new(),
     };
@@ -131,7 +132,7 @@ fn unserved(plan: &Plan, workload: &Workload, run: &Account) -> Option<String> {
         let (f, value, node) = (op.f(), op.invocation.value.to_json(), node(op));
         let nodes = readers.get(&(f, &op.invocation.value));
         let is_read_later = nodes.is_some_and(|it| it.contains(&node) || plan.may_refuse(&node));
-        (!is_read_later && is_read(workload, &*machine, (f, &value))).then(|| {
+        (!is_read_later && is_read_only(workload, &*machine, (f, &value))).then(|| {
             let request = squall_history::shorten(format!("{f} {value}"), 60);
             format!("{node} never served the final request {request}{}", error(op))
         })
@@ -139,7 +140,10 @@ fn unserved(plan: &Plan, workload: &Workload, run: &Account) -> Option<String> {
 }
 
 /// Returns `not exercised` if no fault of some kind had the effect that it exists to test.
-pub(crate) fn idle_faults(plan: &Plan, counts: &BTreeMap<String, u64>) -> Option<Outcome> {
+pub(crate) fn check_faults_exercised(
+    plan: &Plan,
+    counts: &BTreeMap<String, u64>,
+) -> Option<Outcome> {
     let is_due = |event: &&EventPlan| event.at_us < Some(plan.phases.main_ms.saturating_mul(1_000));
     let events = plan.events.iter().filter(|_| plan.has_servers()).filter(is_due);
     let named = events.map(|event| (fault_name(plan, event), event));
@@ -147,11 +151,11 @@ pub(crate) fn idle_faults(plan: &Plan, counts: &BTreeMap<String, u64>) -> Option
     let (text, how) = idle.find_map(|(name, event)| {
         let store = "make the servers keep their data in {dir}";
         let (why, how) = match if name == POWER { POWER } else { &event.what } {
-            COMMAND if plan.is_aimed_at_leader(event) => (
+            COMMAND if plan.targets_leader(event) => (
                 "its command failed, or there was no leader",
                 "read node-logs/commands.log, and check the leader setting",
             ),
-            _ if plan.is_aimed_at_leader(event) => {
+            _ if plan.targets_leader(event) => {
                 ("it did not affect a leader", "check the leader setting, or run longer")
             }
             POWER => ("the servers wrote nothing to {dir}", store),
@@ -166,12 +170,16 @@ pub(crate) fn idle_faults(plan: &Plan, counts: &BTreeMap<String, u64>) -> Option
         };
         Some((format!("{name} tested nothing: {why}"), how))
     })?;
-    Some(Outcome { verdict: Verdict::NotExercised, ..outcome(Some((text, how))) })
+    Some(Outcome { verdict: Verdict::NotExercised, ..outcome_from_reason(Some((text, how))) })
 }
 
 /// Turns violations that consist only of timeouts into `unknown` if this computer stalled, or if a
 /// server crashed, which is then the verdict.
-pub(crate) fn excuse_stall(plan: &Plan, run: &Account, promises: &mut [(&'static str, Outcome)]) {
+pub(crate) fn downgrade_timeout_violations(
+    plan: &Plan,
+    run: &RunRecord,
+    promises: &mut [(&'static str, Outcome)],
+) {
     let (cause, how) = match (run.goals.get(STALL_MS), run.exits.first()) {
         _ if !plan.has_servers() => return,
         (_, Some((node, _))) => (format!("{node} had exited"), "fix the cause of that first"),
@@ -186,7 +194,7 @@ pub(crate) fn excuse_stall(plan: &Plan, run: &Account, promises: &mut [(&'static
         if let Some(first) = anomalies.clone().next()
             && anomalies.all(|it| TIMEOUTS.contains(&it.class.name))
         {
-            *broken = outcome(Some((format!("{}, but {cause}", first.title), how)));
+            *broken = outcome_from_reason(Some((format!("{}, but {cause}", first.title), how)));
         }
     }
 }

@@ -9,7 +9,7 @@ use squall_world::{BYZANTINE, Shape};
 
 use crate::asserts::Assertion;
 use crate::clients::MATCHING_REPLIES;
-use crate::nodes::{self, Embedded};
+use crate::nodes::{self, BuiltInNode};
 use crate::workloads::{self, Workload};
 use squall_workload::topology::{TOPOLOGIES, Topology};
 
@@ -72,7 +72,7 @@ pub struct Settings {
 #[derive(Clone, Debug)]
 pub enum NodeChoice {
     /// A built-in node that runs in this process.
-    Embedded(&'static Embedded),
+    Embedded(&'static BuiltInNode),
     /// An external program, resolved to a path.
     Program(PathBuf),
     /// A caller-supplied node that runs in this process; see [`Trial`](crate::Trial).
@@ -89,14 +89,14 @@ impl Settings {
     /// # Panics
     /// If the node's workload does not exist, which is never the case for [`crate::nodes::NODES`].
     #[must_use]
-    pub fn embedded(node: &'static Embedded) -> Self {
+    pub fn for_built_in(node: &'static BuiltInNode) -> Self {
         let workload = workloads::find(node.workload).expect("every built-in node has a workload");
-        Self::short(workload, NodeChoice::Embedded(node))
+        Self::for_short_test(workload, NodeChoice::Embedded(node))
     }
 
     /// Returns the settings for a short, fault-free test: five nodes and 20 operations per second
     /// for 10 s.
-    pub(crate) fn short(workload: &'static Workload, node: NodeChoice) -> Self {
+    pub(crate) fn for_short_test(workload: &'static Workload, node: NodeChoice) -> Self {
         Self {
             workload,
             nodes: (0..5).map(|n| format!("n{n}")).collect(),
@@ -154,7 +154,8 @@ impl Settings {
     #[must_use]
     pub fn rpc_timeout(&self) -> u64 {
         let usual = self.workload.timeout_ms.map_or(5_000, |timeout| timeout(self.latency_ms));
-        let is_replicated = |node: &Embedded| nodes::has_matching_replies(node.workload, node.name);
+        let is_replicated =
+            |node: &BuiltInNode| nodes::has_matching_replies(node.workload, node.name);
         let has_matching = self.options.iter().any(|(name, _)| *name == MATCHING_REPLIES)
             || matches!(self.node, NodeChoice::Embedded(node) if is_replicated(node));
         // Such a client waits out a view change, instead of trying another node.

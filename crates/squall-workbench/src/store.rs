@@ -12,7 +12,7 @@ use std::thread;
 use squall_history::formats;
 use squall_world::Plan;
 
-use crate::judge::Judged;
+use crate::check::CheckedRun;
 
 /// The directory that holds all saved runs.
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ impl std::error::Error for StoreError {}
 
 /// The directory of one saved run.
 #[derive(Debug)]
-pub struct Kept {
+pub struct SavedRunDir {
     root: PathBuf,
     pub(crate) workload: String,
     /// The path of the directory.
@@ -71,7 +71,7 @@ impl Store {
     ///
     /// # Errors
     /// If the directory cannot be created.
-    pub fn begin(&self, workload: &str, stamp: &str) -> Result<Kept, StoreError> {
+    pub fn create_run(&self, workload: &str, stamp: &str) -> Result<SavedRunDir, StoreError> {
         let parent = self.root.join(workload);
         fs::create_dir_all(&parent).map_err(|error| StoreError::Create(parent.clone(), error))?;
         for attempt in 0..1_000_u32 {
@@ -80,7 +80,7 @@ impl Store {
             match fs::create_dir(&path) {
                 Ok(()) => {
                     let (root, workload) = (self.root.clone(), workload.to_owned());
-                    return Ok(Kept { root, workload, path });
+                    return Ok(SavedRunDir { root, workload, path });
                 }
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 Err(error) => return Err(StoreError::Create(path, error)),
@@ -91,12 +91,12 @@ impl Store {
     }
 }
 
-impl Kept {
+impl SavedRunDir {
     /// Creates the trace file.
     ///
     /// # Errors
     /// If the file cannot be created.
-    pub fn trace(&self) -> Result<Box<dyn Write>, StoreError> {
+    pub fn create_trace(&self) -> Result<Box<dyn Write>, StoreError> {
         let path = self.path.join("trace.jsonl");
         let file = File::create(&path).map_err(|error| StoreError::Create(path, error))?;
         Ok(Box::new(BufWriter::with_capacity(1 << 16, file)))
@@ -106,7 +106,7 @@ impl Kept {
     ///
     /// # Errors
     /// If the directory cannot be created.
-    pub fn node_logs(&self) -> Result<PathBuf, StoreError> {
+    pub fn node_log_dir(&self) -> Result<PathBuf, StoreError> {
         let path = self.path.join("node-logs");
         fs::create_dir_all(&path).map_err(|error| StoreError::Create(path.clone(), error))?;
         Ok(path)
@@ -116,15 +116,15 @@ impl Kept {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn plan(&self, plan: &Plan) -> Result<(), StoreError> {
-        self.write("plan.json", &plan.text())
+    pub fn write_plan(&self, plan: &Plan) -> Result<(), StoreError> {
+        self.write("plan.json", &plan.to_json())
     }
 
     /// Writes the history and results, appends the verdict to the trace, and updates the links.
     ///
     /// # Errors
     /// If a file cannot be written. The links are then left unchanged.
-    pub fn finish(&self, judged: &Judged) -> Result<(), StoreError> {
+    pub fn finish(&self, judged: &CheckedRun) -> Result<(), StoreError> {
         let history = &judged.history;
         thread::scope(|scope| {
             let edn = scope.spawn(|| self.write("history.edn", &formats::edn::write(history)));
@@ -132,8 +132,8 @@ impl Kept {
             write_results(&self.path, judged)?;
             edn.join().expect("writing does not panic")
         })?;
-        self.append("trace.jsonl", &format!("{}\n", judged.line()))?;
-        self.link()
+        self.append("trace.jsonl", &format!("{}\n", judged.verdict_line()))?;
+        self.mark_latest()
     }
 
     fn append(&self, name: &str, text: &str) -> Result<(), StoreError> {
@@ -156,7 +156,7 @@ impl Kept {
     ///
     /// # Errors
     /// If a link cannot be set.
-    pub fn link(&self) -> Result<(), StoreError> {
+    pub fn mark_latest(&self) -> Result<(), StoreError> {
         let name = self.path.file_name().unwrap_or_default();
         let of_workload = Path::new(&self.workload).join(name);
         for (link, target) in [
@@ -164,7 +164,7 @@ impl Kept {
             (self.root.join("latest"), of_workload.clone()),
             (self.root.join("current"), of_workload),
         ] {
-            point(&link, &target).map_err(|error| StoreError::Write(link, error))?;
+            replace_link(&link, &target).map_err(|error| StoreError::Write(link, error))?;
         }
         Ok(())
     }
@@ -174,24 +174,24 @@ impl Kept {
 ///
 /// # Errors
 /// If a file cannot be written.
-pub fn write_results(folder: &Path, judged: &Judged) -> Result<(), StoreError> {
+pub fn write_results(dir: &Path, judged: &CheckedRun) -> Result<(), StoreError> {
     let edn = judged.results.to_edn_pretty();
-    write(folder, "results.edn", &format!("{}\n", edn.trim_end()))?;
-    write(folder, "results.json", &format!("{}\n", judged.results.to_json()))
+    write(dir, "results.edn", &format!("{}\n", edn.trim_end()))?;
+    write(dir, "results.json", &format!("{}\n", judged.results.to_json()))
 }
 
-fn write(folder: &Path, name: &str, text: &str) -> Result<(), StoreError> {
-    let path = folder.join(name);
+fn write(dir: &Path, name: &str, text: &str) -> Result<(), StoreError> {
+    let path = dir.join(name);
     fs::write(&path, text).map_err(|error| StoreError::Write(path, error))
 }
 
 /// Atomically points `link` at `target`.
 #[cfg(unix)]
-fn point(link: &Path, target: &Path) -> io::Result<()> {
+fn replace_link(link: &Path, target: &Path) -> io::Result<()> {
     let mut fresh = link.as_os_str().to_owned();
     fresh.push(format!(".{}", std::process::id()));
     let fresh = PathBuf::from(fresh);
-    set_aside_copy(link)?;
+    move_copy_aside(link)?;
     std::os::unix::fs::symlink(target, &fresh)?;
     fs::rename(&fresh, link).inspect_err(|_| {
         fs::remove_file(&fresh).ok();
@@ -201,7 +201,7 @@ fn point(link: &Path, target: &Path) -> io::Result<()> {
 /// Archives and CI artifacts turn a link into a copy of its run. It is renamed rather than removed,
 /// since it may be the only copy.
 #[cfg(unix)]
-fn set_aside_copy(link: &Path) -> io::Result<()> {
+fn move_copy_aside(link: &Path) -> io::Result<()> {
     if !link.symlink_metadata().is_ok_and(|data| data.is_dir()) {
         return Ok(());
     }
@@ -212,6 +212,6 @@ fn set_aside_copy(link: &Path) -> io::Result<()> {
 
 /// On platforms without symbolic links, writes the target's path to a regular file.
 #[cfg(not(unix))]
-fn point(link: &Path, target: &Path) -> io::Result<()> {
+fn replace_link(link: &Path, target: &Path) -> io::Result<()> {
     fs::write(link, target.to_string_lossy().as_bytes())
 }

@@ -9,12 +9,12 @@ use std::thread;
 
 use squall_world::{Finding, Plan};
 
-use crate::asserts::figures;
-use crate::double::{Divergence, double_run};
+use crate::asserts::metric_values;
+use crate::check::{AssertionResult, check_run};
+use crate::determinism::{Divergence, double_run};
 use crate::generate::plan;
-use crate::judge::{Asserted, judge};
 use crate::requests::EXCEPTION;
-use crate::results::Word;
+use crate::results::RunVerdict;
 use crate::run::{RunError, run};
 use crate::settings::Settings;
 
@@ -23,11 +23,11 @@ const EXCEPTIONS_MAX: usize = 10;
 
 /// The result of one seed.
 #[derive(Clone, Debug)]
-pub struct Row {
+pub struct SeedResult {
     /// The seed.
     pub seed: u64,
     /// The verdict.
-    pub word: Word,
+    pub word: RunVerdict,
     /// The rolling hash of all events.
     pub hash: u64,
     /// The run's metrics by name, formatted as numbers.
@@ -39,7 +39,7 @@ pub struct Row {
     /// The first anomaly or finding, in one sentence.
     pub why: Option<String>,
     /// The metric assertions, with their outcomes.
-    pub asserted: Vec<Asserted>,
+    pub asserted: Vec<AssertionResult>,
     /// For every [`TWICE_EVERY`]th seed, whether two more runs of it were identical.
     pub twin: Option<Result<(), Divergence>>,
 }
@@ -47,10 +47,10 @@ pub struct Row {
 /// One seed in this many is run twice more, and the two runs are compared event by event.
 pub const TWICE_EVERY: u64 = 50;
 
-impl Row {
+impl SeedResult {
     /// Formats the row as a line of `sweep.jsonl`.
     #[must_use]
-    pub fn line(&self) -> String {
+    pub fn to_json_line(&self) -> String {
         let figures = self.figures.iter().map(|(name, text)| format!("\"{name}\":{text}"));
         format!(
             "{{\"seed\":\"0x{:x}\",\"verdict\":\"{}\",\"hash\":\"{:016x}\",\"figures\":{{{}}}}}",
@@ -66,7 +66,7 @@ impl Row {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     /// Number of seeds per verdict.
-    pub words: BTreeMap<Word, u64>,
+    pub words: BTreeMap<RunVerdict, u64>,
     /// Faults that took effect, by kind.
     pub faults: BTreeMap<String, u64>,
     /// The nodes' coverage goals, with the number of seeds that reached each.
@@ -77,7 +77,7 @@ pub struct Summary {
 
 impl Summary {
     /// Adds the result of one seed.
-    pub fn add(&mut self, row: &Row) {
+    pub fn add(&mut self, row: &SeedResult) {
         *self.words.entry(row.word).or_insert(0) += 1;
         for (kind, count) in &row.faults {
             *self.faults.entry(kind.clone()).or_insert(0) += count;
@@ -93,7 +93,7 @@ impl Summary {
 
     /// Returns the number of seeds with the verdict `word`.
     #[must_use]
-    pub fn count(&self, word: Word) -> u64 {
+    pub fn count(&self, word: RunVerdict) -> u64 {
         self.words.get(&word).copied().unwrap_or(0)
     }
 
@@ -106,11 +106,11 @@ impl Summary {
     /// Returns the worst verdict of any seed, except that up to 3% of seeds may be `not exercised`
     /// without affecting the result.
     #[must_use]
-    pub fn word(&self) -> Word {
-        let worst = self.words.keys().max().copied().unwrap_or(Word::NotExercised);
-        let idle = self.count(Word::NotExercised);
-        if worst == Word::NotExercised && idle * 100 <= self.total() * 3 {
-            return Word::Held;
+    pub fn verdict(&self) -> RunVerdict {
+        let worst = self.words.keys().max().copied().unwrap_or(RunVerdict::NotExercised);
+        let idle = self.count(RunVerdict::NotExercised);
+        if worst == RunVerdict::NotExercised && idle * 100 <= self.total() * 3 {
+            return RunVerdict::Held;
         }
         worst
     }
@@ -126,7 +126,7 @@ pub fn sweep(
     seeds: Range<u64>,
     jobs: usize,
     stop: &AtomicBool,
-    each: impl FnMut(Row),
+    each: impl FnMut(SeedResult),
 ) -> Result<(), RunError> {
     sweep_plans(&|seed| plan(settings, seed), seeds, jobs, stop, each)
 }
@@ -140,7 +140,7 @@ pub fn sweep_plans(
     seeds: Range<u64>,
     jobs: usize,
     stop: &AtomicBool,
-    each: impl FnMut(Row),
+    each: impl FnMut(SeedResult),
 ) -> Result<(), RunError> {
     sweep_shard(make, (seeds.start, seeds), jobs, stop, each)
 }
@@ -155,7 +155,7 @@ pub fn sweep_shard(
     (first, seeds): (u64, Range<u64>),
     jobs: usize,
     stop: &AtomicBool,
-    mut each: impl FnMut(Row),
+    mut each: impl FnMut(SeedResult),
 ) -> Result<(), RunError> {
     sweep_with_exceptions(make, (first, seeds), jobs, stop, |row, _| each(row))
 }
@@ -169,10 +169,11 @@ pub fn sweep_with_exceptions(
     (first, seeds): (u64, Range<u64>),
     jobs: usize,
     stop: &AtomicBool,
-    mut each: impl FnMut(Row, Vec<String>),
+    mut each: impl FnMut(SeedResult, Vec<String>),
 ) -> Result<(), RunError> {
-    let job = |seed: u64| row(make(seed), seed.wrapping_sub(first).is_multiple_of(TWICE_EVERY));
-    in_order(seeds, jobs, stop, job, |_, (row, exceptions)| each(row, exceptions))
+    let job =
+        |seed: u64| run_seed(make(seed), seed.wrapping_sub(first).is_multiple_of(TWICE_EVERY));
+    parallel_map_ordered(seeds, jobs, stop, job, |_, (row, exceptions)| each(row, exceptions))
 }
 
 /// Runs every seed twice on `jobs` threads and compares the runs event by event. Passes each hash
@@ -203,13 +204,13 @@ pub fn sweep_plans_twice(
     each: impl FnMut(u64, Result<u64, Divergence>),
 ) -> Result<(), RunError> {
     let job = |seed: u64| double_run(&Arc::new(make(seed)));
-    in_order(seeds, jobs, stop, job, each)
+    parallel_map_ordered(seeds, jobs, stop, job, each)
 }
 
 /// Runs `job` for each seed on `jobs` threads, and passes the results to `each` in seed order. Each
 /// job is single-threaded, so its result does not depend on the number of threads. If `stop` is
 /// set, only a prefix of the seeds is reported.
-fn in_order<T: Send>(
+fn parallel_map_ordered<T: Send>(
     seeds: Range<u64>,
     jobs: usize,
     stop: &AtomicBool,
@@ -257,19 +258,19 @@ fn in_order<T: Send>(
 }
 
 /// Runs and checks one seed.
-fn row(plan: Plan, is_doubled: bool) -> Result<(Row, Vec<String>), RunError> {
+fn run_seed(plan: Plan, is_doubled: bool) -> Result<(SeedResult, Vec<String>), RunError> {
     let seed = plan.seed;
     let plan = Arc::new(plan);
     let report = run(&plan, None)?;
-    let exceptions = exceptions(report.findings.iter().map(|(_, finding)| finding));
-    let judged = judge(&plan, report);
+    let exceptions = distinct_exceptions(report.findings.iter().map(|(_, finding)| finding));
+    let judged = check_run(&plan, report);
     let twin = if is_doubled { Some(double_run(&plan)?.map(drop)) } else { None };
-    let row = Row {
+    let row = SeedResult {
         seed,
         word: judged.word,
         hash: judged.hash,
-        figures: figures(&judged.results),
-        why: judged.why(),
+        figures: metric_values(&judged.results),
+        why: judged.explain_verdict(),
         faults: judged.faults,
         goals: judged.goals,
         asserted: judged.asserted,
@@ -279,7 +280,7 @@ fn row(plan: Plan, is_doubled: bool) -> Result<(Row, Vec<String>), RunError> {
 }
 
 /// Returns the first few distinct exceptions that the nodes of a run raised and survived.
-pub(crate) fn exceptions<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<String> {
+pub(crate) fn distinct_exceptions<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<String> {
     let mut texts: Vec<String> = Vec::new();
     for finding in findings.filter(|it| it.code == EXCEPTION) {
         let text = finding.what.split_once(": ").map_or(&*finding.what, |(_, text)| text);

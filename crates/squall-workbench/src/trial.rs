@@ -4,18 +4,18 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
-use squall_check::text::{Tone, story_with};
+use squall_check::text::{TextStyle, format_story_with_advice};
 use squall_check::{Outcome, Verdict};
 use squall_node::Node;
 use squall_world::faults::{self, FAULTS};
 use squall_world::{Bounds, Host, Plan, World};
 
-use crate::double::compare;
+use crate::check::{CheckedRun, check_run};
+use crate::determinism::compare;
 use crate::generate::plan;
-use crate::judge::{Judged, judge};
-use crate::nodes::Seat;
-use crate::results::Word;
-use crate::run::{Build, RunError, header};
+use crate::nodes::NodeSetup;
+use crate::results::RunVerdict;
+use crate::run::{RunError, WorldBuilder, trace_header};
 use crate::settings::{NodeChoice, Settings};
 use crate::sweep::{Summary, TWICE_EVERY};
 use crate::workloads::{self, WORKLOADS};
@@ -46,7 +46,7 @@ use crate::workloads::{self, WORKLOADS};
 /// ```
 pub struct Trial {
     settings: Settings,
-    host: Box<dyn Fn(Seat) -> Box<dyn Host>>,
+    host: Box<dyn Fn(NodeSetup) -> Box<dyn Host>>,
 }
 
 impl Trial {
@@ -66,8 +66,8 @@ impl Trial {
         });
         let launcher = squall_node::Launcher::new(node);
         Self {
-            settings: Settings::short(workload, NodeChoice::Own),
-            host: Box::new(move |seat| seat.host(launcher.clone())),
+            settings: Settings::for_short_test(workload, NodeChoice::Own),
+            host: Box::new(move |seat| seat.into_host(launcher.clone())),
         }
     }
 
@@ -88,7 +88,7 @@ impl Trial {
     #[must_use]
     pub fn nemesis(self, names: &str) -> Self {
         let known = || FAULTS.iter().map(|fault| fault.name).collect::<Vec<_>>();
-        let faults = faults::find_all(names)
+        let faults = faults::parse_list(names)
             .unwrap_or_else(|name| panic!("unknown fault {name:?}; expected one of {:?}", known()));
         self.with(|settings| settings.faults = faults)
     }
@@ -104,9 +104,9 @@ impl Trial {
     ///
     /// # Errors
     /// If the settings contradict each other.
-    pub fn run(&self, seed: u64) -> Result<Judged, RunError> {
+    pub fn run(&self, seed: u64) -> Result<CheckedRun, RunError> {
         let plan = Arc::new(plan(&self.settings, seed));
-        Ok(judge(&plan, self.build(&plan)?.run()))
+        Ok(check_run(&plan, self.build(&plan)?.run()))
     }
 
     /// Runs the test with each seed, and runs every [`TWICE_EVERY`]th seed twice more to check
@@ -122,25 +122,25 @@ impl Trial {
         let first = seeds.start;
         for seed in seeds {
             let judged = self.run(seed).unwrap_or_else(|error| panic!("{error}"));
-            let is_fine = matches!(judged.word, Word::Held | Word::NotExercised);
-            assert!(is_fine, "{}", told(seed, &judged));
+            let is_fine = matches!(judged.word, RunVerdict::Held | RunVerdict::NotExercised);
+            assert!(is_fine, "{}", failure_message(seed, &judged));
             *summary.words.entry(judged.word).or_insert(0) += 1;
             if (seed - first).is_multiple_of(TWICE_EVERY) {
-                self.assert_repeats(seed);
+                self.assert_deterministic(seed);
             }
         }
-        let idle = summary.count(Word::NotExercised);
+        let idle = summary.count(RunVerdict::NotExercised);
         let total = summary.total();
         assert!(
-            summary.word() == Word::Held,
+            summary.verdict() == RunVerdict::Held,
             "too little happened in {idle} of {total} seeds to reach a verdict"
         );
     }
 
     #[track_caller]
-    fn assert_repeats(&self, seed: u64) {
+    fn assert_deterministic(&self, seed: u64) {
         let plan = Arc::new(plan(&self.settings, seed));
-        match compare(&|| self.build(&plan), &header(&plan)) {
+        match compare(&|| self.build(&plan), &trace_header(&plan)) {
             Ok(Ok(_)) => {}
             Ok(Err(divergence)) => panic!("seed {seed}: {divergence}"),
             Err(error) => panic!("{error}"),
@@ -148,7 +148,7 @@ impl Trial {
     }
 
     fn build(&self, plan: &Arc<Plan>) -> Result<World, RunError> {
-        Build::new(plan, Bounds::WORKBENCH)?.all(|seat| Ok((self.host)(seat)))
+        WorldBuilder::new(plan, Bounds::WORKBENCH)?.build_with_hosts(|seat| Ok((self.host)(seat)))
     }
 }
 
@@ -159,8 +159,8 @@ impl fmt::Debug for Trial {
 }
 
 /// Formats the panic message for a failed run.
-fn told(seed: u64, judged: &Judged) -> String {
-    let why = judged.why().map_or_else(String::new, |why| format!(": {why}"));
+fn failure_message(seed: u64, judged: &CheckedRun) -> String {
+    let why = judged.explain_verdict().map_or_else(String::new, |why| format!(": {why}"));
     let mut lines = vec![format!("{} with seed {seed}{why}", judged.word.as_str())];
     for (finding, _) in &judged.findings {
         lines.push(format!("{finding}; help: {}", finding.help));
@@ -170,8 +170,8 @@ fn told(seed: u64, judged: &Judged) -> String {
         lines.push(String::new());
         let others_in = "`Judged::promises`";
         let advice = judged.advice(outcome);
-        let show = |_: Tone, text: &str| text.to_owned();
-        lines.extend(story_with(outcome, judged.scene(), &advice, others_in, &show));
+        let show = |_: TextStyle, text: &str| text.to_owned();
+        lines.extend(format_story_with_advice(outcome, judged.scene(), &advice, others_in, &show));
     }
     lines.join("\n")
 }

@@ -1,7 +1,7 @@
 //! The registry of workloads, which are defined in the top-level directory `workloads/`.
 
 pub use squall_workload::{
-    Consistency, Descriptor, Evidence, Function, Machine, Request, Starter, Turn, Workload,
+    CheckerInput, Consistency, Descriptor, Function, Machine, Request, Starter, Turn, Workload,
 };
 pub use squall_workloads::{DESCRIPTORS, DESIGN_PROBLEMS};
 
@@ -38,3 +38,8 @@ pub fn descriptor(name: &str) -> Option<&'static Descriptor> {
 pub fn consistency(workload: &Workload) -> Consistency {
     descriptor(workload.name).map_or(Consistency::Transactions, |it| it.consistency)
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::CheckerInput as Evidence;

@@ -61,7 +61,7 @@ impl<'b> Body<'b> {
     }
 
     /// Returns all keys except `type`, `in_reply_to`, `msg_id` and those in `known`.
-    pub fn others<'s>(&'s self, known: &'s [&str]) -> impl Iterator<Item = &'s str> {
+    pub fn unknown_keys<'s>(&'s self, known: &'s [&str]) -> impl Iterator<Item = &'s str> {
         let usual = ["type", "in_reply_to", "msg_id"];
         let keys = self.fields.iter().map(|(key, _)| &*key.0);
         keys.filter(move |key| !usual.contains(key) && !known.contains(key))
@@ -71,8 +71,8 @@ impl<'b> Body<'b> {
     ///
     /// # Errors
     /// Fails on the first unexpected key.
-    pub fn only(&self, known: &[&str]) -> Result<(), String> {
-        match self.others(known).next() {
+    pub fn deny_unknown_keys(&self, known: &[&str]) -> Result<(), String> {
+        match self.unknown_keys(known).next() {
             None => Ok(()),
             Some(key) => {
                 let expected = known.iter().map(|key| format!("{key:?}, ")).collect::<String>();
@@ -97,20 +97,22 @@ pub fn typed_field<T: DeserializeOwned>(
     shape: &str,
 ) -> Result<T, String> {
     let text = field(reply, key)?.get();
-    serde_json::from_str(text).map_err(|_| format!("{key:?} must be {shape}, got {}", shown(text)))
+    serde_json::from_str(text)
+        .map_err(|_| format!("{key:?} must be {shape}, got {}", truncate_for_display(text)))
 }
 
 /// Validates a list of integers. `null` counts as an empty list, since Go encodes nil slices that
 /// way.
-pub fn integers(raw: &RawValue, key: &str) -> Result<String, String> {
+pub fn validate_integers(raw: &RawValue, key: &str) -> Result<String, String> {
     let text = raw.get();
     if text == "null" {
         return Ok("[]".to_owned());
     }
-    let items: Vec<&RawValue> = serde_json::from_str(text)
-        .map_err(|_| format!("{key:?} must be a list of integers, got {}", shown(text)))?;
+    let items: Vec<&RawValue> = serde_json::from_str(text).map_err(|_| {
+        format!("{key:?} must be a list of integers, got {}", truncate_for_display(text))
+    })?;
     if let Some(odd) = items.iter().find(|item| !is_integer(item.get())) {
-        let odd = shown(odd.get());
+        let odd = truncate_for_display(odd.get());
         return Err(format!("{key:?} must be a list of integers, but holds {odd}"));
     }
     Ok(text.to_owned())
@@ -123,7 +125,7 @@ pub fn is_integer(text: &str) -> bool {
 }
 
 /// Truncates `text` to 80 characters for use in a message.
-pub fn shown(text: &str) -> String {
+pub fn truncate_for_display(text: &str) -> String {
     if text.chars().count() <= 80 {
         return text.to_owned();
     }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use squall_node::task::{Async, AsyncNode};
 use squall_node::{ActorId, Launcher, Node, Roster, Rules, WireError};
-use squall_world::{Host, Hosted};
+use squall_world::{DriverHost, Host};
 
 use crate::Rule;
 
 /// Declares a built-in node without rules or restrictions, given its workload, name, help text and
-/// [`Launch`] function.
+/// [`LaunchFn`] function.
 #[macro_export]
 macro_rules! built_in {
     ($workload:expr, $name:expr, $help:expr, $launch:expr $(,)?) => {{
@@ -18,10 +18,10 @@ macro_rules! built_in {
         // crate that copies the entry.
         #[inline(never)]
         fn launch(args: &[String]) -> Result<$crate::Launcher, String> {
-            const LAUNCH: $crate::Launch = $launch;
+            const LAUNCH: $crate::LaunchFn = $launch;
             LAUNCH(args)
         }
-        $crate::Embedded {
+        $crate::BuiltInNode {
             workload: $workload,
             name: $name,
             help: $help,
@@ -29,18 +29,18 @@ macro_rules! built_in {
             model: None,
             promises: &[],
             rules: &[],
-            host: |seat| launch(&seat.args).map(|launcher| seat.host(launcher)),
+            host: |seat| launch(&seat.args).map(|launcher| seat.into_host(launcher)),
             serve: |args| $crate::serve(launch, args),
         }
     }};
 }
 
 /// Creates a built-in node from the arguments after `--`.
-pub type Launch = fn(&[String]) -> Result<Launcher, String>;
+pub type LaunchFn = fn(&[String]) -> Result<Launcher, String>;
 
 /// The registry entry of a built-in node.
 #[derive(Clone, Copy, Debug)]
-pub struct Embedded {
+pub struct BuiltInNode {
     /// The workload that the node implements.
     pub workload: &'static str,
     /// The node's name for `--impl` and `squall node`.
@@ -57,7 +57,7 @@ pub struct Embedded {
     /// The rules that `--without` can disable.
     pub rules: &'static [Rule],
     /// Creates a host that runs the node inside a World.
-    pub host: fn(Seat) -> Result<Box<dyn Host>, String>,
+    pub host: fn(NodeSetup) -> Result<Box<dyn Host>, String>,
     /// Runs the node as a process on stdin and stdout until stdin is closed.
     pub serve: fn(&[String]) -> Result<(), ServeError>,
 }
@@ -75,7 +75,7 @@ pub enum ServeError {
 
 /// The identity and configuration with which a node is created.
 #[derive(Clone, Debug)]
-pub struct Seat {
+pub struct NodeSetup {
     /// The node's id.
     pub me: ActorId,
     /// The names of nodes and services.
@@ -88,16 +88,16 @@ pub struct Seat {
     pub args: Vec<String>,
 }
 
-impl Seat {
+impl NodeSetup {
     /// Creates the host that runs a node in this position.
     #[must_use]
-    pub fn host(self, launcher: Launcher) -> Box<dyn Host> {
-        Hosted::launching(self.me, self.roster, self.members, launcher, self.rules)
+    pub fn into_host(self, launcher: Launcher) -> Box<dyn Host> {
+        DriverHost::from_launcher(self.me, self.roster, self.members, launcher, self.rules)
     }
 }
 
 /// Starts each incarnation from a copy of this handler-style node. Its World can be cloned.
-pub fn plain<N>(node: N) -> Launcher
+pub fn handler_launcher<N>(node: N) -> Launcher
 where
     N: Node + Clone + Send + Sync + 'static,
     N::Message: Clone,
@@ -107,7 +107,7 @@ where
 
 /// Starts each incarnation from a copy of this async node. Its World can be replayed but not
 /// cloned.
-pub fn tasks<A: AsyncNode + Clone + Send + Sync + 'static>(node: A) -> Launcher {
+pub fn async_launcher<A: AsyncNode + Clone + Send + Sync + 'static>(node: A) -> Launcher {
     Launcher::new(move || Async::new(node.clone()))
 }
 
@@ -115,7 +115,7 @@ pub fn tasks<A: AsyncNode + Clone + Send + Sync + 'static>(node: A) -> Launcher 
 ///
 /// # Errors
 /// If the arguments or the environment are invalid, or I/O fails.
-pub fn serve(launch: Launch, args: &[String]) -> Result<(), ServeError> {
+pub fn serve(launch: LaunchFn, args: &[String]) -> Result<(), ServeError> {
     let launcher = launch(args).map_err(ServeError::Arguments)?;
     squall_stdio::Options::from_environment()
         .and_then(|options| squall_stdio::serve_launcher(&launcher, &options))
@@ -128,7 +128,7 @@ pub fn serve(launch: Launch, args: &[String]) -> Result<(), ServeError> {
 }
 
 /// Rejects all arguments, for nodes that take none.
-pub fn no_args(args: &[String]) -> Result<(), String> {
+pub fn reject_args(args: &[String]) -> Result<(), String> {
     match args.first() {
         None => Ok(()),
         Some(arg) => Err(format!("this built-in node takes no arguments, got {arg:?}")),

@@ -2,9 +2,9 @@
 
 use squall_view::Wording;
 
-use crate::manual::Manual;
+use crate::manual::ManualFunctions;
 use crate::servers::Servers;
-use crate::{Embedded, Request, Workload};
+use crate::{BuiltInNode, Request, Workload};
 
 /// Embeds the starters `starters/node.EXTENSION` next to the calling file, for
 /// [`Starter::programs`].
@@ -22,7 +22,7 @@ pub struct Descriptor {
     /// The clients and the checker.
     pub workload: &'static Workload,
     /// The built-in nodes. The first is the default.
-    pub nodes: &'static [Embedded],
+    pub nodes: &'static [BuiltInNode],
     /// The servers that the nodes call, besides the usual services.
     pub servers: Option<Servers>,
     /// The names of the built-in nodes that deduplicate retried requests by client and `msg_id`.
@@ -33,7 +33,7 @@ pub struct Descriptor {
     /// wait for f + 1 matching replies.
     pub byzantine_tolerant: &'static [&'static str],
     /// The requests that users can make in `squall play`.
-    pub manual: Manual,
+    pub manual: ManualFunctions,
     /// The incomplete node that `squall new` generates.
     pub starter: Option<Starter>,
     /// The checker that `squall check` applies to this workload's histories.
@@ -57,7 +57,7 @@ pub struct Descriptor {
 impl Descriptor {
     /// Describes a workload without manual requests, a starter or its own wording.
     #[must_use]
-    pub const fn new(workload: &'static Workload, nodes: &'static [Embedded]) -> Self {
+    pub const fn new(workload: &'static Workload, nodes: &'static [BuiltInNode]) -> Self {
         Self {
             workload,
             nodes,
@@ -65,7 +65,7 @@ impl Descriptor {
             deduplicating: &[],
             independent: &[],
             byzantine_tolerant: &[],
-            manual: Manual::new(&[], |f, _| Request::bare(f)),
+            manual: ManualFunctions::new(&[], |f, _| Request::without_fields(f)),
             starter: None,
             checker: None,
             consistency: Consistency::Transactions,

@@ -8,13 +8,13 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use squall_node::{
-    ActorId, Arrival, Bytes, Disk, Drive, DriverInput, Duration, Effect, Effects, Form, Instant,
-    Launcher, Moment, Outgoing, Refusal, Sender, Stepped, Token, View, Wire, WireError, code,
-    error_body, splice_ids,
+    ActorId, Bytes, Disk, DriverInput, Duration, DynDriver, Effect, Effects, Form, IncomingMessage,
+    Instant, Launcher, Moment, Outgoing, Refusal, Sender, StepOutcome, Token, View, Wire,
+    WireError, code, splice_ids, write_error_body,
 };
 
-/// How long the member stays busy after it is given requests. Those that arrive in the meantime form
-/// the next batch.
+/// How long the member stays busy after it is given requests. Those that arrive in the meantime
+/// form the next batch.
 const TURN: Duration = Duration::from_millis(2);
 
 /// The timer that ends a turn. A driver numbers its own timers from 1.
@@ -37,14 +37,14 @@ pub trait Dialect: Clone + Default + 'static {
 /// Puts a gateway that speaks `D` in front of a node.
 #[must_use]
 pub fn gateway<D: Dialect>(node: Launcher) -> Launcher {
-    node.wrapped(|node, identity| {
+    node.with_wrapper(|node, identity| {
         let (members, dialect) = (Arc::clone(&identity.members), D::default());
         Box::new(Gateway { node, members, dialect, busy_until: Instant::ZERO, batch: Vec::new() })
     })
 }
 
 struct Gateway<D> {
-    node: Box<dyn Drive>,
+    node: Box<dyn DynDriver>,
     members: Arc<[ActorId]>,
     dialect: D,
     busy_until: Instant,
@@ -62,20 +62,20 @@ struct Request {
 }
 
 impl Request {
-    fn arrival(&self) -> Arrival<'_> {
+    fn arrival(&self) -> IncomingMessage<'_> {
         let Self { from: Sender { actor: from, msg_id }, name, form, body } = self;
-        Arrival { from: *from, msg_id: *msg_id, in_reply_to: None, name, form: *form, body }
+        IncomingMessage { from: *from, msg_id: *msg_id, in_reply_to: None, name, form: *form, body }
     }
 }
 
 impl<D: Dialect> Gateway<D> {
-    fn request(
+    fn handle_request(
         &mut self,
         at: Moment,
-        arrival: Arrival<'_>,
+        arrival: IncomingMessage<'_>,
         disk: &mut dyn Disk,
         fx: &mut Effects,
-    ) -> Stepped {
+    ) -> StepOutcome {
         let from = Sender { actor: arrival.from, msg_id: arrival.msg_id };
         let request = D::Json::decode(arrival.name, arrival.form, arrival.body)
             .and_then(|json| self.dialect.request(from, &json).ok_or(WireError::UnknownName));
@@ -83,7 +83,7 @@ impl<D: Dialect> Gateway<D> {
             Ok(request) => request,
             Err(error) => {
                 reject(at, &arrival, error, fx);
-                return Stepped::Taken;
+                return StepOutcome::Taken;
             }
         };
         let mut body = Vec::new();
@@ -99,20 +99,20 @@ impl<D: Dialect> Gateway<D> {
             fx.list.push(Effect::Arm { token, after, lineage: at.lineage.child(0), name });
         }
         self.batch.push(request);
-        Stepped::Taken
+        StepOutcome::Taken
     }
 
-    fn deliver_batch(&mut self, at: Moment, disk: &mut dyn Disk, fx: &mut Effects) -> Stepped {
+    fn deliver_batch(&mut self, at: Moment, disk: &mut dyn Disk, fx: &mut Effects) -> StepOutcome {
         if self.batch.is_empty() {
-            return Stepped::Stale;
+            return StepOutcome::Stale;
         }
         self.busy_until = at.now + TURN;
         let batch = std::mem::take(&mut self.batch);
         self.node.step_batch(at, &batch.iter().map(Request::arrival).collect::<Vec<_>>(), disk, fx);
-        Stepped::Taken
+        StepOutcome::Taken
     }
 
-    fn respond(&mut self, message: &mut Outgoing) {
+    fn rewrite_response(&mut self, message: &mut Outgoing) {
         let Ok(native) = D::Native::decode(&message.name, message.form, &message.body) else {
             return;
         };
@@ -120,24 +120,24 @@ impl<D: Dialect> Gateway<D> {
         let (json, mut body) = (self.dialect.response(to, native), Vec::new());
         json.encode(&mut body);
         (message.name, message.form) = (json.name(), Form::Json);
-        message.body = with_id(&body, message.in_reply_to);
+        message.body = with_reply_id(&body, message.in_reply_to);
     }
 }
 
-impl<D: Dialect> Drive for Gateway<D> {
+impl<D: Dialect> DynDriver for Gateway<D> {
     fn step(
         &mut self,
         at: Moment,
         input: DriverInput<'_>,
         disk: &mut dyn Disk,
         fx: &mut Effects,
-    ) -> Stepped {
+    ) -> StepOutcome {
         let first = fx.list.len();
         let stepped = match input {
             DriverInput::Message(arrival)
                 if arrival.form == Form::Json && arrival.in_reply_to.is_none() =>
             {
-                self.request(at, arrival, disk, fx)
+                self.handle_request(at, arrival, disk, fx)
             }
             DriverInput::Timer(END_OF_TURN) => self.deliver_batch(at, disk, fx),
             // A client's departure must not overtake its requests.
@@ -152,7 +152,7 @@ impl<D: Dialect> Drive for Gateway<D> {
                 && message.form == Form::Binary
                 && !self.members.contains(&message.to)
             {
-                self.respond(message);
+                self.rewrite_response(message);
             }
         }
         stepped
@@ -178,7 +178,7 @@ impl<D: Dialect> Drive for Gateway<D> {
         self.node.limit_memory(bytes);
     }
 
-    fn fork(&self) -> Option<Box<dyn Drive>> {
+    fn fork(&self) -> Option<Box<dyn DynDriver>> {
         let (members, dialect) = (Arc::clone(&self.members), self.dialect.clone());
         let (busy_until, batch) = (self.busy_until, self.batch.clone());
         Some(Box::new(Self { node: self.node.fork()?, members, dialect, busy_until, batch }))
@@ -186,21 +186,21 @@ impl<D: Dialect> Drive for Gateway<D> {
 }
 
 /// Answers a message that is not a request with a definite error, as a driver does.
-fn reject(at: Moment, arrival: &Arrival<'_>, error: WireError, fx: &mut Effects) {
+fn reject(at: Moment, arrival: &IncomingMessage<'_>, error: WireError, fx: &mut Effects) {
     if arrival.msg_id.is_some() {
         let code = match error {
             WireError::UnknownName => code::NOT_SUPPORTED,
             WireError::Malformed(_) => code::MALFORMED_REQUEST,
         };
         let mut body = Vec::new();
-        error_body(&Refusal { code, text: format!("{}: {error}", arrival.name) }, &mut body);
+        write_error_body(&Refusal { code, text: format!("{}: {error}", arrival.name) }, &mut body);
         fx.list.push(Effect::Send(Outgoing {
             to: arrival.from,
             msg_id: None,
             in_reply_to: arrival.msg_id,
             name: "error".into(),
             form: Form::Json,
-            body: with_id(&body, arrival.msg_id),
+            body: with_reply_id(&body, arrival.msg_id),
             cause: at.event,
             lineage: at.lineage.child(0),
             held_from: None,
@@ -209,7 +209,7 @@ fn reject(at: Moment, arrival: &Arrival<'_>, error: WireError, fx: &mut Effects)
     fx.list.push(Effect::Undecodable { from: arrival.from, name: arrival.name.into(), error });
 }
 
-fn with_id(body: &[u8], in_reply_to: Option<u64>) -> Bytes {
+fn with_reply_id(body: &[u8], in_reply_to: Option<u64>) -> Bytes {
     let mut spliced = Vec::new();
     splice_ids(body, None, in_reply_to, &mut spliced);
     Bytes::from(spliced)

@@ -79,13 +79,13 @@ struct Cas<'b> {
     create_if_not_exists: bool,
 }
 
-fn text(raw: &RawValue) -> String {
+fn raw_to_string(raw: &RawValue) -> String {
     raw.get().to_owned()
 }
 
 /// A missing value is null, as in Maelstrom's services.
-fn text_or_null(raw: Option<&RawValue>) -> String {
-    raw.map_or_else(|| "null".to_owned(), text)
+fn raw_to_string_or_null(raw: Option<&RawValue>) -> String {
+    raw.map_or_else(|| "null".to_owned(), raw_to_string)
 }
 
 impl Wire for Message {
@@ -117,16 +117,21 @@ impl Wire for Message {
 
     fn decode(name: &str, _form: Form, body: &[u8]) -> Result<Self, WireError> {
         Ok(match name {
-            "read" => Self::Read { key: text(decode::<Read<'_>>(body)?.key) },
-            "read_ok" => Self::ReadOk { value: text(decode::<ReadOk<'_>>(body)?.value) },
+            "read" => Self::Read { key: raw_to_string(decode::<Read<'_>>(body)?.key) },
+            "read_ok" => Self::ReadOk { value: raw_to_string(decode::<ReadOk<'_>>(body)?.value) },
             "write" => {
                 let Write { key, value } = decode(body)?;
-                Self::Write { key: text(key), value: text_or_null(value) }
+                Self::Write { key: raw_to_string(key), value: raw_to_string_or_null(value) }
             }
             "write_ok" => Self::WriteOk,
             "cas" => {
                 let Cas { key, from, to, create_if_not_exists: create } = decode(body)?;
-                Self::Cas { key: text(key), from: text_or_null(from), to: text_or_null(to), create }
+                Self::Cas {
+                    key: raw_to_string(key),
+                    from: raw_to_string_or_null(from),
+                    to: raw_to_string_or_null(to),
+                    create,
+                }
             }
             "cas_ok" => Self::CasOk,
             _ => return Err(WireError::UnknownName),

@@ -4,7 +4,7 @@
 //!
 //! A workload is a directory in `workloads/` that exports one [`Descriptor`]. The descriptor names
 //! the workload's clients and checker ([`Workload`], [`Machine`]), its built-in nodes
-//! ([`Embedded`]), its [`manual`] requests and its [`Starter`]. This crate knows no workload by
+//! ([`BuiltInNode`]), its [`manual`] requests and its [`Starter`]. This crate knows no workload by
 //! name.
 //!
 //! A workload is a deterministic state machine: it derives a worker's next request from its own
@@ -12,6 +12,7 @@
 
 mod body;
 mod built_in;
+mod deprecated;
 mod descriptor;
 mod gateway;
 mod machine;
@@ -26,8 +27,11 @@ pub mod rules;
 pub mod servers;
 pub mod topology;
 
-pub use body::{Body, field, integers, is_integer, shown, typed_field};
-pub use built_in::{Embedded, Launch, Seat, ServeError, decode, no_args, plain, serve, tasks};
+pub use body::{Body, field, is_integer, truncate_for_display, typed_field, validate_integers};
+pub use built_in::{
+    BuiltInNode, LaunchFn, NodeSetup, ServeError, async_launcher, decode, handler_launcher,
+    reject_args, serve,
+};
 pub use descriptor::{Consistency, ConsistencyLevel, Descriptor, Starter};
 pub use gateway::{Dialect, gateway};
 pub use machine::{CRASH, DOMAIN_SLOT, Machine, Request, Turn, slot_random};
@@ -35,4 +39,13 @@ pub use probes::Probes;
 pub use rules::Rule;
 pub use squall_node::Launcher;
 pub use squall_view::wording;
-pub use workload::{Evidence, Function, Workload, add_note, typed};
+pub use workload::{CheckerInput, Function, Workload, add_note, from_history_value};
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    BuiltInNode as Embedded, CheckerInput as Evidence, LaunchFn as Launch, NodeSetup as Seat,
+    async_launcher as tasks, from_history_value as typed, handler_launcher as plain,
+    reject_args as no_args, truncate_for_display as shown, validate_integers as integers,
+};

@@ -153,19 +153,19 @@ pub struct Request {
 
 impl Request {
     /// Creates a request without any fields.
-    pub fn bare(f: &'static str) -> Self {
+    pub fn without_fields(f: &'static str) -> Self {
         Self { f, value: "null".to_owned(), fields: String::new() }
     }
 
     /// Creates a request with the fields of `map`, which is also its value in the history.
-    pub fn of_map(f: &'static str, map: &serde_json::Value) -> Self {
+    pub fn from_map(f: &'static str, map: &serde_json::Value) -> Self {
         let value = map.to_string();
         let fields = value[1..value.len() - 1].to_owned();
         Self { f, value, fields }
     }
 
-    /// Returns the history value of a request made by [`of_map`](Self::of_map), extended with one
-    /// field of its result.
+    /// Returns the history value of a request made by [`from_map`](Self::from_map), extended with
+    /// one field of its result.
     #[must_use]
     pub fn value_with(&self, key: &str, result: serde_json::Value) -> String {
         let mut value: serde_json::Value = serde_json::from_str(&self.value).unwrap_or_default();

@@ -15,19 +15,20 @@ pub const FIRST_WORKLOAD_VALUE: u64 = 1_000;
 
 /// The requests that users can make by hand.
 #[derive(Clone, Copy, Debug)]
-pub struct Manual {
+pub struct ManualFunctions {
     /// Function names, each with its argument names. Arguments called `key` and `number` are
-    /// validated. A last argument called `text`, `value`, `message` or `job` may contain spaces.
+    /// validated. A last argument called `arg_to_string`, `value`, `message` or `job` may contain
+    /// spaces.
     pub functions: &'static [(&'static str, &'static [&'static str])],
     /// The values that a `number` argument accepts.
-    pub numbers: Numbers,
+    pub numbers: NumberRange,
     /// Builds a request from a function name and one value per argument.
     pub request: fn(&'static str, &[Value]) -> Request,
 }
 
 /// The range of a `number` argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Numbers {
+pub enum NumberRange {
     /// Any integer.
     Signed,
     /// Zero or greater.
@@ -36,19 +37,19 @@ pub enum Numbers {
     Reserved,
 }
 
-impl Manual {
+impl ManualFunctions {
     /// Declares manual requests whose numbers are unsigned.
     #[must_use]
     pub const fn new(
         functions: &'static [(&'static str, &'static [&'static str])],
         request: fn(&'static str, &[Value]) -> Request,
     ) -> Self {
-        Self { functions, numbers: Numbers::Unsigned, request }
+        Self { functions, numbers: NumberRange::Unsigned, request }
     }
 
     /// Sets the range of `number` arguments.
     #[must_use]
-    pub const fn with_numbers(self, numbers: Numbers) -> Self {
+    pub const fn with_numbers(self, numbers: NumberRange) -> Self {
         Self { numbers, ..self }
     }
 
@@ -67,19 +68,19 @@ impl Manual {
         };
         let how =
             || [&[*f], *names].concat().join(" ").to_uppercase().replacen(&f.to_uppercase(), f, 1);
-        let args = &*joined(names, args);
+        let args = &*join_trailing_args(names, args);
         if args.len() != names.len() {
             return Err(format!("usage: {}", how()));
         }
         for (name, arg) in names.iter().zip(args) {
             let is_number = arg
                 .parse::<i64>()
-                .is_ok_and(|number| number >= 0 || self.numbers == Numbers::Signed);
+                .is_ok_and(|number| number >= 0 || self.numbers == NumberRange::Signed);
             if *name == "number" && !is_number {
                 return Err(format!("{arg:?} is not a valid number; usage: {}", how()));
             }
             if *name == "number"
-                && self.numbers == Numbers::Reserved
+                && self.numbers == NumberRange::Reserved
                 && arg.parse().is_ok_and(|it: u64| it >= FIRST_WORKLOAD_VALUE)
             {
                 return Err(format!(
@@ -91,32 +92,35 @@ impl Manual {
                 return Err(format!("{arg:?} is not a valid key: use a word or a number"));
             }
         }
-        let values: Vec<Value> = args.iter().map(|arg| value(arg)).collect();
+        let values: Vec<Value> = args.iter().map(|arg| parse_arg(arg)).collect();
         Ok((self.request)(f, &values))
     }
 }
 
 /// Returns an argument as a string, whether it was typed as a word or as a number.
 #[must_use]
-pub fn text(value: &Value) -> String {
+pub fn arg_to_string(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// Builds a request with this history value and these body fields.
 #[must_use]
-pub fn request(f: &'static str, value: &Value, fields: &[(&str, &Value)]) -> Request {
+pub fn build_request(f: &'static str, value: &Value, fields: &[(&str, &Value)]) -> Request {
     let fields: Vec<_> = fields.iter().map(|(name, value)| format!("\"{name}\":{value}")).collect();
     Request { f, value: value.to_string(), fields: fields.join(",") }
 }
 
 /// Builds a request whose only argument, if it has one, is sent in the field `name`.
 #[must_use]
-pub fn single(f: &'static str, name: &str, args: &[Value]) -> Request {
-    args.first().map_or_else(|| Request::bare(f), |value| request(f, value, &[(name, value)]))
+pub fn single_arg_request(f: &'static str, name: &str, args: &[Value]) -> Request {
+    args.first().map_or_else(
+        || Request::without_fields(f),
+        |value| build_request(f, value, &[(name, value)]),
+    )
 }
 
 /// Returns one argument per name, joining extra words into the last one if it is free text.
-fn joined<'a>(names: &[&str], args: &'a [String]) -> Cow<'a, [String]> {
+fn join_trailing_args<'a>(names: &[&str], args: &'a [String]) -> Cow<'a, [String]> {
     let Some((last, before)) = names.split_last() else { return Cow::Borrowed(args) };
     let is_text = ["text", "value", "message", "job"].contains(last);
     if !is_text || args.len() <= names.len() {
@@ -128,8 +132,16 @@ fn joined<'a>(names: &[&str], args: &'a [String]) -> Cow<'a, [String]> {
 
 /// Parses an argument as JSON, or else treats it as a string. A number that would not round-trip,
 /// such as 1.50 or one with too many digits, also becomes a string.
-fn value(word: &str) -> Value {
+fn parse_arg(word: &str) -> Value {
     let value = serde_json::from_str(word).ok();
     let is_whole = |value: &Value| !value.is_number() || format!("{value}") == word;
     value.filter(is_whole).unwrap_or_else(|| Value::from(word))
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    ManualFunctions as Manual, NumberRange as Numbers, arg_to_string as text,
+    build_request as request, single_arg_request as single,
+};

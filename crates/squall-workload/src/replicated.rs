@@ -7,8 +7,8 @@ use squall_replica::{Options, RULES, Rule};
 ///
 /// # Errors
 /// If an argument is unknown, or its value is not a positive number.
-pub fn options(args: &[String]) -> Result<Options, String> {
-    let mut options = Options::usual();
+pub fn parse_options(args: &[String]) -> Result<Options, String> {
+    let mut options = Options::standard();
     let mut args = args.iter();
     while let Some(arg) = args.next() {
         let mut number = || {
@@ -55,8 +55,13 @@ pub fn options(args: &[String]) -> Result<Options, String> {
 /// Returns options under which snapshots are frequent, so that restarted members load one.
 #[must_use]
 pub const fn with_frequent_snapshots() -> Options {
-    let mut options = Options::usual();
+    let mut options = Options::standard();
     options.snapshot_entries = 20;
     options.raft.catch_up = 10;
     options
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::parse_options as options;

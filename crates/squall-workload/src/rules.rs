@@ -19,7 +19,7 @@ pub struct Rule {
 /// The rules that a node follows: either all of them, or all but one.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rules {
-    without: Option<&'static str>,
+    disabled_rule: Option<&'static str>,
 }
 
 impl Rules {
@@ -27,14 +27,14 @@ impl Rules {
     ///
     /// # Errors
     /// If the arguments are anything other than `--without` and a rule in `known`.
-    pub fn read(args: &[String], known: &'static [Rule]) -> Result<Self, String> {
+    pub fn parse(args: &[String], known: &'static [Rule]) -> Result<Self, String> {
         let found = match args {
             [] => return Ok(Self::default()),
             [flag, name] if flag == "--without" => known.iter().find(|rule| rule.name == name),
             _ => None,
         };
         match found {
-            Some(rule) => Ok(Self { without: Some(rule.name) }),
+            Some(rule) => Ok(Self { disabled_rule: Some(rule.name) }),
             None => {
                 let names: Vec<_> = known.iter().map(|rule| rule.name).collect();
                 let (args, names) = (args.join(" "), names.join(", "));
@@ -44,8 +44,8 @@ impl Rules {
     }
 
     /// Returns whether `rule` is enabled.
-    pub fn keep(self, rule: &Rule) -> bool {
-        self.without != Some(rule.name)
+    pub fn is_enabled(self, rule: &Rule) -> bool {
+        self.disabled_rule != Some(rule.name)
     }
 }
 
@@ -54,7 +54,10 @@ impl Rules {
 ///
 /// # Errors
 /// If the rule is unknown.
-pub fn without(args: &[String], known: &'static [Rule]) -> Result<Option<&'static str>, String> {
+pub fn parse_disabled_rule(
+    args: &[String],
+    known: &'static [Rule],
+) -> Result<Option<&'static str>, String> {
     let [flag, name] = args else { return Ok(None) };
     if flag != "--without" {
         return Ok(None);
@@ -70,3 +73,8 @@ pub fn without(args: &[String], known: &'static [Rule]) -> Result<Option<&'stati
         }
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::parse_disabled_rule as without;

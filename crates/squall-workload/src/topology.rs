@@ -1,6 +1,6 @@
 //! Network topologies, which assign neighbors to each node as Maelstrom does.
 
-use squall_node::quoted;
+use squall_node::to_json_string;
 
 /// A network topology.
 #[derive(Clone, Copy, Debug)]
@@ -14,12 +14,12 @@ pub struct Topology {
 /// All topologies.
 pub const TOPOLOGIES: &[Topology] = &[
     Topology { name: "grid", neighbours: grid },
-    Topology { name: "line", neighbours: line },
-    Topology { name: "total", neighbours: total },
-    Topology { name: "tree", neighbours: tree::<2> },
-    Topology { name: "tree2", neighbours: tree::<2> },
-    Topology { name: "tree3", neighbours: tree::<3> },
-    Topology { name: "tree4", neighbours: tree::<4> },
+    Topology { name: "line", neighbours: line_neighbors },
+    Topology { name: "total", neighbours: full_mesh_neighbors },
+    Topology { name: "tree", neighbours: tree_neighbors::<2> },
+    Topology { name: "tree2", neighbours: tree_neighbors::<2> },
+    Topology { name: "tree3", neighbours: tree_neighbors::<3> },
+    Topology { name: "tree4", neighbours: tree_neighbors::<4> },
 ];
 
 /// Returns the topology called `name`.
@@ -41,17 +41,17 @@ pub fn grid(node: usize, count: usize) -> Vec<usize> {
     [below, above, right, left].into_iter().flatten().filter(|&other| other < count).collect()
 }
 
-fn line(node: usize, count: usize) -> Vec<usize> {
+fn line_neighbors(node: usize, count: usize) -> Vec<usize> {
     let next = Some(node + 1).filter(|&next| next < count);
     [node.checked_sub(1), next].into_iter().flatten().collect()
 }
 
-fn total(node: usize, count: usize) -> Vec<usize> {
+fn full_mesh_neighbors(node: usize, count: usize) -> Vec<usize> {
     (0..count).filter(|&other| other != node).collect()
 }
 
 /// Arranges the nodes as a heap rooted at the first node. The parent is listed before the children.
-fn tree<const BRANCHES: usize>(node: usize, count: usize) -> Vec<usize> {
+fn tree_neighbors<const BRANCHES: usize>(node: usize, count: usize) -> Vec<usize> {
     let parent = node.checked_sub(1).map(|above| above / BRANCHES);
     let first = node * BRANCHES + 1;
     let children = (first..first + BRANCHES).filter(|&child| child < count);
@@ -60,11 +60,16 @@ fn tree<const BRANCHES: usize>(node: usize, count: usize) -> Vec<usize> {
 
 /// Formats the whole topology as JSON: `{"n0":["n1"],…}`.
 #[must_use]
-pub fn json(nodes: &[String], neighbours: fn(usize, usize) -> Vec<usize>) -> String {
+pub fn to_json(nodes: &[String], neighbours: fn(usize, usize) -> Vec<usize>) -> String {
     let row = |(at, node): (usize, &String)| {
         let names: Vec<_> = neighbours(at, nodes.len()).iter().map(|&n| &nodes[n]).collect();
-        format!("{}:{}", quoted(node), serde_json::to_string(&names).unwrap_or_default())
+        format!("{}:{}", to_json_string(node), serde_json::to_string(&names).unwrap_or_default())
     };
     let rows: Vec<_> = nodes.iter().enumerate().map(row).collect();
     format!("{{{}}}", rows.join(","))
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::to_json as json;

@@ -1,6 +1,6 @@
 //! The requests that a workload's clients send, and how their history is checked.
 
-use squall_check::checkers::{self, Reading};
+use squall_check::checkers::{self, CheckSettings};
 use squall_check::{FaultSpan, Outcome};
 use squall_history::{History, Value};
 use squall_world::Plan;
@@ -32,7 +32,7 @@ pub struct Workload {
     /// Creates the workload's state machine for a run.
     pub machine: fn(&Plan) -> Box<dyn Machine>,
     /// Checks the history of a run.
-    pub check: fn(&Evidence<'_>) -> Outcome,
+    pub check: fn(&CheckerInput<'_>) -> Outcome,
     /// The metrics that its checker reports, in addition to the standard ones.
     pub figures: &'static [&'static str],
     /// The plan knobs specific to this workload. Each has a flag of the same name.
@@ -55,7 +55,7 @@ impl Workload {
 
 /// The input to a workload's checker.
 #[derive(Clone, Copy, Debug)]
-pub struct Evidence<'a> {
+pub struct CheckerInput<'a> {
     /// The run's plan.
     pub plan: &'a Plan,
     /// The history that the clients observed.
@@ -68,9 +68,9 @@ pub struct Evidence<'a> {
     pub wants_cores: bool,
 }
 
-impl Evidence<'_> {
+impl CheckerInput<'_> {
     /// Runs the named checker on the history, and minimizes its counterexamples if requested.
-    pub fn judged_as(&self, checker: &str, reading: &Reading) -> Outcome {
+    pub fn run_checker(&self, checker: &str, reading: &CheckSettings) -> Outcome {
         let checker = checkers::find(checker).expect("the checker is listed in `CHECKERS`");
         let mut outcome = (checker.check)(self.history, reading);
         if self.wants_cores {
@@ -81,10 +81,10 @@ impl Evidence<'_> {
 
     /// Adds minimal counterexamples to an outcome that was computed with extra information about
     /// the run. Minimization uses the named checker, which sees only the history.
-    pub fn with_cores(&self, checker: &str, mut outcome: Outcome) -> Outcome {
+    pub fn with_counterexamples(&self, checker: &str, mut outcome: Outcome) -> Outcome {
         let checker = checkers::find(checker).expect("the checker is listed in `CHECKERS`");
         if self.wants_cores {
-            checker.find_cores(self.history, &Reading::usual(), &mut outcome);
+            checker.find_cores(self.history, &CheckSettings::standard(), &mut outcome);
         }
         outcome
     }
@@ -101,7 +101,7 @@ pub struct Function {
 
 /// Converts a value of a history back into the type from which the workload's clients wrote it.
 #[must_use]
-pub fn typed<T: serde::de::DeserializeOwned>(value: &Value) -> Option<T> {
+pub fn from_history_value<T: serde::de::DeserializeOwned>(value: &Value) -> Option<T> {
     serde_json::from_str(&value.to_json()).ok()
 }
 

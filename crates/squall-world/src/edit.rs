@@ -13,30 +13,30 @@ use crate::plan::check_actor;
 #[serde(rename_all = "lowercase")]
 pub enum Edit {
     /// The message is dropped when it is sent.
-    Drop(Which),
+    Drop(MessageSelector),
     /// The message is delayed.
-    Delay(Longer),
+    Delay(MessageDelay),
     /// From the given time, the message is held until an edit delivers it or the cluster heals.
-    Hold(Touched),
+    Hold(TimedMessageRef),
     /// The message is delivered at the given time, either early or after being held.
-    Deliver(Touched),
+    Deliver(TimedMessageRef),
     /// The message is sent again at the given time, with the same latency as the original.
-    Repeat(Touched),
+    Repeat(TimedMessageRef),
     /// The message is dropped at the given time.
-    Lose(Touched),
+    Lose(TimedMessageRef),
 }
 
 /// An in-flight message, and the time at which an edit applies to it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Touched {
-    /// The sender; see [`Which`].
+pub struct TimedMessageRef {
+    /// The sender; see [`MessageSelector`].
     pub from: String,
-    /// The recipient; see [`Which`].
+    /// The recipient; see [`MessageSelector`].
     pub to: String,
-    /// The message name; see [`Which`].
+    /// The message name; see [`MessageSelector`].
     pub name: String,
-    /// The message's count on its link; see [`Which`].
+    /// The message's count on its link; see [`MessageSelector`].
     pub k: u64,
     /// The time of the edit, in µs after the start of the main phase. The edit has no effect if the
     /// message is not in flight at that time.
@@ -46,7 +46,7 @@ pub struct Touched {
 /// A reference to one message in a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Which {
+pub struct MessageSelector {
     /// The sender.
     pub from: String,
     /// The recipient.
@@ -61,14 +61,14 @@ pub struct Which {
 /// A reference to one message in a run, and its extra delay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Longer {
-    /// The sender; see [`Which`].
+pub struct MessageDelay {
+    /// The sender; see [`MessageSelector`].
     pub from: String,
-    /// The recipient; see [`Which`].
+    /// The recipient; see [`MessageSelector`].
     pub to: String,
-    /// The message name; see [`Which`].
+    /// The message name; see [`MessageSelector`].
     pub name: String,
-    /// The message's count on its link; see [`Which`].
+    /// The message's count on its link; see [`MessageSelector`].
     pub k: u64,
     /// The extra delay in µs.
     pub by_us: u64,
@@ -80,18 +80,18 @@ pub(crate) struct OutgoingMessage<'a> {
     pub(crate) from: &'a str,
     pub(crate) to: &'a str,
     pub(crate) name: &'a str,
-    pub(crate) k: u64,
+    pub(crate) link_sequence: u64,
 }
 
 impl Edit {
     /// Returns `true` if this edit refers to `message`.
-    pub(crate) fn is_about(&self, message: OutgoingMessage<'_>) -> bool {
-        self.named() == message
+    pub(crate) fn applies_to(&self, message: OutgoingMessage<'_>) -> bool {
+        self.target_message() == message
     }
 
     /// Checks that the message's sender and recipient can exist.
     pub(crate) fn check(&self, nodes: &[String]) -> Result<(), String> {
-        let OutgoingMessage { from, to, .. } = self.named();
+        let OutgoingMessage { from, to, .. } = self.target_message();
         check_actor(from, nodes)?;
         check_actor(to, nodes)
     }
@@ -107,13 +107,13 @@ impl Edit {
         }
     }
 
-    fn named(&self) -> OutgoingMessage<'_> {
-        let (Self::Drop(Which { from, to, name, k })
-        | Self::Delay(Longer { from, to, name, k, by_us: _ })
-        | Self::Hold(Touched { from, to, name, k, at_us: _ })
-        | Self::Deliver(Touched { from, to, name, k, at_us: _ })
-        | Self::Repeat(Touched { from, to, name, k, at_us: _ })
-        | Self::Lose(Touched { from, to, name, k, at_us: _ })) = self;
-        OutgoingMessage { from, to, name, k: *k }
+    fn target_message(&self) -> OutgoingMessage<'_> {
+        let (Self::Drop(MessageSelector { from, to, name, k })
+        | Self::Delay(MessageDelay { from, to, name, k, by_us: _ })
+        | Self::Hold(TimedMessageRef { from, to, name, k, at_us: _ })
+        | Self::Deliver(TimedMessageRef { from, to, name, k, at_us: _ })
+        | Self::Repeat(TimedMessageRef { from, to, name, k, at_us: _ })
+        | Self::Lose(TimedMessageRef { from, to, name, k, at_us: _ })) = self;
+        OutgoingMessage { from, to, name, link_sequence: *k }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use squall_node::{ActorId, Bytes, Form, Lineage, hash_text};
 
-use crate::journal::NameText;
+use crate::journal::NameFragment;
 
 /// An interned message name. Only the World creates symbols. Random draws use the hash of the name
 /// instead, because symbol numbers depend on the order in which names first appear.
@@ -41,25 +41,25 @@ pub struct Envelope {
 
 /// A message name, with its cached hash and trace text.
 #[derive(Clone, Debug)]
-struct Text {
+struct InternedName {
     text: Arc<str>,
     hash: u64,
-    line: NameText,
+    trace_fragment: NameFragment,
 }
 
 /// The table of interned message names.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Symbols {
-    texts: Vec<Text>,
-    numbers: BTreeMap<Arc<str>, Symbol>,
+pub(crate) struct SymbolTable {
+    names: Vec<InternedName>,
+    by_name: BTreeMap<Arc<str>, Symbol>,
     /// The addresses and lengths of recently used static names, so that most lookups only compare
     /// two words.
     recent: [Option<(usize, usize, Symbol)>; 8],
 }
 
-impl Symbols {
+impl SymbolTable {
     #[allow(clippy::ptr_arg, reason = "only a static string is identified by its address")]
-    pub(crate) fn of(&mut self, text: &Cow<'static, str>) -> Symbol {
+    pub(crate) fn intern_cached(&mut self, text: &Cow<'static, str>) -> Symbol {
         let Cow::Borrowed(fixed) = text else { return self.intern(text) };
         let place = (fixed.as_ptr() as usize, fixed.len());
         let slot = (place.0 >> 3) & 7;
@@ -74,30 +74,30 @@ impl Symbols {
     }
 
     pub(crate) fn intern(&mut self, text: &str) -> Symbol {
-        if let Some(&symbol) = self.numbers.get(text) {
+        if let Some(&symbol) = self.by_name.get(text) {
             return symbol;
         }
-        let text = if self.texts.len() < SYMBOLS_MAX { text } else { "other" };
-        if let Some(&symbol) = self.numbers.get(text) {
+        let text = if self.names.len() < SYMBOLS_MAX { text } else { "other" };
+        if let Some(&symbol) = self.by_name.get(text) {
             return symbol;
         }
-        let symbol = Symbol(u32::try_from(self.texts.len()).expect("bounded by SYMBOLS_MAX"));
+        let symbol = Symbol(u32::try_from(self.names.len()).expect("bounded by SYMBOLS_MAX"));
         let text: Arc<str> = Arc::from(text);
-        let (hash, line) = (hash_text(&text), NameText::new(&text));
-        self.texts.push(Text { text: Arc::clone(&text), hash, line });
-        self.numbers.insert(text, symbol);
+        let (hash, trace_fragment) = (hash_text(&text), NameFragment::new(&text));
+        self.names.push(InternedName { text: Arc::clone(&text), hash, trace_fragment });
+        self.by_name.insert(text, symbol);
         symbol
     }
 
     pub(crate) fn text(&self, symbol: Symbol) -> &str {
-        &self.texts[symbol.0 as usize].text
+        &self.names[symbol.0 as usize].text
     }
 
     pub(crate) fn hash(&self, symbol: Symbol) -> u64 {
-        self.texts[symbol.0 as usize].hash
+        self.names[symbol.0 as usize].hash
     }
 
-    pub(crate) fn line(&self, symbol: Symbol) -> &NameText {
-        &self.texts[symbol.0 as usize].line
+    pub(crate) fn trace_fragment(&self, symbol: Symbol) -> &NameFragment {
+        &self.names[symbol.0 as usize].trace_fragment
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use squall_history::trace::{Header, Line};
-use squall_node::{Form, quoted};
+use squall_node::{Form, to_json_string};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::host::{Op, Stage};
@@ -28,9 +28,9 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    pub(crate) fn to(sink: Box<dyn Write>, header: &Header) -> Self {
+    pub(crate) fn new(sink: Box<dyn Write>, header: &Header) -> Self {
         let mut journal = Self { sink: Some(sink), ..Self::default() };
-        journal.json(header);
+        journal.write_json(header);
         journal.buffer.push(b'\n');
         journal
     }
@@ -41,55 +41,55 @@ impl Journal {
     }
 
     /// Returns a journal with the same line count but no sink.
-    pub(crate) fn silent(&self) -> Self {
+    pub(crate) fn without_sink(&self) -> Self {
         Self { lines: self.lines, ..Self::default() }
     }
 
-    pub(crate) const fn is_on(&self) -> bool {
+    pub(crate) const fn is_enabled(&self) -> bool {
         self.sink.is_some()
     }
 
     /// Returns the number of the next line.
-    pub(crate) const fn next(&self) -> u64 {
+    pub(crate) const fn next_line_number(&self) -> u64 {
         self.lines
     }
 
     /// Writes a line, which must have the next line number.
-    pub(crate) fn line(&mut self, line: &Line<'_>) {
+    pub(crate) fn write_line(&mut self, line: &Line<'_>) {
         debug_assert_eq!(line.e, self.lines, "lines are numbered without gaps");
         self.lines += 1;
         if self.sink.is_some() {
-            self.json(line);
+            self.write_json(line);
             self.end_line();
         }
     }
 
     /// Advances the line number without writing a line.
-    pub(crate) const fn skip(&mut self) {
+    pub(crate) const fn skip_line(&mut self) {
         self.lines += 1;
     }
 
     /// Writes the line for a sent message. Messages make up most of a trace, so their lines are
     /// assembled from precomputed parts. A test checks that the result matches the serialization of
     /// [`Line`].
-    pub(crate) fn sent(&mut self, sent: &Sent<'_>) {
-        self.begin_line(sent.e, sent.t);
+    pub(crate) fn write_send(&mut self, sent: &SendRecord<'_>) {
+        self.begin_line(sent.line_number, sent.time_ns);
         let out = &mut self.buffer;
         out.extend_from_slice(&sent.src.send);
         if let Some(cause) = sent.cause {
-            number(out, b",\"c\":", cause);
+            write_number_field(out, b",\"c\":", cause);
         }
-        number(out, &sent.dest.to, sent.id);
-        number(out, b",\"link\":", sent.link);
+        write_number_field(out, &sent.dest.to, sent.id);
+        write_number_field(out, b",\"link\":", sent.link);
         out.extend_from_slice(sent.name.0.as_bytes());
         if let Some(id) = sent.msg_id {
-            number(out, b",\"msg_id\":", id);
+            write_number_field(out, b",\"msg_id\":", id);
         }
-        if let Some(id) = sent.re {
-            number(out, b",\"re\":", id);
+        if let Some(id) = sent.in_reply_to {
+            write_number_field(out, b",\"re\":", id);
         }
         if let Some(due) = sent.due {
-            number(out, b",\"due\":", due);
+            write_number_field(out, b",\"due\":", due);
         }
         if let Some(fate) = sent.fate {
             out.extend_from_slice(b",\"fate\":\"");
@@ -97,34 +97,34 @@ impl Journal {
             out.push(b'"');
         }
         if let Some(copy) = sent.copy {
-            number(out, b",\"copy\":", copy);
+            write_number_field(out, b",\"copy\":", copy);
         }
         if let Some(held) = sent.held_from {
-            number(out, b",\"held_from\":", held);
+            write_number_field(out, b",\"held_from\":", held);
         }
         if let Some(text) = &sent.text {
             out.extend_from_slice(b",\"text\":");
-            out.extend_from_slice(quoted(text).as_bytes());
+            out.extend_from_slice(to_json_string(text).as_bytes());
         }
-        body(out, sent.body);
+        write_body(out, sent.body);
         self.end_line();
     }
 
     /// Writes the line for a delivered message: its line number, time and recipient, and the line
     /// number of the send.
-    pub(crate) fn received(&mut self, (e, t): (u64, u64), dest: &ActorText, of: u64) {
+    pub(crate) fn write_receive(&mut self, (e, t): (u64, u64), dest: &ActorFragments, of: u64) {
         self.begin_line(e, t);
-        number(&mut self.buffer, &dest.recv, of);
+        write_number_field(&mut self.buffer, &dest.recv, of);
         self.buffer.push(b'}');
         self.end_line();
     }
 
     /// Writes the line for a timer that fired, with its name and the number of the event that armed
     /// it.
-    pub(crate) fn timer(
+    pub(crate) fn write_timer(
         &mut self,
         (e, t): (u64, u64),
-        actor: &ActorText,
+        actor: &ActorFragments,
         (name, armed): (Option<&str>, Option<u64>),
     ) {
         self.begin_line(e, t);
@@ -133,10 +133,10 @@ impl Journal {
         out.extend_from_slice(actor.name());
         if let Some(name) = name {
             out.extend_from_slice(b",\"name\":");
-            out.extend_from_slice(quoted(name).as_bytes());
+            out.extend_from_slice(to_json_string(name).as_bytes());
         }
         if let Some(armed) = armed {
-            number(out, b",\"armed\":", armed);
+            write_number_field(out, b",\"armed\":", armed);
         }
         out.push(b'}');
         self.end_line();
@@ -144,13 +144,13 @@ impl Journal {
 
     /// Writes the line for the invocation or completion of an operation. These lines are as
     /// frequent as messages.
-    pub(crate) fn operation(&mut self, (e, t): (u64, u64), done: &Done<'_>) {
+    pub(crate) fn write_operation(&mut self, (e, t): (u64, u64), done: &OperationRecord<'_>) {
         self.begin_line(e, t);
         let (out, op) = (&mut self.buffer, done.op);
         out.extend_from_slice(b",\"k\":\"op\",\"a\":");
         out.extend_from_slice(done.client.name());
         if let Some(cause) = done.cause {
-            number(out, b",\"c\":", cause);
+            write_number_field(out, b",\"c\":", cause);
         }
         if let Some(node) = done.node {
             out.extend_from_slice(b",\"to\":");
@@ -164,7 +164,7 @@ impl Journal {
         });
         out.extend_from_slice(itoa::Buffer::new().format(op.process).as_bytes());
         for (key, text) in [
-            (&b",\"f\":"[..], Some(&*quoted(&op.f))),
+            (&b",\"f\":"[..], Some(&*to_json_string(&op.f))),
             (b",\"value\":", Some(&*op.value)),
             (b",\"error\":", op.error.as_deref()),
             (b",\"final?\":", op.is_final.then_some("true")),
@@ -174,7 +174,7 @@ impl Journal {
                 out.extend_from_slice(text.as_bytes());
             }
         }
-        number(out, b",\"index\":", done.index);
+        write_number_field(out, b",\"index\":", done.index);
         if let Some(fields) = &op.fields {
             out.extend_from_slice(b",\"fields\":");
             out.extend_from_slice(fields.as_bytes());
@@ -190,9 +190,9 @@ impl Journal {
         if self.time.is_empty() || self.time_ns != t {
             self.time_ns = t;
             self.time.clear();
-            number(&mut self.time, b",\"t\":", t);
+            write_number_field(&mut self.time, b",\"t\":", t);
         }
-        number(&mut self.buffer, b"{\"e\":", e);
+        write_number_field(&mut self.buffer, b"{\"e\":", e);
         self.buffer.extend_from_slice(&self.time);
     }
 
@@ -219,7 +219,7 @@ impl Journal {
         self.error.is_some()
     }
 
-    fn json(&mut self, value: &impl serde::Serialize) {
+    fn write_json(&mut self, value: &impl serde::Serialize) {
         serde_json::to_writer(&mut self.buffer, value).expect("writing to memory cannot fail");
     }
 
@@ -243,15 +243,15 @@ impl fmt::Debug for Journal {
 
 /// Precomputed line fragments that contain an actor's name.
 #[derive(Clone, Debug)]
-pub(crate) struct ActorText {
+pub(crate) struct ActorFragments {
     send: Box<[u8]>,
     to: Box<[u8]>,
     recv: Box<[u8]>,
 }
 
-impl ActorText {
+impl ActorFragments {
     pub(crate) fn new(name: &str) -> Self {
-        let name = quoted(name);
+        let name = to_json_string(name);
         let part = |text: String| text.into_bytes().into_boxed_slice();
         Self {
             send: part(format!(",\"k\":\"send\",\"a\":{name}")),
@@ -268,27 +268,27 @@ impl ActorText {
 
 /// A precomputed line fragment that contains a message name.
 #[derive(Clone, Debug)]
-pub(crate) struct NameText(Arc<str>);
+pub(crate) struct NameFragment(Arc<str>);
 
-impl NameText {
+impl NameFragment {
     pub(crate) fn new(name: &str) -> Self {
-        Self(format!(",\"name\":{}", quoted(name)).into())
+        Self(format!(",\"name\":{}", to_json_string(name)).into())
     }
 }
 
 /// The fields of the line for a sent message.
 #[derive(Debug)]
-pub(crate) struct Sent<'a> {
-    pub(crate) e: u64,
-    pub(crate) t: u64,
-    pub(crate) src: &'a ActorText,
+pub(crate) struct SendRecord<'a> {
+    pub(crate) line_number: u64,
+    pub(crate) time_ns: u64,
+    pub(crate) src: &'a ActorFragments,
     pub(crate) cause: Option<u64>,
-    pub(crate) dest: &'a ActorText,
+    pub(crate) dest: &'a ActorFragments,
     pub(crate) id: u64,
     pub(crate) link: u64,
-    pub(crate) name: &'a NameText,
+    pub(crate) name: &'a NameFragment,
     pub(crate) msg_id: Option<u64>,
-    pub(crate) re: Option<u64>,
+    pub(crate) in_reply_to: Option<u64>,
     pub(crate) due: Option<u64>,
     pub(crate) fate: Option<&'static str>,
     pub(crate) copy: Option<u64>,
@@ -300,22 +300,22 @@ pub(crate) struct Sent<'a> {
 
 /// The fields of the line for an operation's invocation or completion.
 #[derive(Debug)]
-pub(crate) struct Done<'a> {
-    pub(crate) client: &'a ActorText,
+pub(crate) struct OperationRecord<'a> {
+    pub(crate) client: &'a ActorFragments,
     pub(crate) cause: Option<u64>,
-    pub(crate) node: Option<&'a ActorText>,
+    pub(crate) node: Option<&'a ActorFragments>,
     pub(crate) op: &'a Op,
     pub(crate) index: u64,
 }
 
-fn number(out: &mut Vec<u8>, key: &[u8], n: u64) {
+fn write_number_field(out: &mut Vec<u8>, key: &[u8], n: u64) {
     let mut digits = itoa::Buffer::new();
     out.extend_from_slice(key);
     out.extend_from_slice(digits.format(n).as_bytes());
 }
 
 /// Ends a line with a message body, either verbatim or as `{"b64":…}`.
-fn body(out: &mut Vec<u8>, (form, bytes): (Form, &[u8])) {
+fn write_body(out: &mut Vec<u8>, (form, bytes): (Form, &[u8])) {
     match form {
         Form::Json => {
             out.extend_from_slice(b",\"body\":");
@@ -336,20 +336,20 @@ fn body(out: &mut Vec<u8>, (form, bytes): (Form, &[u8])) {
 /// A 64-bit hash of all events, in order. It covers neither line numbers nor causes, so observing a
 /// run does not change it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Rolling(u64);
+pub(crate) struct RollingHash(u64);
 
-impl Rolling {
-    pub(crate) const fn fold(&mut self, word: u64) {
-        self.0 = multiply(self.0.rotate_left(5) ^ word ^ ODD[0], ODD[1]);
+impl RollingHash {
+    pub(crate) const fn update(&mut self, word: u64) {
+        self.0 = folded_multiply(self.0.rotate_left(5) ^ word ^ ODD[0], ODD[1]);
     }
 
     /// Folds in three words at once. Only the last step depends on the previous hash value.
-    pub(crate) const fn fold_all(&mut self, [a, b, c]: [u64; 3]) {
-        self.fold(multiply(a ^ ODD[2], b ^ ODD[1]) ^ c);
+    pub(crate) const fn update_three(&mut self, [a, b, c]: [u64; 3]) {
+        self.update(folded_multiply(a ^ ODD[2], b ^ ODD[1]) ^ c);
     }
 
-    pub(crate) fn bytes(&mut self, bytes: &[u8]) {
-        self.fold(xxh3_64(bytes));
+    pub(crate) fn update_bytes(&mut self, bytes: &[u8]) {
+        self.update(xxh3_64(bytes));
     }
 
     pub(crate) const fn value(&self) -> u64 {
@@ -361,7 +361,7 @@ const ODD: [u64; 3] = [0x9E37_79B9_7F4A_7C15, 0xC2B2_AE3D_27D4_EB4F, 0x1656_67B1
 
 /// Returns the XOR of the two halves of the 128-bit product.
 #[allow(clippy::cast_possible_truncation, reason = "the two halves of a 64 by 64 bit product")]
-const fn multiply(a: u64, b: u64) -> u64 {
+const fn folded_multiply(a: u64, b: u64) -> u64 {
     let product = a as u128 * b as u128;
     product as u64 ^ (product >> 64) as u64
 }
@@ -377,9 +377,9 @@ mod tests {
     use super::*;
 
     #[derive(Clone, Default)]
-    struct Kept(Rc<RefCell<Vec<u8>>>);
+    struct SharedBuffer(Rc<RefCell<Vec<u8>>>);
 
-    impl Write for Kept {
+    impl Write for SharedBuffer {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             self.0.borrow_mut().extend_from_slice(bytes);
             Ok(bytes.len())
@@ -392,9 +392,9 @@ mod tests {
 
     #[test]
     fn lines_of_operations_are_those_of_the_format() {
-        let kept = Kept::default();
+        let kept = SharedBuffer::default();
         let mut journal = Journal { sink: Some(Box::new(kept.clone())), ..Journal::default() };
-        let (client, node) = (ActorText::new("c\"1"), ActorText::new("n1"));
+        let (client, node) = (ActorFragments::new("c\"1"), ActorFragments::new("n1"));
         let op = |stage, error: Option<&str>| Op {
             actor: ActorId(0),
             stage,
@@ -410,7 +410,10 @@ mod tests {
         for (e, stage) in (0..).zip(stages) {
             let op = op(stage, Some("[\"abort\"]").filter(|_| e > 1));
             let (cause, node) = (Some(7).filter(|_| e > 0), Some(&node).filter(|_| e > 0));
-            journal.operation((e, 5), &Done { client: &client, cause, node, op: &op, index: 9 });
+            journal.write_operation(
+                (e, 5),
+                &OperationRecord { client: &client, cause, node, op: &op, index: 9 },
+            );
         }
         journal.close();
         let text = String::from_utf8(kept.0.borrow().clone()).unwrap();
@@ -426,22 +429,22 @@ mod tests {
     /// The fast path writes the same bytes as serializing a `Line`.
     #[test]
     fn lines_of_messages_are_those_of_the_format() {
-        let kept = Kept::default();
+        let kept = SharedBuffer::default();
         let mut journal = Journal { sink: Some(Box::new(kept.clone())), ..Journal::default() };
         let odd = "n\"0\u{1}";
         let body = br#"{"type":"echo","echo":1}"#;
         for (at, form) in [(0, Form::Json), (1, Form::Binary)] {
-            journal.sent(&Sent {
-                e: at,
-                t: u64::MAX,
-                src: &ActorText::new(odd),
+            journal.write_send(&SendRecord {
+                line_number: at,
+                time_ns: u64::MAX,
+                src: &ActorFragments::new(odd),
                 cause: Some(9).filter(|_| at == 0),
-                dest: &ActorText::new("n1"),
+                dest: &ActorFragments::new("n1"),
                 id: 3,
                 link: 4,
-                name: &NameText::new("echo"),
+                name: &NameFragment::new("echo"),
                 msg_id: Some(5),
-                re: Some(6).filter(|_| at == 1),
+                in_reply_to: Some(6).filter(|_| at == 1),
                 due: Some(7).filter(|_| at == 0),
                 fate: Some("nowhere").filter(|_| at == 1),
                 copy: Some(2).filter(|_| at == 1),
@@ -450,9 +453,9 @@ mod tests {
                 body: (form, body),
             });
         }
-        journal.received((2, 17), &ActorText::new(odd), 1);
-        journal.timer((3, 17), &ActorText::new(odd), (Some("slot \"1\""), Some(2)));
-        journal.timer((4, 17), &ActorText::new(odd), (None, None));
+        journal.write_receive((2, 17), &ActorFragments::new(odd), 1);
+        journal.write_timer((3, 17), &ActorFragments::new(odd), (Some("slot \"1\""), Some(2)));
+        journal.write_timer((4, 17), &ActorFragments::new(odd), (None, None));
         journal.close();
         let text = String::from_utf8(kept.0.borrow().clone()).unwrap();
         let lines: Vec<&str> = text.lines().collect();

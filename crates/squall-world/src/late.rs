@@ -11,7 +11,7 @@ use crate::plan::{Plan, PlanError, TIME_MAX_US};
 pub const LATE_DELIVERIES: &str = "late";
 
 /// The late delivery of a message, or of a copy of it. The message is identified as in
-/// [`Which`](crate::Which).
+/// [`MessageSelector`](crate::MessageSelector).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -34,8 +34,8 @@ pub struct LateDelivery {
 impl LateDelivery {
     /// Creates the late delivery of a message or, if `copy` is set, of a copy.
     #[must_use]
-    pub fn new(message: crate::Which, at_us: u64, copy: bool) -> Self {
-        let crate::Which { from, to, name, k } = message;
+    pub fn new(message: crate::MessageSelector, at_us: u64, copy: bool) -> Self {
+        let crate::MessageSelector { from, to, name, k } = message;
         Self { from, to, name, k, at_us, copy }
     }
 
@@ -43,7 +43,7 @@ impl LateDelivery {
     ///
     /// # Errors
     /// Fails if the knob is malformed or names an unknown node.
-    pub fn of(plan: &Plan) -> Result<Vec<Self>, PlanError> {
+    pub fn from_plan(plan: &Plan) -> Result<Vec<Self>, PlanError> {
         let Some(knob) = plan.knobs.get(LATE_DELIVERIES) else { return Ok(Vec::new()) };
         let invalid =
             |why: String| PlanError(format!("invalid knob {LATE_DELIVERIES} in the plan: {why}"));

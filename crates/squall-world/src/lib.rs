@@ -20,8 +20,8 @@
 //! - The engine has no threads, locks or globals: runs execute in parallel with each other, but
 //!   never internally. There are three exceptions outside the engine. [`Processes`] has one thread
 //!   that reads from all child processes, and shares pipes and inboxes with the World's thread
-//!   behind locks. A [`Doorbell`] is a channel, because that thread and the Ctrl-C handler ring it.
-//!   Finally, a thread-local flag is set while a built-in node's own code runs, so that a panic
+//!   behind locks. A [`LoopWaker`] is a channel, because that thread and the Ctrl-C handler ring
+//!   it. Finally, a thread-local flag is set while a built-in node's own code runs, so that a panic
 //!   hook can call [`is_in_node`].
 //!
 //! # Invariants
@@ -49,6 +49,7 @@
 //!   the remaining child processes and removes the run's temporary directory. squall does not adopt
 //!   orphans, so a program that uses the World as a library keeps its own children.
 
+mod deprecated;
 mod edit;
 mod late;
 mod plan;
@@ -57,38 +58,49 @@ mod world;
 
 mod envelope;
 mod host;
-mod link;
+mod latency;
 mod queue;
 
 pub mod faults;
 pub mod real;
 
+mod clock;
 mod journal;
 mod twins;
-mod wall;
 
-pub use edit::{Edit, Longer, Touched, Which};
+pub use clock::LoopWaker;
+pub use edit::{Edit, MessageDelay, MessageSelector, TimedMessageRef};
 pub use envelope::{Envelope, SYMBOLS_MAX, Symbol};
 pub use host::{
-    Births, DATA_RACE, DataSnapshot, Guard, HUNT_VARIABLE, LINE_BYTES_MAX, LOG_BYTES_MAX,
-    LoneError, LoneProcess, OWN_TIME, Place, Probe, ProcessHost, ProcessPool, ProcessSpec,
-    Processes, SHIM_VARIABLE, Unstartable, WRITE_QUEUE_BYTES_MAX, guard_main,
+    DATA_RACE, DataSnapshot, Guard, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX,
+    OWN_TIME, Probe, ProcessHost, ProcessPool, ProcessSpec, Processes, SHIM_VARIABLE, SpawnError,
+    SpawnMode, StandaloneError, StandaloneProcess, WRITE_QUEUE_BYTES_MAX, guard_main,
     interrupt_programs_on,
 };
 pub use host::{
-    Factory, Finding, Host, HostInput, Hosted, InProcess, Life, Line, Notice, Op, Output, Outputs,
-    Phase, Progress, Spoken, Stage, is_in_node,
+    DriverHost, Factory, Finding, Host, HostInput, InProcess, LifecycleChange, Line, Notice, Op,
+    Output, Outputs, Phase, PrintedMessage, Progress, Stage, is_in_node,
 };
 pub use late::{LATE_DELIVERIES, LateDelivery};
-pub use link::{Latency, Shape};
+pub use latency::{Latency, Shape};
 pub use plan::{
     ClockKind, DiskPlan, EventPlan, Expectation, GENERATOR, HUNT, NetworkPlan, OpsPlan, PhasesPlan,
     Plan, PlanError, check_node_name, node_id, parse_seed,
 };
 pub use trigger::Trigger;
 pub use twins::{BYZANTINE, Twins};
-pub use wall::Doorbell;
 pub use world::{
-    Bounds, CUT_MESSAGES, Chain, Counts, Describe, End, Net, Observation, Recorded, RecordedWhat,
-    Report, Turn, World,
+    Bounds, CUT_MESSAGES, Chain, Counts, Describe, End, HistoryRecord, LifecycleTransition, Net,
+    Observation, RecordKind, Report, World,
+};
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    DriverHost as Hosted, HistoryRecord as Recorded, HostIdentity as Place,
+    LifecycleChange as Life, LifecycleTransition as Turn, LoopWaker as Doorbell,
+    MessageDelay as Longer, MessageSelector as Which, PrintedMessage as Spoken,
+    RecordKind as RecordedWhat, SpawnError as Unstartable, SpawnMode as Births,
+    TimedMessageRef as Touched,
 };

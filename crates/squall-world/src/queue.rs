@@ -13,7 +13,7 @@ use std::collections::{BinaryHeap, VecDeque};
 pub(crate) struct Queue<E> {
     /// Keys that were pushed in sorted order. Many events are scheduled in the order in which they
     /// are due, and so can bypass the heap.
-    line: VecDeque<Key>,
+    sorted: VecDeque<Key>,
     /// Keys that were pushed out of order.
     heap: BinaryHeap<Reverse<Key>>,
     slab: Vec<Option<E>>,
@@ -21,7 +21,7 @@ pub(crate) struct Queue<E> {
     scheduled: u64,
     /// The next and the last of the sequence numbers reserved for events that are added to the plan
     /// during the run.
-    kept_free: Option<(u64, u64)>,
+    reserved_sequences: Option<(u64, u64)>,
 }
 
 /// Number of reserved sequence numbers. Once they run out, further planned events with equal times
@@ -36,12 +36,12 @@ pub(crate) struct Slot(u32);
 impl<E> Queue<E> {
     pub(crate) const fn new() -> Self {
         Self {
-            line: VecDeque::new(),
+            sorted: VecDeque::new(),
             heap: BinaryHeap::new(),
             slab: Vec::new(),
             free: Vec::new(),
             scheduled: 0,
-            kept_free: None,
+            reserved_sequences: None,
         }
     }
 
@@ -52,15 +52,15 @@ impl<E> Queue<E> {
     /// Reserves sequence numbers after all of the plan's events have been scheduled. Events added
     /// to the plan later use them, so that ties are broken as if those events had been in the plan
     /// from the start.
-    pub(crate) fn keep_free(&mut self) {
-        self.kept_free = Some((self.scheduled, self.scheduled + KEPT_FREE - 1));
+    pub(crate) fn reserve_sequences(&mut self) {
+        self.reserved_sequences = Some((self.scheduled, self.scheduled + KEPT_FREE - 1));
         self.scheduled += KEPT_FREE;
     }
 
-    /// Schedules an event from the plan, either before or after [`Queue::keep_free`].
+    /// Schedules an event from the plan, either before or after [`Queue::reserve_sequences`].
     pub(crate) fn push_planned(&mut self, time_ns: u64, event: E) {
-        let Some((next, last)) = self.kept_free else { return self.push(time_ns, event) };
-        self.kept_free = Some(((next + 1).min(last), last));
+        let Some((next, last)) = self.reserved_sequences else { return self.push(time_ns, event) };
+        self.reserved_sequences = Some(((next + 1).min(last), last));
         let scheduled = std::mem::replace(&mut self.scheduled, next);
         self.push(time_ns, event);
         self.scheduled = scheduled;
@@ -71,8 +71,8 @@ impl<E> Queue<E> {
     pub(crate) fn push_with(&mut self, time_ns: u64, event: impl FnOnce() -> E) {
         let slot = self.free.pop().unwrap_or_else(|| self.grow());
         let key = Key::new(time_ns, self.scheduled, slot);
-        if self.line.back().is_none_or(|last| *last < key) {
-            self.line.push_back(key);
+        if self.sorted.back().is_none_or(|last| *last < key) {
+            self.sorted.push_back(key);
         } else {
             self.heap.push(Reverse(key));
         }
@@ -91,7 +91,7 @@ impl<E> Queue<E> {
 
     pub(crate) fn next_time(&self) -> Option<u64> {
         let heap = self.heap.peek().map(|Reverse(key)| key);
-        let key = match (self.line.front(), heap) {
+        let key = match (self.sorted.front(), heap) {
             (Some(line), Some(heap)) => line.min(heap),
             (line, heap) => line.or(heap)?,
         };
@@ -102,8 +102,9 @@ impl<E> Queue<E> {
     #[inline(always)]
     pub(crate) fn pop(&mut self) -> Option<(u64, Slot)> {
         let heap = self.heap.peek().map(|Reverse(key)| key);
-        let is_in_line = self.line.front().is_some_and(|line| heap.is_none_or(|heap| line < heap));
-        let key = if is_in_line { self.line.pop_front()? } else { self.heap.pop()?.0 };
+        let is_in_line =
+            self.sorted.front().is_some_and(|line| heap.is_none_or(|heap| line < heap));
+        let key = if is_in_line { self.sorted.pop_front()? } else { self.heap.pop()?.0 };
         Some((key.time_ns(), Slot(key.slot())))
     }
 

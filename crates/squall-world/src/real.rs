@@ -1,6 +1,6 @@
 //! Runs whose nodes are real servers, connected by a network that the World does not carry.
 
-use crate::faults::Act;
+use crate::faults::FaultAction;
 use crate::{EventPlan, Phase, Plan};
 
 /// The knob that describes the real servers of a plan.
@@ -38,7 +38,7 @@ const NAME_BYTES_MAX: usize = 63;
 /// The network between real servers; see [`World::attach`](crate::World::attach).
 pub trait RealNetwork {
     /// Starts a partition or a disturbance.
-    fn begin(&mut self, fault: u64, act: &Act);
+    fn begin(&mut self, fault: u64, act: &FaultAction);
 
     /// Ends a partition or a disturbance, and returns whether it affected any traffic.
     fn end(&mut self, fault: u64) -> bool;
@@ -50,13 +50,13 @@ pub trait RealNetwork {
     fn disconnect(&mut self, client: &str);
 
     /// Returns a fault that is about to begin with other targets, if it follows the leader.
-    fn aim(&mut self, event: &EventPlan) -> Option<EventPlan> {
+    fn retarget_to_leader(&mut self, event: &EventPlan) -> Option<EventPlan> {
         let _: &EventPlan = event;
         None
     }
 
     /// Announces that a fault of any kind begins or ends, before the World applies that.
-    fn announce(&mut self, event: &EventPlan, begins: bool) {
+    fn notify_fault(&mut self, event: &EventPlan, begins: bool) {
         let _: (&EventPlan, bool) = (event, begins);
     }
 }
@@ -77,7 +77,7 @@ impl Plan {
 
     /// Returns whether an event is aimed at whichever node is the leader when it begins.
     #[must_use]
-    pub fn is_aimed_at_leader(&self, event: &EventPlan) -> bool {
+    pub fn targets_leader(&self, event: &EventPlan) -> bool {
         let ids = self.knobs.get(LEADER_FAULTS).and_then(serde_json::Value::as_array);
         ids.is_some_and(|ids| ids.contains(&event.id.into()))
     }
@@ -86,12 +86,12 @@ impl Plan {
     /// leader serves clients, or because a fault corrupts or removes it.
     #[must_use]
     pub fn may_refuse(&self, node: &str) -> bool {
-        self.knobs.contains_key(FOLLOWERS) || self.may_lose(node)
+        self.knobs.contains_key(FOLLOWERS) || self.may_lose_node(node)
     }
 
     /// Returns whether a fault corrupts a node's files, or removes it from the cluster for good.
     #[must_use]
-    pub fn may_lose(&self, node: &str) -> bool {
+    pub fn may_lose_node(&self, node: &str) -> bool {
         let damages = self.events.iter().filter(|it| {
             [BIT_FLIP, TRUNCATE].contains(&&*it.what)
                 || it.words.get("remove") == Some(&true.into())
@@ -102,7 +102,7 @@ impl Plan {
     /// Returns whether the clients pass on a request type (knob `functions`) or an optional field
     /// (knob `fields`). They pass on all unless the knob lists some.
     #[must_use]
-    pub fn passes_on(&self, knob: &str, name: &str) -> bool {
+    pub fn is_forwarded(&self, knob: &str, name: &str) -> bool {
         self.text_knob(knob).is_none_or(|list| list.split(',').any(|listed| listed == name))
     }
 }

@@ -21,7 +21,7 @@ pub struct Twins {
 impl Twins {
     /// Returns the twins of a plan. The knob is capped at half of its nodes.
     #[must_use]
-    pub fn of(plan: &Plan) -> Self {
+    pub fn from_plan(plan: &Plan) -> Self {
         let nodes = u32::try_from(plan.nodes.len()).unwrap_or(u32::MAX);
         let asked = plan.number_knob(BYZANTINE).unwrap_or(0);
         let pairs = u32::try_from(asked).unwrap_or(u32::MAX).min(nodes / 2);
@@ -30,13 +30,13 @@ impl Twins {
 
     /// Returns the number of Byzantine nodes.
     #[must_use]
-    pub const fn pairs(self) -> usize {
+    pub const fn pair_count(self) -> usize {
         self.pairs as usize
     }
 
     /// Returns the size of the cluster as its nodes see it, in which a pair counts once.
     #[must_use]
-    pub const fn identities(self) -> usize {
+    pub const fn identity_count(self) -> usize {
         self.identities as usize
     }
 

@@ -1,18 +1,18 @@
 //! Command-line definitions: the subcommands, with one file for the arguments of each.
 
 mod backup;
-mod mistakes;
 mod node;
+mod usage_errors;
 
 use clap::{Parser, Subcommand};
 use squall_commands::cli::{analyze, check, demo, doc, doctor, hunt, merge, replay, serve, view};
 use squall_learn::cli::{learn, new};
 
 pub(crate) use self::backup::{BackupArgs, RestoreArgs, StoreArgs};
-pub(crate) use self::mistakes::{
-    normalize_dashes, normalize_lists, report_usage_error, space_separated_faults,
-};
 pub(crate) use self::node::NodeArgs;
+pub(crate) use self::usage_errors::{
+    check_fault_separators, normalize_dashes, normalize_lists, report_usage_error,
+};
 
 /// The text printed when `squall` is run without arguments.
 pub(crate) const WELCOME: &str = "\
@@ -42,11 +42,11 @@ injects network and node faults, and checks the results that clients observe.
 #[command(name = "squall", version, before_help = WELCOME)]
 pub(crate) struct Cli {
     #[command(subcommand)]
-    pub(crate) verb: Option<Verb>,
+    pub(crate) verb: Option<CliCommand>,
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum CliCommand {
     #[command(flatten)]
     Simulate(squall_commands::cli::Verb),
     /// Search many short runs for a bug, then shrink and explain it.
@@ -78,12 +78,15 @@ pub(crate) enum Verb {
     #[command(
         before_help = check::EXAMPLES,
         after_help = check::AFTER,
-        after_long_help = check::long_after(),
+        after_long_help = check::after_long_help(),
         allow_negative_numbers = true
     )]
     Check(Box<check::CheckArgs>),
     /// Start a system that serves real clients.
-    #[command(before_help = squall_cluster::EXAMPLES, mut_arg("system", crate::systems::describe))]
+    #[command(
+        before_help = squall_cluster::EXAMPLES,
+        mut_arg("system", crate::systems::add_systems_to_help)
+    )]
     Run(Box<crate::systems::RunCommand>),
     /// List, add or remove the members of a running system.
     #[command(before_help = squall_cluster::operations::MEMBER_EXAMPLES)]

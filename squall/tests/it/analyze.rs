@@ -23,7 +23,9 @@ fn analyze_reproduces_the_original_results() {
         let tested = shell.run(&format!("test {run} --time-limit 10 --seed 3"));
         let results = shell.read("store/latest/results.json");
         let ended = shell.run("analyze --write");
-        ended.assert_code(tested.code.unwrap()).assert_says("✓ the same verdict as before\n");
+        ended
+            .assert_code(tested.code.unwrap())
+            .assert_stdout_contains("✓ the same verdict as before\n");
         assert_eq!(shell.read("store/latest/results.json"), results, "{run}");
         let json = shell.run("analyze --json -t -1").verdict();
         assert_eq!(json["verdict"], json["before"], "{run}");
@@ -42,7 +44,7 @@ fn changed_verdict_is_reported_but_not_saved_by_default() {
     shell
         .run("analyze")
         .assert_code(0)
-        .assert_says("≠ the verdict has changed from broken to held");
+        .assert_stdout_contains("≠ the verdict has changed from broken to held");
     assert_eq!(shell.read("store/latest/results.json"), edited);
 }
 
@@ -58,7 +60,7 @@ fn verdict_is_recomputed_from_the_trace() {
     shell
         .run("analyze")
         .assert_code(1)
-        .assert_says("≠ the verdict has changed from held to broken");
+        .assert_stdout_contains("≠ the verdict has changed from held to broken");
 }
 
 #[test]
@@ -78,7 +80,7 @@ fn missing_or_corrupt_run_is_reported_in_one_line() {
         fs::write(shell.path(&format!("store/latest/{file}")), text).unwrap();
         let ended = shell.run("analyze");
         ended.assert_code(65);
-        assert!(ended.err.contains(word) && ended.err.lines().count() == 1, "{ended:#?}");
+        assert!(ended.stderr.contains(word) && ended.stderr.lines().count() == 1, "{ended:#?}");
         fs::write(shell.path(&format!("store/latest/{file}")), before).unwrap();
     }
 }

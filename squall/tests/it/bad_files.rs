@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use crate::shell::{Ended, Shell};
+use crate::shell::{CommandOutput, Shell};
 
 const W: &str = r#"{"type":"invoke","process":0,"f":"write","value":1}"#;
 const W_OK: &str = r#"{"type":"ok","process":0,"f":"write","value":1}"#;
@@ -19,12 +19,17 @@ struct Case {
     bytes: Vec<u8>,
     name: &'static str,
     exit: i32,
-    says: &'static [&'static str],
+    expected_output: &'static [&'static str],
 }
 
-fn case(name: &'static str, lines: &[&str], exit: i32, says: &'static [&'static str]) -> Case {
+fn case(
+    name: &'static str,
+    lines: &[&str],
+    exit: i32,
+    expected_output: &'static [&'static str],
+) -> Case {
     let bytes = lines.iter().flat_map(|line| [line, "\n"]).collect::<String>().into_bytes();
-    Case { bytes, name, exit, says }
+    Case { bytes, name, exit, expected_output }
 }
 
 fn cases() -> Vec<Case> {
@@ -37,7 +42,7 @@ fn cases() -> Vec<Case> {
     let large = "x".repeat(1 << 20);
     let large = [W, R].map(|line| line.replace("\"value\":1", &format!("\"value\":\"{large}\"")));
     let large_ok = [W_OK, R_OK].map(|line| line.replace(":1}", ":2}"));
-    let raw = |name, bytes, exit, says| Case { bytes, name, exit, says };
+    let raw = |name, bytes, exit, expected_output| Case { bytes, name, exit, expected_output };
     vec![
         case("words.jsonl", &[W, "no JSON", W_OK], 65, &["E01", "line 2"]),
         raw("utf8.jsonl", not_utf8, 65, &["E01", "line 1", "column 11"]),
@@ -74,10 +79,10 @@ fn skipping_bad_lines_prevents_a_held_verdict() {
     let lines = [W, "no JSON", W_OK, "{\"type\":\"maybe\"}", R, R_OK, ""].join("\n");
     fs::write(shell.path("bad.jsonl"), &lines).unwrap();
     let ended = shell.run("check bad.jsonl");
-    assert!(ended.assert_code(65).err.contains("--skip-bad-lines"), "{ended:#?}");
+    assert!(ended.assert_code(65).stderr.contains("--skip-bad-lines"), "{ended:#?}");
     let ended = shell.run("check bad.jsonl --skip-bad-lines");
-    ended.assert_code(2).assert_says("2 lines that are not events were skipped");
-    ended.assert_says("E01 at line 2").assert_says("E02 at line 4");
+    ended.assert_code(2).assert_stdout_contains("2 lines that are not events were skipped");
+    ended.assert_stdout_contains("E01 at line 2").assert_stdout_contains("E02 at line 4");
     // A violation in the remaining lines is still reported.
     fs::write(shell.path("bad.jsonl"), lines.replace(R_OK, &R_OK.replace(":1}", ":2}"))).unwrap();
     shell.run("check bad.jsonl --skip-bad-lines").assert_code(1);
@@ -98,7 +103,7 @@ fn skipped_invocation_may_explain_a_read() {
     ] {
         fs::write(shell.path(name), lines.join("\n") + "\n").unwrap();
         let ended = shell.run(&format!("check {name} --skip-bad-lines --model register"));
-        ended.assert_code(2).assert_says("E01 at line 1");
+        ended.assert_code(2).assert_stdout_contains("E01 at line 1");
     }
 }
 
@@ -109,20 +114,23 @@ fn lines_before_a_history_can_be_skipped() {
     let text = format!("started\n{edn}{}", edn.replace("invoke", "ok"));
     fs::write(shell.path("begun.edn"), text).unwrap();
     let ended = shell.run("check begun.edn");
-    assert!(ended.assert_code(65).err.contains("--skip-bad-lines"), "{ended:#?}");
+    assert!(ended.assert_code(65).stderr.contains("--skip-bad-lines"), "{ended:#?}");
     let ended = shell.run("check begun.edn --skip-bad-lines");
-    ended.assert_code(2).assert_says("an EDN history").assert_says("E02 at line 1");
+    ended
+        .assert_code(2)
+        .assert_stdout_contains("an EDN history")
+        .assert_stdout_contains("E02 at line 1");
 }
 
 #[test]
 fn corruption_is_reported_with_its_code_and_location() {
     let shell = Shell::new();
-    for Case { bytes, name, exit, says } in cases() {
+    for Case { bytes, name, exit, expected_output } in cases() {
         fs::write(shell.path(name), bytes).unwrap();
         let ended = shell.run(&format!("check {name}"));
         ended.assert_code(exit);
-        let said = format!("{}{}", ended.out, ended.err);
-        for word in says {
+        let said = format!("{}{}", ended.stdout, ended.stderr);
+        for word in expected_output {
             assert!(said.contains(word), "{name} without {word:?}: {ended:#?}");
         }
         assert!(said.len() < 4_000, "{name}: {} bytes are too much to read", said.len());
@@ -147,10 +155,12 @@ fn utf_16_files_are_accepted() {
             let units: Vec<u16> = format!("{mark}{text}").encode_utf16().collect();
             let bytes: Vec<u8> = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
             fs::write(shell.path(name), bytes).unwrap();
-            shell.run(&format!("check {name}")).assert_code(1).assert_says("broken");
+            shell.run(&format!("check {name}")).assert_code(1).assert_stdout_contains("broken");
             let mut command = shell.command("check -");
             command.stdin(fs::File::open(shell.path(name)).unwrap());
-            Ended::of("check -", command.output().unwrap()).assert_code(1).assert_says("broken");
+            CommandOutput::from_output("check -", command.output().unwrap())
+                .assert_code(1)
+                .assert_stdout_contains("broken");
         }
     }
 }
@@ -165,8 +175,11 @@ fn concatenated_logs_are_checked_in_line_order_with_a_note() {
     let joined = [&writes[..], &[at(R, 30), at(R_OK, 40), String::new()]].concat().join("\n");
     fs::write(shell.path("joined.jsonl"), joined).unwrap();
     let ended = shell.run("check joined.jsonl");
-    ended.assert_code(1).assert_says("E06 at line 6").assert_says("`time` runs backwards");
-    ended.assert_says("sort the lines by `time`");
+    ended
+        .assert_code(1)
+        .assert_stdout_contains("E06 at line 6")
+        .assert_stdout_contains("`time` runs backwards");
+    ended.assert_stdout_contains("sort the lines by `time`");
 }
 
 #[test]
@@ -182,6 +195,6 @@ fn last_line_needs_no_newline() {
     {
         let text = lines.map(|line| format!("{before}{line}")).join("\n");
         fs::write(shell.path("history"), text).unwrap();
-        shell.run("check history").assert_code(1).assert_says("it was used as is");
+        shell.run("check history").assert_code(1).assert_stdout_contains("it was used as is");
     }
 }

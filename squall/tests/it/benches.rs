@@ -11,11 +11,11 @@ const BENCH: &str = "bench broadcast --vary node-count=3,5 --vary latency=10,100
 fn every_combination_has_a_row_of_metrics() {
     let shell = Shell::new();
     let ended = shell.run(BENCH);
-    ended
-        .assert_code(0)
-        .assert_says("virtual time: latencies include messages and disks, but not CPU time");
+    ended.assert_code(0).assert_stdout_contains(
+        "virtual time: latencies include messages and disks, but not CPU time",
+    );
     let lines: Vec<Vec<_>> =
-        ended.out.lines().map(|line| line.split_whitespace().collect()).collect();
+        ended.stdout.lines().map(|line| line.split_whitespace().collect()).collect();
     let of = |values: [&str; 2]| lines.iter().find(|it| it.starts_with(&values)).unwrap();
     for values in [["3", "10"], ["3", "100"], ["5", "10"], ["5", "100"]] {
         assert_eq!(of(values)[2], "held", "{ended:#?}");
@@ -24,7 +24,7 @@ fn every_combination_has_a_row_of_metrics() {
     let stable = |values| of(values)[9].parse::<u64>().unwrap();
     let (fast, slow) = (stable(["5", "10"]), stable(["5", "100"]));
     assert!(slow > fast + 100, "{fast} and {slow}: {ended:#?}");
-    for file in ended.out.lines().filter_map(|line| line.trim().strip_prefix("plot")) {
+    for file in ended.stdout.lines().filter_map(|line| line.trim().strip_prefix("plot")) {
         assert!(shell.path(file.trim()).is_file(), "{file}");
     }
 }
@@ -33,7 +33,7 @@ fn every_combination_has_a_row_of_metrics() {
 #[test]
 fn combination_matches_the_equivalent_test_run() {
     let shell = Shell::new();
-    let lines = shell.run(&format!("{BENCH} --json")).json();
+    let lines = shell.run(&format!("{BENCH} --json")).json_lines();
     let vary = serde_json::json!({ "latency": "100", "node-count": "3" });
     let line = lines.iter().find(|line| line["vary"] == vary).unwrap();
     let alone = "test broadcast --node-count 3 --latency 100 --rate 20 --time-limit 5 \
@@ -42,8 +42,8 @@ fn combination_matches_the_equivalent_test_run() {
     let figure = |name: &str| line["figures"][name].clone();
     assert_eq!(figure("msgs-per-op"), alone["results"]["net"]["servers"]["msgs-per-op"]);
     assert_eq!(figure("latency-p50"), alone["results"]["perf"]["latencies"]["0.5"]);
-    let folder = shell.path(line["run"].as_str().unwrap());
-    let results = fs::read_to_string(folder.join("results.json")).unwrap();
+    let dir = shell.path(line["run"].as_str().unwrap());
+    let results = fs::read_to_string(dir.join("results.json")).unwrap();
     assert_eq!(alone["results"], serde_json::from_str::<serde_json::Value>(&results).unwrap());
 }
 
@@ -63,8 +63,13 @@ fn equal_seeds_give_equal_tables_and_plots() {
 fn broken_combination_is_listed_and_sets_the_exit_code() {
     let shell = Shell::new();
     let ended = shell.run("bench echo --vary assert=ok-count<1,ok-count>1 --time-limit 2 --seed 1");
-    ended.assert_code(1).assert_says("ok-count<1  broken").assert_says("ok-count>1  held");
-    ended.assert_says("assertion ok-count<1 failed").assert_says("squall replay store/echo/");
+    ended
+        .assert_code(1)
+        .assert_stdout_contains("ok-count<1  broken")
+        .assert_stdout_contains("ok-count>1  held");
+    ended
+        .assert_stdout_contains("assertion ok-count<1 failed")
+        .assert_stdout_contains("squall replay store/echo/");
 }
 
 /// In `--vary`, `+` separates the items of a list, and an empty value is an empty list.
@@ -73,7 +78,7 @@ fn list_values_can_be_varied() {
     let shell = Shell::new();
     let line = "bench lin-kv --vary faults=,kill,partition+kill --time-limit 10 \
         --nemesis-interval 1 --latency 1 --seed 1 --json";
-    let struck: Vec<_> = shell.run(line).json()[1..4]
+    let struck: Vec<_> = shell.run(line).json_lines()[1..4]
         .iter()
         .map(|line| {
             let results = shell.read(&format!("{}/results.json", line["run"].as_str().unwrap()));

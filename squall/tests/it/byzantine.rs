@@ -11,8 +11,8 @@ fn pbft_tolerates_one_byzantine_node_of_four_but_not_two() {
     shell.run(&format!("{test} --byzantine 1 --seeds 0..10")).assert_code(0);
     let ended = shell.run(&format!("{test} --byzantine 2 --seed 0"));
     ended.assert_code(1);
-    assert!(ended.out.contains("4 nodes (2 Byzantine)"), "{}", ended.out);
-    assert!(ended.out.contains("the committed request differs"), "{}", ended.out);
+    assert!(ended.stdout.contains("4 nodes (2 Byzantine)"), "{}", ended.stdout);
+    assert!(ended.stdout.contains("the committed request differs"), "{}", ended.stdout);
 }
 
 #[test]
@@ -21,7 +21,9 @@ fn one_byzantine_node_of_three_makes_raft_and_paxos_disagree() {
     for (node, sign) in [("raft", "at an index differs"), ("synod", "disagreement: ")] {
         let workload = if node == "raft" { "lin-kv" } else { "consensus" };
         let test = format!("test -w {workload} --impl {node} --node-count 3 --byzantine 1 {LOAD}");
-        assert!((0..5).any(|seed| shell.run(&format!("{test} --seed {seed}")).out.contains(sign)));
+        assert!(
+            (0..5).any(|seed| shell.run(&format!("{test} --seed {seed}")).stdout.contains(sign))
+        );
     }
 }
 
@@ -35,6 +37,6 @@ fn a_cluster_needs_an_honest_node_and_a_workload_that_can_judge_it() {
     ] {
         let ended = shell.run(&format!("test -w {flags}"));
         ended.assert_code(64);
-        assert!(ended.err.contains(message), "{}", ended.err);
+        assert!(ended.stderr.contains(message), "{}", ended.stderr);
     }
 }

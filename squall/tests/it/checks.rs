@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 use serde_json::json;
 
-use crate::shell::{Ended, Shell};
+use crate::shell::{CommandOutput, Shell};
 
 const GOOD: &str = r#"{"type":"invoke","process":0,"f":"write","value":3}
 {"type":"ok","process":0,"f":"write","value":3}
@@ -15,7 +15,7 @@ const GOOD: &str = r#"{"type":"invoke","process":0,"f":"write","value":3}
 "#;
 
 /// Returns a shell whose directory contains sample histories.
-fn shell() -> Shell {
+fn shell_with_histories() -> Shell {
     let shell = Shell::new();
     fs::write(shell.path("good.jsonl"), GOOD).unwrap();
     // The read returns a different value from the one that was written.
@@ -34,35 +34,40 @@ fn shell() -> Shell {
 
 #[test]
 fn file_is_detected_checked_and_explained() {
-    let shell = shell();
+    let shell = shell_with_histories();
     let ended = shell.run("check good.jsonl");
-    ended.assert_code(0).assert_says("✓ held  good.jsonl  each key is a linearizable register");
-    ended.assert_says(
+    ended
+        .assert_code(0)
+        .assert_stdout_contains("✓ held  good.jsonl  each key is a linearizable register");
+    ended.assert_stdout_contains(
         "squall's own history format (JSON lines), checked as register: 2 operations from 2",
     );
     let ended = shell.run("check bad.jsonl");
-    ended.assert_code(1).assert_says("✗ broken  bad.jsonl");
-    ended.assert_says("thin-air-read: client 1 read 3, but no client wrote it");
+    ended.assert_code(1).assert_stdout_contains("✗ broken  bad.jsonl");
+    ended.assert_stdout_contains("thin-air-read: client 1 read 3, but no client wrote it");
     // The worst verdict determines the exit code, and files are reported in argument order.
     let ended = shell.run("check bad.jsonl good.jsonl --jobs 2");
     ended.assert_code(1);
-    assert!(ended.out.find("bad.jsonl") < ended.out.find("good.jsonl"), "{ended:#?}");
+    assert!(ended.stdout.find("bad.jsonl") < ended.stdout.find("good.jsonl"), "{ended:#?}");
 }
 
 #[test]
 fn reuse_processes_lets_a_process_continue_after_info() {
-    let shell = shell();
+    let shell = shell_with_histories();
     let unclear = GOOD.replacen("\"ok\"", "\"info\"", 1).replace("\"process\":1", "\"process\":0");
     fs::write(shell.path("reused.jsonl"), unclear).unwrap();
-    shell.run("check reused.jsonl").assert_code(2).assert_says("E07");
+    shell.run("check reused.jsonl").assert_code(2).assert_stdout_contains("E07");
     let again = "squall check reused.jsonl --reuse-processes";
-    shell.run("check reused.jsonl").assert_says(again);
-    shell.run("check reused.jsonl --reuse-processes").assert_code(0).assert_says("from 2 clients");
+    shell.run("check reused.jsonl").assert_stdout_contains(again);
+    shell
+        .run("check reused.jsonl --reuse-processes")
+        .assert_code(0)
+        .assert_stdout_contains("from 2 clients");
     let wrong = fs::read_to_string(shell.path("reused.jsonl")).unwrap();
     let wrong = wrong.replace("\"f\":\"read\",\"value\":3", "\"f\":\"read\",\"value\":7");
     fs::write(shell.path("wrong.jsonl"), wrong).unwrap();
     let ended = shell.run("check wrong.jsonl --reuse-processes");
-    ended.assert_code(1).assert_says("client \"0/2\" read 7");
+    ended.assert_code(1).assert_stdout_contains("client \"0/2\" read 7");
 }
 
 /// A core is checked as the whole was, though nothing of it says so any more.
@@ -75,8 +80,8 @@ fn core_keeps_the_settings_of_its_history() {
     let refused = log + &line(2, ":invoke :cas [1 2]") + &line(2, ":fail :cas [1 2]");
     for (text, says) in [(nothing, "client 2 read nil, but"), (refused, "failure of cas [1 2]")] {
         fs::write(shell.path("etcd.log"), text).unwrap();
-        shell.run("check etcd.log --core core.jsonl").assert_code(1).assert_says(says);
-        shell.run("check core.jsonl").assert_code(1).assert_says(says);
+        shell.run("check etcd.log --core core.jsonl").assert_code(1).assert_stdout_contains(says);
+        shell.run("check core.jsonl").assert_code(1).assert_stdout_contains(says);
         // Explicit flags override those settings.
         shell.run("check core.jsonl --nil-read any --failed-cas drop").assert_code(2);
     }
@@ -89,21 +94,27 @@ fn core_keeps_the_settings_of_its_history() {
     let text = txn(0, "[[:w :x 1]]", "[[:w :x 1]]") + &txn(1, "[[:r :x nil]]", "[[:r :x 0]]");
     fs::write(shell.path("txn.edn"), text).unwrap();
     let says = "G-single-item-realtime";
-    shell.run("check txn.edn --initial x=0 --core core.jsonl").assert_code(1).assert_says(says);
-    shell.run("check core.jsonl").assert_code(1).assert_says(says);
+    shell
+        .run("check txn.edn --initial x=0 --core core.jsonl")
+        .assert_code(1)
+        .assert_stdout_contains(says);
+    shell.run("check core.jsonl").assert_code(1).assert_stdout_contains(says);
     fs::write(shell.path("session.txt"), "w(1,1,0,1)\nw(1,2,0,2)\nr(1,1,0,3)\n").unwrap();
-    shell.run("check session.txt").assert_code(1).assert_says("cyclic-versions");
+    shell.run("check session.txt").assert_code(1).assert_stdout_contains("cyclic-versions");
     let ended = shell.run("check session.txt --assume-sequential-keys --core core.jsonl");
-    ended.assert_code(1).assert_says("strong-session-serializable");
-    shell.run("check core.jsonl").assert_code(1).assert_says("strong-session-serializable");
+    ended.assert_code(1).assert_stdout_contains("strong-session-serializable");
+    shell
+        .run("check core.jsonl")
+        .assert_code(1)
+        .assert_stdout_contains("strong-session-serializable");
 }
 
 #[test]
 fn a_core_does_not_overwrite_its_history() {
-    let shell = shell();
+    let shell = shell_with_histories();
     let before = shell.read("bad.jsonl");
     let ended = shell.run("check bad.jsonl --core ./bad.jsonl");
-    assert!(ended.assert_code(64).err.contains("overwrite"), "{ended:#?}");
+    assert!(ended.assert_code(64).stderr.contains("overwrite"), "{ended:#?}");
     assert_eq!(shell.read("bad.jsonl"), before);
 }
 
@@ -123,61 +134,68 @@ fn key_can_be_a_separate_field() {
     let written = lines(0, "write", "x", 1) + &lines(0, "write", "y", 2);
     fs::write(shell.path("right.jsonl"), written.clone() + &lines(1, "read", "x", 1)).unwrap();
     fs::write(shell.path("wrong.jsonl"), written + &lines(1, "read", "x", 2)).unwrap();
-    shell.run("check right.jsonl").assert_code(0).assert_says("each key separately");
-    shell.run("check wrong.jsonl").assert_code(1).assert_says("thin-air-read");
+    shell.run("check right.jsonl").assert_code(0).assert_stdout_contains("each key separately");
+    shell.run("check wrong.jsonl").assert_code(1).assert_stdout_contains("thin-air-read");
 }
 
 #[test]
 fn suggested_commands_keep_the_original_flags() {
-    let shell = shell();
+    let shell = shell_with_histories();
     let flags = "--model register --nil-read initial";
     let ended = shell.run(&format!("check bad.jsonl {flags}"));
-    ended.assert_says(&format!("squall check bad.jsonl {flags} --core core.jsonl"));
+    ended.assert_stdout_contains(&format!("squall check bad.jsonl {flags} --core core.jsonl"));
     let nil = GOOD.replace("\"read\",\"value\":3", "\"read\"");
     fs::write(shell.path("nil.jsonl"), nil).unwrap();
     let ended = shell.run("check nil.jsonl");
-    ended.assert_code(2).assert_says("squall check nil.jsonl --nil-read initial");
+    ended.assert_code(2).assert_stdout_contains("squall check nil.jsonl --nil-read initial");
     shell.run("check nil.jsonl --nil-read initial").assert_code(1);
     // The suggested flag replaces the one that the user passed. There is no hint about nil reads if
     // the history has no reads.
     let ended = shell.run("check nil.jsonl --nil-read any --model register");
-    ended.assert_says("squall check nil.jsonl --model register --nil-read initial  if a nil read");
+    ended.assert_stdout_contains(
+        "squall check nil.jsonl --model register --nil-read initial  if a nil read",
+    );
     let writes: String = GOOD.split_inclusive('\n').take(2).collect();
     fs::write(shell.path("writes.jsonl"), writes).unwrap();
     for flags in ["", " --nil-read initial"] {
         let ended = shell.run(&format!("check writes.jsonl{flags}"));
-        ended.assert_code(2).assert_says("1 operation from 1 client ");
-        assert!(!ended.out.contains("squall check"), "{ended:#?}");
-        assert!(!ended.out.contains("nil"), "{ended:#?}");
+        ended.assert_code(2).assert_stdout_contains("1 operation from 1 client ");
+        assert!(!ended.stdout.contains("squall check"), "{ended:#?}");
+        assert!(!ended.stdout.contains("nil"), "{ended:#?}");
     }
     // The suggested command does not overwrite a file that is already a core.
     shell.run("check bad.jsonl --core core.jsonl").assert_code(1);
-    shell.run("check core.jsonl").assert_says("squall check core.jsonl --core smaller.jsonl");
+    shell
+        .run("check core.jsonl")
+        .assert_stdout_contains("squall check core.jsonl --core smaller.jsonl");
     let ended = shell.run("check good.jsonl --steps 1");
     ended.assert_code(0);
 }
 
 #[test]
 fn inapplicable_flags_are_rejected() {
-    let shell = shell();
+    let shell = shell_with_histories();
     let ended = shell.run("check good.jsonl --thin-air initial");
-    assert!(ended.assert_code(64).err.contains("apply only to rw-register"), "{ended:#?}");
+    assert!(ended.assert_code(64).stderr.contains("apply only to rw-register"), "{ended:#?}");
     let lock = GOOD.replace("write", "acquire").replace("read", "acquire");
     fs::write(shell.path("lock.jsonl"), lock).unwrap();
     let ended = shell.run("check lock.jsonl --reuse-processes");
-    assert!(ended.assert_code(64).err.contains("depends on client identities"), "{ended:#?}");
+    assert!(ended.assert_code(64).stderr.contains("depends on client identities"), "{ended:#?}");
     let ended = shell.run("check lock.jsonl --initial 1");
-    assert!(ended.assert_code(64).err.contains("--initial applies only to register"), "{ended:#?}");
+    assert!(
+        ended.assert_code(64).stderr.contains("--initial applies only to register"),
+        "{ended:#?}"
+    );
     let ended = shell.run("check --help");
-    ended.assert_code(0).assert_says("read -> VALUE, write VALUE, cas [EXPECTED NEW]");
+    ended.assert_code(0).assert_stdout_contains("read -> VALUE, write VALUE, cas [EXPECTED NEW]");
 }
 
 #[test]
 fn json_output_has_one_line_per_file_and_a_verdict() {
-    let shell = shell();
+    let shell = shell_with_histories();
     let ended = shell.run("check good.jsonl bad.jsonl --json");
     ended.assert_code(1);
-    let lines = ended.json();
+    let lines = ended.json_lines();
     assert_eq!(lines.len(), 3);
     assert_eq!((&lines[0]["file"], &lines[0]["verdict"]), (&"good.jsonl".into(), &"held".into()));
     assert_eq!(lines[0]["history"]["ops"], 2);
@@ -188,8 +206,8 @@ fn json_output_has_one_line_per_file_and_a_verdict() {
     // file.
     let ended = shell.run("check cut.jsonl bad.jsonl --json");
     ended.assert_code(1);
-    assert!(ended.json()[0]["error"].as_str().unwrap().contains("E01"));
-    assert_eq!(ended.json()[1]["verdict"], "broken");
+    assert!(ended.json_lines()[0]["error"].as_str().unwrap().contains("E01"));
+    assert_eq!(ended.json_lines()[1]["verdict"], "broken");
     assert_eq!(ended.verdict()["verdict"], "broken");
     let ended = shell.run("check cut.jsonl good.jsonl --json");
     ended.assert_code(65);
@@ -210,33 +228,37 @@ fn log_and_lock_histories_are_detected() {
         + &op(1, "poll", "[[:poll]]", "[[:poll {:x [[4 2]]}]]");
     fs::write(shell.path("log.edn"), log).unwrap();
     let ended = shell.run("check log.edn");
-    ended.assert_code(1).assert_says("checked as kafka");
-    ended.assert_says("lost-write: client 0 sent 1 to key :x, offset 0, but no client polled it");
+    ended.assert_code(1).assert_stdout_contains("checked as kafka");
+    ended.assert_stdout_contains(
+        "lost-write: client 0 sent 1 to key :x, offset 0, but no client polled it",
+    );
     let lock = op(0, "acquire", "nil", "1") + &op(1, "acquire", "nil", "2");
     fs::write(shell.path("lock.edn"), lock).unwrap();
     let ended = shell.run("check lock.edn");
-    ended.assert_code(1).assert_says("checked as fenced");
-    ended.assert_says("mutual-exclusion: client 1 acquired the lock while client 0 held it");
+    ended.assert_code(1).assert_stdout_contains("checked as fenced");
+    ended.assert_stdout_contains(
+        "mutual-exclusion: client 1 acquired the lock while client 0 held it",
+    );
 }
 
 #[test]
 fn history_can_be_read_from_stdin() {
-    let shell = shell();
+    let shell = shell_with_histories();
     let check = |line: &str| {
         let mut command = shell.command(line);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().unwrap();
         // The write may fail, because a command that exits early never reads its input.
         drop(child.stdin.take().unwrap().write_all(GOOD.as_bytes()));
-        Ended::of(line, child.wait_with_output().unwrap())
+        CommandOutput::from_output(line, child.wait_with_output().unwrap())
     };
-    check("check -").assert_code(0).assert_says("✓ held  standard input");
+    check("check -").assert_code(0).assert_stdout_contains("✓ held  standard input");
     check("check - -").assert_code(64);
 }
 
 #[test]
 fn uncheckable_input_is_reported_with_its_location() {
-    let shell = shell();
+    let shell = shell_with_histories();
     for (line, code, words) in [
         ("check none.edn", 66, &["none.edn"][..]),
         ("check .", 66, &["."]),
@@ -276,19 +298,19 @@ fn uncheckable_input_is_reported_with_its_location() {
     ] {
         let ended = shell.run(line);
         ended.assert_code(code);
-        assert!(ended.out.is_empty(), "{ended:#?}");
+        assert!(ended.stdout.is_empty(), "{ended:#?}");
         for word in words {
-            assert!(ended.err.contains(word), "{word:?} is missing: {ended:#?}");
+            assert!(ended.stderr.contains(word), "{word:?} is missing: {ended:#?}");
         }
     }
 }
 
 #[test]
 fn single_unreadable_file_gets_a_json_line() {
-    let ended = shell().run("check none.edn --json");
+    let ended = shell_with_histories().run("check none.edn --json");
     ended.assert_code(66);
-    assert_eq!(ended.json()[0]["file"], "none.edn");
-    assert_eq!(ended.json()[1]["exit"], 66);
+    assert_eq!(ended.json_lines()[0]["file"], "none.edn");
+    assert_eq!(ended.json_lines()[1]["exit"], 66);
 }
 
 /// Session 1 sees only one of a transaction's two writes. This format has no real-time order.
@@ -296,7 +318,7 @@ const FRACTURED: &str = "w(1,7,0,0)\nw(2,7,0,0)\nr(1,7,1,3)\nr(2,0,1,3)\n";
 
 #[test]
 fn transactions_are_checked_against_the_requested_models() {
-    let shell = shell();
+    let shell = shell_with_histories();
     fs::write(shell.path("good.plume"), "w(1,7,0,0)\nr(1,7,1,3)\n").unwrap();
     fs::write(shell.path("fractured.plume"), FRACTURED).unwrap();
     fs::write(shell.path("aborted.plume"), "w(1,7,0,-1)\nr(1,7,1,1)\n").unwrap();
@@ -308,7 +330,7 @@ fn transactions_are_checked_against_the_requested_models() {
     let ended = shell.run("check good.plume --model register");
     ended.assert_code(65);
     assert!(
-        ended.err.contains("uses the functions txn, but the register model supports: read"),
+        ended.stderr.contains("uses the functions txn, but the register model supports: read"),
         "{ended:#?}"
     );
     let held = "transactions on registers satisfy their consistency model: ";
@@ -345,12 +367,12 @@ fn transactions_are_checked_against_the_requested_models() {
         let ended = shell.run(&format!("check {line}"));
         ended.assert_code(code);
         for word in words {
-            assert!(ended.out.contains(word), "{word:?} is missing: {ended:#?}");
+            assert!(ended.stdout.contains(word), "{word:?} is missing: {ended:#?}");
         }
     }
     let ended = shell.run("check fractured.plume --json --consistency serializable");
-    assert_eq!(ended.json()[0]["model"], "serializable");
-    assert_eq!(ended.json()[0]["ruled_out"].as_array().map(Vec::len), Some(2));
+    assert_eq!(ended.json_lines()[0]["model"], "serializable");
+    assert_eq!(ended.json_lines()[0]["ruled_out"].as_array().map(Vec::len), Some(2));
     for (line, words) in [
         ("good.plume --consistency serial", &["consistency model", "serial", "serializable"][..]),
         ("good.jsonl --consistency serializable", &["applies only to transactions", "as register"]),
@@ -361,7 +383,7 @@ fn transactions_are_checked_against_the_requested_models() {
         let ended = shell.run(&format!("check {line}"));
         ended.assert_code(64);
         for word in words {
-            assert!(ended.err.contains(word), "{word:?} is missing: {ended:#?}");
+            assert!(ended.stderr.contains(word), "{word:?} is missing: {ended:#?}");
         }
     }
 }
@@ -369,7 +391,7 @@ fn transactions_are_checked_against_the_requested_models() {
 /// The format that elle-cli accepts: no invocations and no function names.
 #[test]
 fn transactions_without_invocations_are_checked() {
-    let shell = shell();
+    let shell = shell_with_histories();
     let event = |index: u8, value: &str| {
         format!(r#"{{"index":{index},"type":"ok","process":{index},"value":[{value}]}}"#)
     };
@@ -382,17 +404,17 @@ fn transactions_without_invocations_are_checked() {
         fs::write(shell.path("elle.json"), text).unwrap();
         let ended = shell.run("check elle.json");
         ended.assert_code(code);
-        assert!(words.iter().all(|word| ended.out.contains(word)), "{ended:#?}");
+        assert!(words.iter().all(|word| ended.stdout.contains(word)), "{ended:#?}");
     }
 }
 
 /// The order of three writes is unknown, and only one of them is read.
 #[test]
 fn coverage_is_reported() {
-    let shell = shell();
+    let shell = shell_with_histories();
     let few = "w(1,7,0,0)\nw(1,8,1,1)\nw(1,9,2,2)\nr(1,7,3,3)\nr(2,0,3,3)\n";
     fs::write(shell.path("few.plume"), few).unwrap();
-    let line = &shell.run("check few.plume --json").assert_code(0).json()[0];
+    let line = &shell.run("check few.plume --json").assert_code(0).json_lines()[0];
     assert_eq!(line["coverage"]["writes_placed"], 0.0, "{line}");
     assert_eq!(line["coverage"]["reads_with_writer"], 1.0, "{line}");
     assert_eq!(line["stats"]["edges"]["wr"], 1, "{line}");
@@ -400,7 +422,7 @@ fn coverage_is_reported() {
     let note = line["note"].as_str().unwrap();
     assert!(note.starts_with("the order of most writes is unknown"), "{line}");
     // A history without transactions has neither coverage nor a note.
-    let line = &shell.run("check good.jsonl --json").json()[0];
+    let line = &shell.run("check good.jsonl --json").json_lines()[0];
     assert!(line["coverage"].is_null() && line["note"].is_null(), "{line}");
 }
 
@@ -427,7 +449,7 @@ fn history_of_a_saved_run_gets_a_consistent_verdict() {
         "txn-rw-register",
         "unique-ids",
     ];
-    let help = shell.run("test --help").out;
+    let help = shell.run("test --help").stdout;
     for workload in workloads {
         assert!(help.contains(workload), "{workload} is missing in {help}");
         // The `clocks` node keeps its log in memory, so it cannot survive a kill.
@@ -451,10 +473,10 @@ fn history_of_a_saved_run_gets_a_consistent_verdict() {
 #[test]
 #[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn real_histories_get_the_expected_verdicts() {
-    let folder = std::env::var_os("HISTORIES_DIR").expect("HISTORIES_DIR is set");
-    let folder = fs::canonicalize(folder).expect("HISTORIES_DIR holds the histories");
+    let dir = std::env::var_os("HISTORIES_DIR").expect("HISTORIES_DIR is set");
+    let dir = fs::canonicalize(dir).expect("HISTORIES_DIR holds the histories");
     let shell = Shell::new();
-    let verdicts = fs::read_to_string(folder.join("etcd-register/VERDICTS.tsv")).unwrap();
+    let verdicts = fs::read_to_string(dir.join("etcd-register/VERDICTS.tsv")).unwrap();
     let mut expected = Vec::new();
     for line in verdicts.lines() {
         let Some((file, word)) = line.split_once('\t') else { continue };
@@ -463,24 +485,24 @@ fn real_histories_get_the_expected_verdicts() {
             "not-linearizable" => "broken",
             _ => continue,
         };
-        expected.push((folder.join("etcd-register").join(file), verdict));
+        expected.push((dir.join("etcd-register").join(file), verdict));
     }
     for (inside, verdict) in [("cas-register/good", "held"), ("cas-register/bad", "broken")] {
-        for entry in fs::read_dir(folder.join(inside)).unwrap() {
+        for entry in fs::read_dir(dir.join(inside)).unwrap() {
             expected.push((entry.unwrap().path(), verdict));
         }
     }
     for (file, verdict) in [("c01-ok", "held"), ("c10-ok", "held"), ("c01-bad", "broken")] {
-        expected.push((folder.join(format!("kv/{file}.txt")), verdict));
+        expected.push((dir.join(format!("kv/{file}.txt")), verdict));
     }
-    expected.push((folder.join("kv/c10-bad.txt"), "broken"));
-    expected.push((folder.join("elle/paper-example.edn"), "broken"));
-    expected.push((folder.join("elle/rw-register.edn"), "broken"));
+    expected.push((dir.join("kv/c10-bad.txt"), "broken"));
+    expected.push((dir.join("elle/paper-example.edn"), "broken"));
+    expected.push((dir.join("elle/rw-register.edn"), "broken"));
     assert_eq!(expected.len(), 73);
     let mut command = shell.command("check --json");
     let output = command.args(expected.iter().map(|(file, _)| file)).output().unwrap();
-    let ended = Ended::of("check --json …", output);
-    let lines = ended.json();
+    let ended = CommandOutput::from_output("check --json …", output);
+    let lines = ended.json_lines();
     assert_eq!(lines.len(), expected.len() + 1);
     for ((file, verdict), line) in expected.iter().zip(&lines) {
         assert_eq!(line["verdict"], *verdict, "{}: {line}", file.display());
@@ -495,7 +517,7 @@ fn real_histories_get_the_expected_verdicts() {
 }
 
 /// Converts `process type function value` lines to JSON events, with a `key` field if one is given.
-fn events(lines: &[&str], key: Option<u8>) -> String {
+fn to_json_events(lines: &[&str], key: Option<u8>) -> String {
     let line = |line: &&str| {
         let [process, kind, f, value] = line.splitn(4, ' ').collect::<Vec<_>>()[..] else {
             panic!("{line}");
@@ -514,16 +536,16 @@ fn ambiguous_history_asks_for_a_flag() {
     let shell = Shell::new();
     let swapped =
         ["0 invoke write [6,6]", "0 ok write [6,6]", "0 invoke cas [6,[6,7]]", "0 ok cas null"];
-    fs::write(shell.path("pairs.jsonl"), events(&swapped, None)).unwrap();
+    fs::write(shell.path("pairs.jsonl"), to_json_events(&swapped, None)).unwrap();
     let freed = [
         "0 invoke acquire null",
         "0 ok acquire null",
         "1 invoke release null",
         "1 ok release null",
     ];
-    fs::write(shell.path("lock.jsonl"), events(&freed, None)).unwrap();
+    fs::write(shell.path("lock.jsonl"), to_json_events(&freed, None)).unwrap();
     let rows = ["0 invoke write 3", "0 ok write 3", "1 invoke read null", "1 ok read [3,3]"];
-    fs::write(shell.path("rows.jsonl"), events(&rows, None)).unwrap();
+    fs::write(shell.path("rows.jsonl"), to_json_events(&rows, None)).unwrap();
     for (file, words, answers) in [
         (
             "pairs.jsonl",
@@ -542,25 +564,27 @@ fn ambiguous_history_asks_for_a_flag() {
         ),
     ] {
         let ended = shell.run(&format!("check {file}"));
-        assert!(ended.assert_code(65).err.contains(words), "{ended:#?}");
+        assert!(ended.assert_code(65).stderr.contains(words), "{ended:#?}");
         for (flag, code) in answers {
             shell.run(&format!("check {file} {flag}")).assert_code(code);
         }
     }
-    let other =
-        events(&["0 invoke write 1", "0 ok write 1", "0 invoke write 2", "0 ok write 2"], None);
-    let read = events(&["1 invoke read null", "1 ok read 1"], None);
+    let other = to_json_events(
+        &["0 invoke write 1", "0 ok write 1", "0 invoke write 2", "0 ok write 2"],
+        None,
+    );
+    let read = to_json_events(&["1 invoke read null", "1 ok read 1"], None);
     let names = ["x", "x", "y", "y", "x", "x"];
     let lines = other.lines().chain(read.lines()).zip(names);
     let lines = lines.map(|(line, var)| line.replace("\"f\"", &format!("\"var\":\"{var}\",\"f\"")));
     fs::write(shell.path("vars.jsonl"), lines.collect::<Vec<_>>().join("\n")).unwrap();
     let asked = shell.run("check vars.jsonl");
-    assert!(asked.assert_code(65).err.contains("rename the field to `key`"), "{asked:#?}");
+    assert!(asked.assert_code(65).stderr.contains("rename the field to `key`"), "{asked:#?}");
     shell.run("check vars.jsonl --no-independent").assert_code(1);
     // A `key` field removes the ambiguity, as does the header of a history that squall wrote.
     let field = ["0 invoke write 6", "0 ok write 6", "0 invoke cas [6,7]", "0 ok cas [6,7]"];
-    fs::write(shell.path("field.jsonl"), events(&field, Some(6))).unwrap();
-    shell.run("check field.jsonl").assert_code(0).assert_says("each key separately");
+    fs::write(shell.path("field.jsonl"), to_json_events(&field, Some(6))).unwrap();
+    shell.run("check field.jsonl").assert_code(0).assert_stdout_contains("each key separately");
     let falls = [
         "0 invoke add 2",
         "0 ok add 2",
@@ -573,7 +597,7 @@ fn ambiguous_history_asks_for_a_flag() {
                 {\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"final\":true,\"value\":2}\n";
     let run = |workload: &str| format!("{{\"type\":\"history\",\"workload\":\"{workload}\"}}\n");
     for (workload, code) in [("pn-counter", 0), ("g-counter", 1)] {
-        let text = run(workload) + &events(&falls, None) + last;
+        let text = run(workload) + &to_json_events(&falls, None) + last;
         fs::write(shell.path("counter.jsonl"), text).unwrap();
         shell.run("check counter.jsonl").assert_code(code);
     }
@@ -595,10 +619,10 @@ fn registers_can_have_an_initial_value() {
             "0 ok read 8",
         ];
         for key in [None, Some(8)] {
-            fs::write(shell.path("register.jsonl"), events(&lines, key)).unwrap();
+            fs::write(shell.path("register.jsonl"), to_json_events(&lines, key)).unwrap();
             let ended = shell.run("check register.jsonl");
-            ended.assert_code(1).assert_says(&format!("if they do, add {shown}"));
-            ended.assert_says(&format!("squall check register.jsonl {shown}"));
+            ended.assert_code(1).assert_stdout_contains(&format!("if they do, add {shown}"));
+            ended.assert_stdout_contains(&format!("squall check register.jsonl {shown}"));
             shell.run(&format!("check register.jsonl {flag}")).assert_code(0);
             shell.run("check register.jsonl --initial 5").assert_code(1);
             let ended = shell.run("check register.jsonl --initial 5 --core core.jsonl");
@@ -609,8 +633,8 @@ fn registers_can_have_an_initial_value() {
         shell.run(&format!("check register.jsonl --initial 7={value}")).assert_code(1);
         let txn = format!("0 ok txn [[\"r\",\"x\",{value}]]");
         let lines = ["0 invoke txn [[\"r\",\"x\",null]]", &txn];
-        fs::write(shell.path("txn.jsonl"), events(&lines, None)).unwrap();
-        shell.run("check txn.jsonl --model txn-map").assert_code(1).assert_says(shown);
+        fs::write(shell.path("txn.jsonl"), to_json_events(&lines, None)).unwrap();
+        shell.run("check txn.jsonl --model txn-map").assert_code(1).assert_stdout_contains(shown);
         shell.run(&format!("check txn.jsonl --model txn-map {flag}")).assert_code(0);
     }
 }
@@ -621,13 +645,15 @@ fn numbers_compare_by_value_and_type_mismatches_are_noted() {
     let lines = |read: &str| {
         let read = format!("1 ok read {read}");
         let lines = ["0 invoke write 12", "0 ok write 12", "1 invoke read null", &read];
-        fs::write(shell.path("number.jsonl"), events(&lines, None)).unwrap();
+        fs::write(shell.path("number.jsonl"), to_json_events(&lines, None)).unwrap();
         shell.run("check number.jsonl")
     };
     lines("12.0").assert_code(0);
     lines("1.2e1").assert_code(0);
-    lines("\"12\"").assert_code(1).assert_says("12 was written as a number, but read as a string");
-    assert!(!lines("13").assert_code(1).out.contains("was written as"));
+    lines("\"12\"")
+        .assert_code(1)
+        .assert_stdout_contains("12 was written as a number, but read as a string");
+    assert!(!lines("13").assert_code(1).stdout.contains("was written as"));
 }
 
 /// This applies even if the write is still pending, so that only a read shows that the value
@@ -643,8 +669,10 @@ fn nil_read_after_a_value_is_noted() {
         "1 ok read null",
         "0 info write 4",
     ];
-    fs::write(shell.path("gone.jsonl"), events(&lines, None)).unwrap();
+    fs::write(shell.path("gone.jsonl"), to_json_events(&lines, None)).unwrap();
     let ended = shell.run("check gone.jsonl");
-    ended.assert_code(0).assert_says("1 read returned nil although the register had a value");
+    ended
+        .assert_code(0)
+        .assert_stdout_contains("1 read returned nil although the register had a value");
     shell.run("check gone.jsonl --nil-read initial").assert_code(1);
 }

@@ -6,13 +6,17 @@ use crate::shell::Shell;
 fn every_demo_fails_until_it_is_fixed() {
     let shell = Shell::new();
     let list = shell.run("demo --list");
-    let names: Vec<&str> = list.out.lines().collect();
+    let names: Vec<&str> = list.stdout.lines().collect();
     assert!(names.len() >= 3, "{names:?}");
     for name in names {
         let broken = shell.run(&format!("demo {name} --check"));
         broken.assert_code(1);
-        assert!(broken.out.contains(&format!("squall demo {name} --fixed")), "{}", broken.out);
-        assert!(!broken.out.contains("Analysis invalid"), "{}", broken.out);
+        assert!(
+            broken.stdout.contains(&format!("squall demo {name} --fixed")),
+            "{}",
+            broken.stdout
+        );
+        assert!(!broken.stdout.contains("Analysis invalid"), "{}", broken.stdout);
         shell.run(&format!("demo {name} --fixed --check")).assert_code(0);
     }
     shell.run("demo").assert_code(0);

@@ -6,7 +6,7 @@ use crate::shell::Shell;
 #[test]
 fn every_workload_error_service_and_fault_is_documented() {
     let shell = Shell::new();
-    shell.run("doc").assert_code(0).assert_says("doc/workloads.md");
+    shell.run("doc").assert_code(0).assert_stdout_contains("doc/workloads.md");
     let workloads = shell.read("doc/workloads.md");
     for part in ["## kafka\n", "| `commit_offsets {\"offsets\":{str:int}}` |", "- `raft`: "] {
         assert!(workloads.contains(part), "{part} is not in {workloads}");
@@ -30,17 +30,17 @@ fn doc_prints_topics_and_never_overwrites_files() {
         ("protocol", "| `in_reply_to` |"),
         ("echo", "| `echo "),
     ] {
-        shell.run(&format!("doc {topic}")).assert_code(0).assert_says(says);
+        shell.run(&format!("doc {topic}")).assert_code(0).assert_stdout_contains(says);
         assert!(!shell.path(topic).exists(), "{topic} is printed, not written");
     }
-    shell.run("doc pages").assert_code(0).assert_says("pages/protocol.md");
+    shell.run("doc pages").assert_code(0).assert_stdout_contains("pages/protocol.md");
     shell.run("doc pages").assert_code(0);
     std::fs::write(shell.path("pages/protocol.md"), "my own").unwrap();
     std::fs::remove_file(shell.path("pages/workloads.md")).unwrap();
     let ended = shell.run("doc pages");
     ended.assert_code(73);
-    assert!(ended.err.contains("pages/protocol.md already exists"), "{ended:#?}");
-    assert!(ended.err.contains("nothing was written"), "{ended:#?}");
+    assert!(ended.stderr.contains("pages/protocol.md already exists"), "{ended:#?}");
+    assert!(ended.stderr.contains("nothing was written"), "{ended:#?}");
     assert_eq!(shell.read("pages/protocol.md"), "my own");
     assert!(!shell.path("pages/workloads.md").exists());
 }
@@ -51,7 +51,7 @@ fn help_lists_every_fault() {
     shell.run("doc").assert_code(0);
     let protocol = shell.read("doc/protocol.md");
     let (_, faults) = protocol.split_once("## Faults").unwrap();
-    let help = shell.run("test --help").assert_code(0).out.clone();
+    let help = shell.run("test --help").assert_code(0).stdout.clone();
     let mut words = help.split(|letter: char| letter.is_whitespace() || letter == '.');
     let names: Vec<_> = faults.split('`').skip(1).step_by(2).collect();
     assert!(names.len() > 10, "{names:?}");
@@ -98,7 +98,7 @@ const FLAGS_OF_MAELSTROM: &[&str] = &[
 
 #[test]
 fn every_maelstrom_flag_is_accepted_and_documented() {
-    let help = Shell::new().run("test --help").assert_code(0).out.clone();
+    let help = Shell::new().run("test --help").assert_code(0).stdout.clone();
     let page = include_str!("../../../docs/maelstrom.md");
     for name in FLAGS_OF_MAELSTROM {
         let flag = format!("--{name}");

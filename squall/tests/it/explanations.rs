@@ -10,15 +10,15 @@ use std::fs;
 use std::path::Path;
 
 use squall_check::Verdict;
-use squall_check::checkers::{self, Reading};
+use squall_check::checkers::{self, CheckSettings};
 use squall_history::jsonl;
 
 use crate::shell::Shell;
 
 #[test]
 fn broken_histories_are_explained() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/check");
-    let mut scripts: Vec<_> = fs::read_dir(folder).unwrap().map(|f| f.unwrap().path()).collect();
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/check");
+    let mut scripts: Vec<_> = fs::read_dir(dir).unwrap().map(|f| f.unwrap().path()).collect();
     scripts.sort();
     assert!(scripts.len() >= 13, "only {} scripts", scripts.len());
     for script in scripts {
@@ -30,19 +30,19 @@ fn broken_histories_are_explained() {
         fs::write(shell.path("history.jsonl"), format!("{history}\n")).unwrap();
         let ended = shell.run(line.strip_prefix("squall ").unwrap());
         ended.assert_code(1);
-        let said = format!("{history}\n\n> {line}\n{}\n", untimed(&ended.out));
+        let said = format!("{history}\n\n> {line}\n{}\n", strip_elapsed_time(&ended.stdout));
         if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
             fs::write(&script, &said).unwrap();
         }
         let golden = fs::read_to_string(&script).unwrap();
         assert_eq!(said, golden, "{}: UPDATE_GOLDENFILES=1 writes it anew", script.display());
-        assert!(lines_below(&said) <= 12, "{} is too long", script.display());
-        judge_core(&shell, history, &script);
+        assert!(count_explanation_lines(&said) <= 12, "{} is too long", script.display());
+        assert_minimal_core(&shell, history, &script);
     }
 }
 
 /// Strips the elapsed time from the output.
-fn untimed(said: &str) -> String {
+fn strip_elapsed_time(said: &str) -> String {
     let line = |line: &str| match line.rsplit_once("), ") {
         Some((before, _)) if line.ends_with(" s") => format!("{before})"),
         _ => line.to_owned(),
@@ -51,24 +51,29 @@ fn untimed(said: &str) -> String {
 }
 
 /// Counts the lines of explanation below the first sentence.
-fn lines_below(said: &str) -> usize {
+fn count_explanation_lines(said: &str) -> usize {
     said.lines().filter(|line| line.starts_with("        ")).count()
 }
 
 /// Asserts that the core shows the same anomaly as the full history, and that it is minimal.
-fn judge_core(shell: &Shell, history: &str, script: &Path) {
+fn assert_minimal_core(shell: &Shell, history: &str, script: &Path) {
     let ended = shell.run("check history.jsonl --core core.jsonl --json");
-    let class = ended.json()[0]["anomalies"][0]["class"].as_str().unwrap().to_owned();
-    let checker = ended.json()[0]["checker"].as_str().unwrap().to_owned();
+    let class = ended.json_lines()[0]["anomalies"][0]["class"].as_str().unwrap().to_owned();
+    let checker = ended.json_lines()[0]["checker"].as_str().unwrap().to_owned();
     let again = shell.run("check core.jsonl --json");
-    assert_eq!(again.json()[0]["anomalies"][0]["class"], class.as_str(), "{}", script.display());
+    assert_eq!(
+        again.json_lines()[0]["anomalies"][0]["class"],
+        class.as_str(),
+        "{}",
+        script.display()
+    );
     let core = jsonl::read(shell.read("core.jsonl").as_bytes()).unwrap().history;
     assert!(core.events.len() < history.lines().count(), "{} has no noise", script.display());
     let checker = checkers::find(&checker).unwrap();
     for op in core.operations().list {
         let gone = [op.invocation.index];
-        let less = checker.leave_out(&core, &Reading::usual(), &gone);
-        let verdict = (checker.check)(&less, &Reading::usual()).verdict;
+        let less = checker.remove_operations(&core, &CheckSettings::standard(), &gone);
+        let verdict = (checker.check)(&less, &CheckSettings::standard()).verdict;
         assert_ne!(verdict, Verdict::Broken, "{} without {gone:?}", script.display());
     }
 }

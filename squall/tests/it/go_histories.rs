@@ -3,9 +3,9 @@
 
 use std::fs;
 
-use crate::shell::{Ended, Shell};
+use crate::shell::{CommandOutput, Shell};
 
-fn check(file: &str, history: &str, flags: &str) -> Ended {
+fn check(file: &str, history: &str, flags: &str) -> CommandOutput {
     let shell = Shell::new();
     fs::write(shell.path(file), history).unwrap();
     shell.run(&format!("check {file} {flags}"))
@@ -14,7 +14,7 @@ fn check(file: &str, history: &str, flags: &str) -> Ended {
 /// Checks the history with a correct and a stale value in place of `READ`, the result of its last
 /// read.
 #[track_caller]
-fn assert_judged(file: &str, history: &str, flags: &str, [right, stale]: [&str; 2]) {
+fn assert_verdicts(file: &str, history: &str, flags: &str, [right, stale]: [&str; 2]) {
     check(file, &history.replace("READ", right), flags).assert_code(0);
     check(file, &history.replace("READ", stale), flags).assert_code(1);
 }
@@ -34,7 +34,7 @@ const NESTED: &str = r#"
 fn porcupine_operations_with_a_read_that_never_returned() {
     for end in ["9223372036854775807", "-1"] {
         let history = NESTED.replace("PUT", "\"put\"").replace("GET", "\"get\"");
-        assert_judged("h.jsonl", &history.replace("END", end), KV, ["b", "a"]);
+        assert_verdicts("h.jsonl", &history.replace("END", end), KV, ["b", "a"]);
     }
 }
 
@@ -42,8 +42,8 @@ fn porcupine_operations_with_a_read_that_never_returned() {
 fn numeric_functions_require_op_names() {
     let history = NESTED.replace("PUT", "1").replace("GET", "0").replace("END", "-1");
     let ended = check("h.jsonl", &history, "");
-    assert!(ended.assert_code(65).err.contains("--op-names"), "{ended:#?}");
-    assert_judged("h.jsonl", &history, &format!("--op-names get,put,append {KV}"), ["b", "a"]);
+    assert!(ended.assert_code(65).stderr.contains("--op-names"), "{ended:#?}");
+    assert_verdicts("h.jsonl", &history, &format!("--op-names get,put,append {KV}"), ["b", "a"]);
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn empty_string_means_absent_after_a_delete() {
 {"ClientId":0,"Op":"delete","Key":"k","Value":"","Output":"","Call":3,"Return":4}
 {"ClientId":1,"Op":"get","Key":"k","Value":"","Output":"READ","Call":5,"Return":6}
 "#;
-    assert_judged("h.jsonl", history, "", ["", "a"]);
+    assert_verdicts("h.jsonl", history, "", ["", "a"]);
 }
 
 #[test]
@@ -72,7 +72,12 @@ fn etcd_robustness_report_is_checked() {
         "Input": { "Type": "range", "Range": { "Start": "k" } },
         "Output": { "Range": { "KVs": [{ "Key": "k", "Value": { "Value": "READ" } }] } },
     });
-    assert_judged("h.jsonl", &format!("{}\n{}\n{get}\n", put("a", 2), put("b", 4)), "", ["b", "a"]);
+    assert_verdicts(
+        "h.jsonl",
+        &format!("{}\n{}\n{get}\n", put("a", 2), put("b", 4)),
+        "",
+        ["b", "a"],
+    );
 }
 
 #[test]
@@ -85,7 +90,7 @@ fn cas_can_have_its_key_in_the_value_list() {
 {:process 1 :type :invoke :f :read :value [:k nil]}
 {:process 1 :type :ok :f :read :value [:k READ]}
 ";
-    assert_judged("h.edn", history, "", ["5", "4"]);
+    assert_verdicts("h.edn", history, "", ["5", "4"]);
 }
 
 #[test]
@@ -96,5 +101,5 @@ fn added_element_can_appear_only_in_the_completion() {
 {:process 1 :type :invoke :f :read :value nil}
 {:process 1 :type :ok :f :read :value #{READ}}
 ";
-    assert_judged("h.edn", history, "", ["7", "7 8"]);
+    assert_verdicts("h.edn", history, "", ["7", "7 8"]);
 }

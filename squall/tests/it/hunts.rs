@@ -4,19 +4,19 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::shell::{BROKEN, Ended, Shell};
+use crate::shell::{BROKEN, CommandOutput, Shell};
 
 /// A Paxos acceptor that forgets its accepted value when it restarts.
 const FORGETFUL: &str = "-- --without durable-accept";
 const SYNOD: &str = "hunt consensus --impl synod";
 
-fn finding(ended: &Ended) -> Value {
-    ended.json().into_iter().find(|line| line["type"] == "counterexample").expect("a finding")
+fn finding(ended: &CommandOutput) -> Value {
+    ended.json_lines().into_iter().find(|line| line["type"] == "counterexample").expect("a finding")
 }
 
 /// Removes what differs between two equal hunts: the paths of their runs.
-fn without_paths(ended: &Ended) -> Vec<Value> {
-    let mut lines = ended.json();
+fn without_paths(ended: &CommandOutput) -> Vec<Value> {
+    let mut lines = ended.json_lines();
     for line in &mut lines {
         line.as_object_mut().unwrap().retain(|key, _| key != "run" && key != "runs");
     }
@@ -27,13 +27,16 @@ fn without_paths(ended: &Ended) -> Vec<Value> {
 fn a_finding_is_shrunk_explained_and_replays_with_the_same_hash() {
     let shell = Shell::new();
     let ended = shell.run(&format!("{SYNOD} --runs 500 {FORGETFUL}"));
-    ended.assert_code(1).assert_closing(BROKEN).assert_says("What happened");
-    ended.assert_says("needs      ").assert_says("kill ").assert_says("shrunk from ");
+    ended.assert_code(1).assert_last_line(BROKEN).assert_stdout_contains("What happened");
+    ended
+        .assert_stdout_contains("needs      ")
+        .assert_stdout_contains("kill ")
+        .assert_stdout_contains("shrunk from ");
     let size =
         &serde_json::from_str::<Value>(&shell.read("store/latest/finding.json")).unwrap()["size"];
     let faults = size["faults"].as_object().unwrap().values().map(|it| it.as_u64().unwrap());
     assert!(size["operations"].as_u64() <= Some(8) && faults.sum::<u64>() <= 6, "{size}");
-    shell.run("replay latest").assert_code(1).assert_says("✓ identical run");
+    shell.run("replay latest").assert_code(1).assert_stdout_contains("✓ identical run");
     shell.run("replay store/latest/original.json").assert_code(1);
 }
 
@@ -51,19 +54,27 @@ fn the_result_is_the_same_for_any_number_of_jobs_and_shards() {
     let merged = shell.run("merge shards --json --store merged --junit merged.xml");
     assert_eq!(without_paths(merged.assert_code(1)), expected);
     assert!(shell.read("merged.xml").contains("<failure"));
-    shell.run("replay latest --store merged").assert_code(1).assert_says("✓ identical run");
+    shell
+        .run("replay latest --store merged")
+        .assert_code(1)
+        .assert_stdout_contains("✓ identical run");
 
     fs::remove_dir_all(shell.path("shards/2")).unwrap();
-    assert!(shell.run("merge shards").assert_code(65).err.contains("missing or unfinished: 2/4"));
+    assert!(
+        shell.run("merge shards").assert_code(65).stderr.contains("missing or unfinished: 2/4")
+    );
     shell.run(&format!("{hunt} --shard 2/4 --store shards/2"));
-    assert!(shell.run("merge shards").assert_code(65).err.contains("from different hunts"));
+    assert!(shell.run("merge shards").assert_code(65).stderr.contains("from different hunts"));
 }
 
 #[test]
 fn a_clean_hunt_says_what_it_tried_and_that_it_is_no_proof() {
     let shell = Shell::new();
     let ended = shell.run(&format!("{SYNOD} --runs 40"));
-    ended.assert_code(0).assert_says("40 runs on 3 to 5 nodes").assert_says("not a proof");
+    ended
+        .assert_code(0)
+        .assert_stdout_contains("40 runs on 3 to 5 nodes")
+        .assert_stdout_contains("not a proof");
     assert!(!shell.path("store/latest").exists());
 }
 
@@ -74,7 +85,7 @@ fn nemesis_restricts_the_faults() {
     let faults = ended.assert_code(0).verdict()["faults"].clone();
     assert_eq!(faults.as_object().unwrap().keys().collect::<Vec<_>>(), ["dup", "partition"]);
     let ended = shell.run("hunt membership --runs 2 --nemesis kill,delay --json");
-    assert!(ended.assert_code(0).err.contains("left out: delay"), "{ended:?}");
+    assert!(ended.assert_code(0).stderr.contains("left out: delay"), "{ended:?}");
 }
 
 #[test]
@@ -112,12 +123,12 @@ fn flags_that_cannot_apply_are_usage_errors() {
         ("echo --runs 5 --budget 5", "cannot be used with"),
     ] {
         let ended = shell.run(&format!("hunt {flags}"));
-        assert!(ended.assert_code(64).err.contains(part), "{ended:?}");
+        assert!(ended.assert_code(64).stderr.contains(part), "{ended:?}");
     }
 }
 
 #[test]
 fn a_passing_test_suggests_a_hunt() {
     let ended = Shell::new().run("test lin-kv --impl abd --time-limit 3 --rate 20 --seed 1");
-    ended.assert_code(0).assert_says("squall hunt lin-kv --impl abd\n");
+    ended.assert_code(0).assert_stdout_contains("squall hunt lin-kv --impl abd\n");
 }

@@ -10,23 +10,23 @@ use crate::shell::Shell;
 #[test]
 fn course_map_shows_the_next_lesson() {
     let shell = Shell::new();
-    shell.run("learn").assert_code(0).assert_says("next  squall learn 0");
+    shell.run("learn").assert_code(0).assert_stdout_contains("next  squall learn 0");
     fs::write(shell.path("squall-progress.txt"), "00-first-picture 3\n01-echo 2").unwrap();
     let ended = shell.run("learn");
-    ended.assert_says("★★☆").assert_says("next  squall learn 2");
-    shell.run("learn --path weekend").assert_says("next  squall learn 2");
-    assert!(shell.run("learn --path week").assert_code(64).err.contains("weekend"));
+    ended.assert_stdout_contains("★★☆").assert_stdout_contains("next  squall learn 2");
+    shell.run("learn --path weekend").assert_stdout_contains("next  squall learn 2");
+    assert!(shell.run("learn --path week").assert_code(64).stderr.contains("weekend"));
 }
 
 #[test]
 fn a_path_is_remembered_until_another_is_chosen() {
     let shell = Shell::new();
-    let all = shell.run("learn").out;
-    let weekend = shell.run("learn --path weekend").out;
+    let all = shell.run("learn").stdout;
+    let weekend = shell.run("learn --path weekend").stdout;
     assert!(weekend.lines().count() < all.lines().count());
-    assert_eq!(shell.run("learn").out, weekend);
+    assert_eq!(shell.run("learn").stdout, weekend);
     shell.run("learn --path all").assert_code(0);
-    assert_eq!(shell.run("learn").out, all);
+    assert_eq!(shell.run("learn").stdout, all);
 }
 
 #[test]
@@ -34,23 +34,23 @@ fn hidden_sections_are_opened_by_number() {
     let shell = Shell::new();
     let hidden = "It passes on only what is new to it.";
     let ended = shell.run("learn 7");
-    ended.assert_code(0).assert_says("▸ Answer: squall learn 7 --open 1");
-    assert!(!ended.out.contains(hidden), "{}", ended.out);
-    shell.run("learn partitions --open 1").assert_says(hidden);
-    assert!(shell.run("learn 7 --open 99").assert_code(64).err.contains("sections 1 to"));
+    ended.assert_code(0).assert_stdout_contains("▸ Answer: squall learn 7 --open 1");
+    assert!(!ended.stdout.contains(hidden), "{}", ended.stdout);
+    shell.run("learn partitions --open 1").assert_stdout_contains(hidden);
+    assert!(shell.run("learn 7 --open 99").assert_code(64).stderr.contains("sections 1 to"));
 }
 
 #[test]
 fn lesson_starts_in_its_own_directory() {
     let shell = Shell::new();
-    shell.run("learn start 7 --lang ts").assert_code(0).assert_says("cd 07-partitions");
+    shell.run("learn start 7 --lang ts").assert_code(0).assert_stdout_contains("cd 07-partitions");
     assert!(shell.read("07-partitions/README.md").contains("squall learn check"));
     assert!(shell.path("07-partitions/squall.js").is_file());
     // The next lesson defaults to the same language.
-    shell.run("learn start 8").assert_code(0).assert_says("The language is typescript");
+    shell.run("learn start 8").assert_code(0).assert_stdout_contains("The language is typescript");
     let own = shell.read("07-partitions/node.ts");
     let again = shell.run("learn start 7 --lang typescript");
-    assert!(again.assert_code(73).err.contains("already exists"), "{again:?}");
+    assert!(again.assert_code(73).stderr.contains("already exists"), "{again:?}");
     assert_eq!(shell.read("07-partitions/node.ts"), own);
 }
 
@@ -58,10 +58,16 @@ fn lesson_starts_in_its_own_directory() {
 fn solution_is_locked_until_the_lesson_is_done() {
     let shell = Shell::new();
     let early = shell.run("learn solution 7");
-    assert!(early.assert_code(64).err.contains("--anyway"), "{early:?}");
-    shell.run("learn solution 7 --anyway").assert_code(0).assert_says("from squall import");
+    assert!(early.assert_code(64).stderr.contains("--anyway"), "{early:?}");
+    shell
+        .run("learn solution 7 --anyway")
+        .assert_code(0)
+        .assert_stdout_contains("from squall import");
     fs::write(shell.path("squall-progress.txt"), "07-partitions 2\n").unwrap();
-    shell.run("learn solution 7 --lang typescript").assert_code(0).assert_says("squall.js");
+    shell
+        .run("learn solution 7 --lang typescript")
+        .assert_code(0)
+        .assert_stdout_contains("squall.js");
 }
 
 #[test]

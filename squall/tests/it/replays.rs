@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::shell::{Shell, repository};
+use crate::shell::{Shell, repo_path};
 
 #[test]
 fn replay_accepts_every_way_of_naming_a_run() {
@@ -17,17 +17,25 @@ fn replay_accepts_every_way_of_naming_a_run() {
         ("store/latest/", "broadcast"),
     ] {
         let ended = shell.run(&format!("replay {name}"));
-        ended.assert_code(0).assert_says(workload).assert_says("✓ identical run: hash ");
+        ended
+            .assert_code(0)
+            .assert_stdout_contains(workload)
+            .assert_stdout_contains("✓ identical run: hash ");
     }
     let ended = shell.run("replay latest --json");
     assert_eq!(ended.verdict()["same"], true);
-    shell.run("replay store/latest/plan.json").assert_code(0).assert_says("✓ identical run");
+    shell
+        .run("replay store/latest/plan.json")
+        .assert_code(0)
+        .assert_stdout_contains("✓ identical run");
     fs::copy(shell.path("store/latest/plan.json"), shell.path("plan.json")).unwrap();
     let ended = shell.run("replay plan.json");
-    ended.assert_code(0).assert_says("? there is no earlier run of this plan to compare with");
+    ended
+        .assert_code(0)
+        .assert_stdout_contains("? there is no earlier run of this plan to compare with");
     // A plan replayed from a separate file is a new run, and is saved like any other.
-    ended.assert_says("  saved in   store/broadcast/");
-    shell.run("replay -1").assert_code(0).assert_says("✓ identical run");
+    ended.assert_stdout_contains("  saved in   store/broadcast/");
+    shell.run("replay -1").assert_code(0).assert_stdout_contains("✓ identical run");
     let json = shell.run("replay plan.json --json --store elsewhere").verdict();
     assert_eq!(json["same"], serde_json::Value::Null);
     assert!(shell.path("elsewhere/latest/trace.jsonl").is_file(), "{json}");
@@ -65,11 +73,11 @@ fn fault_waits_for_its_trigger_and_unmet_triggers_are_reported() {
     plan["edits"] = serde_json::json!([{ "drop": which }]);
     fs::write(shell.path("plan.json"), plan.to_string()).unwrap();
     let ended = shell.run("replay plan.json");
-    ended.assert_code(0).assert_says("kill 1");
-    ended.assert_says(
+    ended.assert_code(0).assert_stdout_contains("kill 1");
+    ended.assert_stdout_contains(
         "? event 2 was never triggered by {\"sent\":\"wriet_ok\",\"nth\":3}: saw 0 of 3 matches",
     );
-    ended.assert_says("? edit 1 matched no message: {\"drop\":{");
+    ended.assert_stdout_contains("? edit 1 matched no message: {\"drop\":{");
     let results: serde_json::Value =
         serde_json::from_str(&shell.read("store/latest/results.json")).expect("results are JSON");
     assert_eq!(results["unmet"].as_array().map(Vec::len), Some(2));
@@ -89,14 +97,14 @@ fn diverging_replay_is_reported() {
     edit("results.json", &hash, "0123456789abcdef");
     edit("trace.jsonl", "\"name\":\"echo\"", "\"name\":\"ohce\"");
     let ended = shell.run("replay latest");
-    ended.assert_code(65).assert_says("✗ different run");
+    ended.assert_code(65).assert_stdout_contains("✗ different run");
     for part in [
         "squall: the same plan produced a different run",
         "run 1",
         "send ohce",
         "differs in   name",
     ] {
-        assert!(ended.err.contains(part), "{part}: {ended:#?}");
+        assert!(ended.stderr.contains(part), "{part}: {ended:#?}");
     }
     let json = shell.run("replay latest --json");
     json.assert_code(65);
@@ -110,15 +118,15 @@ fn edited_plan_is_a_new_run() {
     let plan = shell.read("store/latest/plan.json");
     fs::write(shell.path("store/latest/plan.json"), plan.replace("\"0x1\"", "\"0x2\"")).unwrap();
     let ended = shell.run("replay latest");
-    ended.assert_code(0).assert_says("? the plan has changed since it was run");
+    ended.assert_code(0).assert_stdout_contains("? the plan has changed since it was run");
     // The plan's expected verdict is compared with the actual one.
     let expects = |verdict: &str| {
         let with = format!("{{\n  \"expect\": {{\"verdict\": \"{verdict}\"}},");
         fs::write(shell.path("plan.json"), plan.replacen('{', &with, 1)).unwrap();
         shell.run("replay plan.json")
     };
-    expects("held").assert_code(0).assert_says("✓ the plan expects held");
-    expects("broken").assert_code(0).assert_says("✗ the plan expects broken");
+    expects("held").assert_code(0).assert_stdout_contains("✓ the plan expects held");
+    expects("broken").assert_code(0).assert_stdout_contains("✗ the plan expects broken");
 }
 
 #[test]
@@ -146,9 +154,9 @@ fn invalid_plan_is_reported_with_the_field() {
         fs::write(shell.path("plan.json"), plan.replacen(old, new, 1)).unwrap();
         let ended = shell.run("replay plan.json");
         ended.assert_code(65);
-        assert!(ended.err.starts_with("squall: "), "{ended:#?}");
-        assert_eq!(ended.err.lines().count(), 1, "{ended:#?}");
-        assert!(ended.err.contains(word), "{word:?} is missing: {ended:#?}");
+        assert!(ended.stderr.starts_with("squall: "), "{ended:#?}");
+        assert_eq!(ended.stderr.lines().count(), 1, "{ended:#?}");
+        assert!(ended.stderr.contains(word), "{word:?} is missing: {ended:#?}");
     }
 }
 
@@ -161,7 +169,7 @@ fn a_plan_with_too_many_nodes_is_refused() {
     let plan = plan.replacen("\"n4\"", &format!("\"n4\",{}", more.join(",")), 1);
     fs::write(shell.path("plan.json"), plan).unwrap();
     let ended = shell.run("replay plan.json");
-    assert!(ended.assert_code(65).err.replace(',', "").contains("10000"), "{ended:#?}");
+    assert!(ended.assert_code(65).stderr.replace(',', "").contains("10000"), "{ended:#?}");
 }
 
 /// This run was saved by commit ac70c69. The messages of `raft-txn` have changed since then.
@@ -169,9 +177,12 @@ fn a_plan_with_too_many_nodes_is_refused() {
 fn run_of_a_changed_built_in_node_replays_to_the_same_verdict() {
     let shell = Shell::new();
     fs::create_dir(shell.path("old")).unwrap();
-    for file in fs::read_dir(repository("squall/tests/data/raft-txn-run")).unwrap().flatten() {
+    for file in fs::read_dir(repo_path("squall/tests/data/raft-txn-run")).unwrap().flatten() {
         fs::copy(file.path(), shell.path("old").join(file.file_name())).unwrap();
     }
     let ended = shell.run("replay old");
-    ended.assert_code(0).assert_says("✓ held").assert_says("the built-in node has changed");
+    ended
+        .assert_code(0)
+        .assert_stdout_contains("✓ held")
+        .assert_stdout_contains("the built-in node has changed");
 }

@@ -6,15 +6,15 @@
 use std::fs;
 use std::path::Path;
 
-use crate::shell::{Ended, Shell};
+use crate::shell::{CommandOutput, Shell};
 
 /// The minimum terminal width.
 const COLUMNS: usize = 80;
 
 #[test]
 fn broken_runs_are_reported() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/report");
-    let files = fs::read_dir(folder).unwrap().map(|f| f.unwrap().path());
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/report");
+    let files = fs::read_dir(dir).unwrap().map(|f| f.unwrap().path());
     let scripts: Vec<_> = files.filter(|path| path.is_file()).collect();
     assert!(scripts.len() >= 3, "only {} scripts", scripts.len());
     for script in scripts {
@@ -24,7 +24,7 @@ fn broken_runs_are_reported() {
         let ended = shell.run(line.strip_prefix("> squall ").unwrap());
         ended.assert_code(1);
         // The rest of the output varies: it includes the elapsed time and the directory name.
-        let (story, next) = ended.out.split_once("\n  took ").unwrap();
+        let (story, next) = ended.stdout.split_once("\n  took ").unwrap();
         let said = format!("{line}\n{story}\n");
         if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
             fs::write(&script, &said).unwrap();
@@ -32,20 +32,20 @@ fn broken_runs_are_reported() {
         let golden = fs::read_to_string(&script).unwrap();
         assert_eq!(said, golden, "{}: UPDATE_GOLDENFILES=1 writes it anew", script.display());
         let is_long = |line: &&str| line.replace('⚡', "  ").chars().count() > COLUMNS;
-        assert_eq!(ended.out.lines().find(is_long), None, "{}", script.display());
-        assert!(!ended.out.contains('\x1b'), "{}", script.display());
-        follow(&shell, next, story);
+        assert_eq!(ended.stdout.lines().find(is_long), None, "{}", script.display());
+        assert!(!ended.stdout.contains('\x1b'), "{}", script.display());
+        follow_suggestions(&shell, next, story);
     }
 }
 
 /// Follows the suggestions at the end of a report. The replay must print the same report, the
 /// minimal plan must also fail, and every listed file must exist.
-fn follow(shell: &Shell, next: &str, story: &str) {
+fn follow_suggestions(shell: &Shell, next: &str, story: &str) {
     let commands = next.lines().filter_map(|line| Some(line.split_once(" squall ")?.1));
-    let commands: Vec<Ended> = commands.map(|command| shell.run(command)).collect();
+    let commands: Vec<CommandOutput> = commands.map(|command| shell.run(command)).collect();
     let [again, needed] = &commands[..] else { panic!("{next}") };
-    again.assert_code(1).assert_says(story);
-    needed.assert_code(1).assert_says("✓ the plan expects broken");
+    again.assert_code(1).assert_stdout_contains(story);
+    needed.assert_code(1).assert_stdout_contains("✓ the plan expects broken");
     let words = next.split_whitespace();
     let files: Vec<_> =
         words.filter(|word| word.ends_with("ml") || word.ends_with("svg")).collect();
@@ -59,8 +59,8 @@ fn a_broken_seed_can_be_run_alone() {
     let shell = Shell::new();
     let ended = shell.run("test -w lin-kv --time-limit 5 --seeds 0x2..6 -- --without compare");
     ended.assert_code(1);
-    let alone = ended.out.lines().find_map(|line| Some(line.split_once(" alone   squall ")?.1));
+    let alone = ended.stdout.lines().find_map(|line| Some(line.split_once(" alone   squall ")?.1));
     let alone = alone.unwrap_or_else(|| panic!("{ended:#?}"));
     assert_eq!(alone, "test -w lin-kv --time-limit 5 --seed 0x2 -- --without compare");
-    shell.run(alone).assert_code(1).assert_says("seed 0x2");
+    shell.run(alone).assert_code(1).assert_stdout_contains("seed 0x2");
 }

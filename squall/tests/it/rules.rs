@@ -12,12 +12,12 @@ use crate::shell::Shell;
 const SEEDS: u64 = 20;
 
 /// Returns the first seed that shows the rule's anomaly when the rule is disabled.
-fn shown(shell: &Shell, command: &str, rule: &Rule) -> Option<u64> {
+fn first_anomalous_seed(shell: &Shell, command: &str, rule: &Rule) -> Option<u64> {
     (0..SEEDS).find(|seed| {
         let ended = shell.run(&format!("{command} --seed {seed} -- --without {}", rule.name));
         // A node's own assertion is reported as a finding.
         let signs = [format!("\n  {}: ", rule.anomaly), format!("\n  ! {} ", rule.anomaly)];
-        ended.code == Some(1) && signs.iter().any(|sign| ended.out.contains(sign))
+        ended.code == Some(1) && signs.iter().any(|sign| ended.stdout.contains(sign))
     })
 }
 
@@ -26,7 +26,7 @@ fn the_first_rule_of_each_workload_prevents_an_anomaly() {
     let mut seen = BTreeSet::new();
     let first: Vec<_> = rules().filter(|(workload, ..)| seen.insert(*workload)).collect();
     assert!(first.len() >= 20, "{}", first.len());
-    assert_needed(&first, "--seed 0");
+    assert_rules_needed(&first, "--seed 0");
 }
 
 #[test]
@@ -34,17 +34,17 @@ fn the_first_rule_of_each_workload_prevents_an_anomaly() {
 fn each_rule_prevents_an_anomaly() {
     let all: Vec<_> = rules().collect();
     assert!(all.len() >= 40, "{}", all.len());
-    assert_needed(&all, "--seeds 0..3");
+    assert_rules_needed(&all, "--seeds 0..3");
 }
 
 /// Asserts that each rule's anomaly appears without the rule, and that `seeds` hold with it.
 #[allow(clippy::print_stdout, reason = "lists the seed that exposes each rule")]
-fn assert_needed(all: &[(&str, &str, &'static Rule)], seeds: &str) {
+fn assert_rules_needed(all: &[(&str, &str, &'static Rule)], seeds: &str) {
     let passed = Mutex::new(BTreeSet::new());
     let judge = |(workload, node, rule): (&str, &str, &'static Rule)| {
         let shell = Shell::new();
         let command = format!("test -w {workload} --impl {node} --no-shrink {}", rule.flags);
-        let seed = shown(&shell, &command, rule);
+        let seed = first_anomalous_seed(&shell, &command, rule);
         // Many rules share a command, which needs to pass only once.
         if passed.lock().unwrap().insert(command.clone()) {
             shell.run(&format!("{command} {seeds}")).assert_code(0);
@@ -128,5 +128,5 @@ fn check_applies_a_weak_model_to_reads_and_writes() {
     shell.run("check store/latest/history.edn --consistency causal").assert_code(0);
     let ended = shell.run("check store/latest/history.edn --consistency sequential");
     ended.assert_code(1);
-    assert!(ended.out.contains("not-sequential"), "{}", ended.out);
+    assert!(ended.stdout.contains("not-sequential"), "{}", ended.stdout);
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use crate::shell::{Ended, SQUALL, Shell};
+use crate::shell::{CommandOutput, SQUALL, Shell};
 
 const RUN: &str = "test -w broadcast --time-limit 20 --nemesis partition,kill --seed 7";
 
@@ -30,8 +30,8 @@ const FILES: [&str; 15] = [
 fn run_is_saved_and_linked_as_latest() {
     let shell = Shell::new();
     shell.run(RUN).assert_code(0);
-    assert_eq!(names(&shell.path("store/broadcast/latest")), FILES);
-    assert_eq!(names(&shell.path("store")), ["broadcast", "current", "latest"]);
+    assert_eq!(file_names(&shell.path("store/broadcast/latest")), FILES);
+    assert_eq!(file_names(&shell.path("store")), ["broadcast", "current", "latest"]);
     for link in ["store/latest", "store/current", "store/broadcast/latest"] {
         let target = fs::read_link(shell.path(link)).unwrap();
         assert!(target.is_relative(), "a store can be moved: {}", target.display());
@@ -65,7 +65,7 @@ fn saved_files_do_not_depend_on_the_environment() {
     fs::create_dir(there.path("home")).unwrap();
     let mut command = there.command(line);
     command.env("TZ", "Asia/Kathmandu").env("HOME", there.path("home")).env("LC_ALL", "C");
-    Ended::of(line, command.output().unwrap()).assert_code(0);
+    CommandOutput::from_output(line, command.output().unwrap()).assert_code(0);
     for file in FILES {
         let read = |shell: &Shell| fs::read(shell.path("store/latest").join(file)).unwrap();
         assert!(read(&here) == read(&there), "{file} differs");
@@ -82,43 +82,43 @@ fn failed_write_leaves_no_partial_run() {
     for (blocks, line) in
         [(1, RUN.to_owned()), (40, RUN.to_owned()), (1, "test echo --seeds 0..40".to_owned())]
     {
-        let ended = with_small_files(&shell, blocks, &line);
+        let ended = run_with_file_size_limit(&shell, blocks, &line);
         ended.assert_code(74);
-        assert_eq!(ended.err.lines().count(), 1, "{ended:#?}");
-        assert!(ended.err.starts_with("squall: cannot write "), "{ended:#?}");
-        assert_eq!(ended.out, "", "{ended:#?}");
+        assert_eq!(ended.stderr.lines().count(), 1, "{ended:#?}");
+        assert!(ended.stderr.starts_with("squall: cannot write "), "{ended:#?}");
+        assert_eq!(ended.stdout, "", "{ended:#?}");
         assert_eq!(latest, fs::read_link(shell.path("store/latest")).unwrap());
         assert!(shell.path("store/latest/results.json").is_file());
-        let left = names(&shell.path("store/broadcast"));
+        let left = file_names(&shell.path("store/broadcast"));
         assert!(left.is_empty(), "{line} left {left:?}");
-        assert_eq!(names(&shell.path("store/echo")).len(), 2, "{line}");
+        assert_eq!(file_names(&shell.path("store/echo")).len(), 2, "{line}");
     }
 }
 
 #[test]
 fn run_is_saved_even_if_its_diagrams_do_not_fit() {
     let shell = Shell::new();
-    let ended = with_small_files(&shell, 40, "test -w echo --time-limit 1 --seed 1");
+    let ended = run_with_file_size_limit(&shell, 40, "test -w echo --time-limit 1 --seed 1");
     ended.assert_code(0);
-    assert!(ended.out.contains("held"), "{ended:#?}");
-    assert_eq!(ended.err.lines().count(), 1, "{ended:#?}");
-    assert!(ended.err.starts_with("squall: cannot draw latency-raw.png, "), "{ended:#?}");
-    let left = names(&shell.path("store/latest"));
+    assert!(ended.stdout.contains("held"), "{ended:#?}");
+    assert_eq!(ended.stderr.lines().count(), 1, "{ended:#?}");
+    assert!(ended.stderr.starts_with("squall: cannot draw latency-raw.png, "), "{ended:#?}");
+    let left = file_names(&shell.path("store/latest"));
     assert!(left.contains(&"timeline.html".to_owned()), "{left:?}");
     assert!(!left.iter().any(|name| name.ends_with(".png")), "half a picture is none: {left:?}");
 }
 
 /// Runs a command with files limited to `blocks` blocks, to simulate a full disk.
-fn with_small_files(shell: &Shell, blocks: u32, line: &str) -> Ended {
+fn run_with_file_size_limit(shell: &Shell, blocks: u32, line: &str) -> CommandOutput {
     let script = format!("trap '' XFSZ; ulimit -f {blocks}; exec \"$0\" \"$@\"");
     let mut command = Command::new("sh");
     command.args(["-c", &script, SQUALL]).args(line.split_whitespace());
     command.current_dir(shell.path(""));
-    Ended::of(line, command.output().unwrap())
+    CommandOutput::from_output(line, command.output().unwrap())
 }
 
-fn names(folder: &Path) -> Vec<String> {
-    let files = fs::read_dir(folder).into_iter().flatten().flatten();
+fn file_names(dir: &Path) -> Vec<String> {
+    let files = fs::read_dir(dir).into_iter().flatten().flatten();
     let mut names: Vec<_> =
         files.map(|file| file.file_name().to_string_lossy().into_owned()).collect();
     names.sort();

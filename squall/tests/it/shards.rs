@@ -33,12 +33,18 @@ fn eight_merged_shards_equal_the_unsharded_sweep() {
 
     let whole = shell.run(&format!("{SWEEP} {MISTAKE}"));
     let merged = shell.run("merge copied");
-    assert_eq!(without_paths(&merged.assert_code(1).out), without_paths(&whole.assert_code(1).out));
-    merged.assert_says("61 seeds: held ").assert_says("more in sweep.jsonl").assert_says("needed ");
+    assert_eq!(
+        without_paths(&merged.assert_code(1).stdout),
+        without_paths(&whole.assert_code(1).stdout)
+    );
+    merged
+        .assert_stdout_contains("61 seeds: held ")
+        .assert_stdout_contains("more in sweep.jsonl")
+        .assert_stdout_contains("needed ");
 
     let whole = shell.run(&format!("{SWEEP} --json --junit whole.xml {MISTAKE}"));
     let merged = shell.run("merge copied/7 copied --json --junit merged.xml");
-    assert_eq!(without_paths(&merged.out), without_paths(&whole.out));
+    assert_eq!(without_paths(&merged.stdout), without_paths(&whole.stdout));
     assert_eq!(shell.read("merged.xml"), shell.read("whole.xml"));
     let rows = |verdict: &Value| shell.read(verdict["paths"]["sweep"].as_str().unwrap());
     assert_eq!(rows(&merged.verdict()), rows(&whole.verdict()));
@@ -56,7 +62,7 @@ fn merge_refuses_missing_overlapping_mismatched_and_damaged_shards() {
         |flags: &str| shell.run(&format!("{SMALL} --json {flags}")).assert_code(0).verdict();
     let refusal = |dirs: &str, code: i32, text: &str| {
         let ended = shell.run(&format!("merge {dirs}"));
-        assert!(ended.assert_code(code).err.contains(text), "{}", ended.err);
+        assert!(ended.assert_code(code).stderr.contains(text), "{}", ended.stderr);
     };
     shard("--shard 0/2 --store a");
     let second = shard("--shard=1/2 --store=b");
@@ -64,7 +70,7 @@ fn merge_refuses_missing_overlapping_mismatched_and_damaged_shards() {
     shard("--shard 1/3 --store thirds");
     shard("--shard 1/2 --store faster --rate 9");
     shard("--store unsharded");
-    shell.run("merge a b").assert_code(0).assert_says("6 seeds: held 6");
+    shell.run("merge a b").assert_code(0).assert_stdout_contains("6 seeds: held 6");
     refusal("a", 65, "1 of 2 shards is missing or unfinished: 1/2");
     refusal("a b again", 65, "are both shard 1/2");
     refusal("a thirds", 65, "they are shards 0/2 and 1/3");
@@ -96,7 +102,7 @@ fn an_invalid_shard_is_a_usage_error() {
         ("--shard 0/2 --double", "--double"),
     ] {
         let ended = shell.run(&format!("{SMALL} {flags}"));
-        assert!(ended.assert_code(64).err.contains(text), "{}", ended.err);
+        assert!(ended.assert_code(64).stderr.contains(text), "{}", ended.stderr);
     }
     shell.run("test echo --shard 0/2").assert_code(64);
 }

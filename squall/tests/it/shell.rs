@@ -49,27 +49,27 @@ impl Shell {
         command
     }
 
-    pub(crate) fn run(&self, line: &str) -> Ended {
-        Ended::of(line, self.command(line).output().unwrap())
+    pub(crate) fn run(&self, line: &str) -> CommandOutput {
+        CommandOutput::from_output(line, self.command(line).output().unwrap())
     }
 }
 
 /// The exit code and output of a finished command.
 #[derive(Debug)]
-pub(crate) struct Ended {
-    pub(crate) line: String,
+pub(crate) struct CommandOutput {
+    pub(crate) command_line: String,
     pub(crate) code: Option<i32>,
-    pub(crate) out: String,
-    pub(crate) err: String,
+    pub(crate) stdout: String,
+    pub(crate) stderr: String,
 }
 
-impl Ended {
-    pub(crate) fn of(line: &str, output: Output) -> Self {
+impl CommandOutput {
+    pub(crate) fn from_output(line: &str, output: Output) -> Self {
         Self {
-            line: line.to_owned(),
+            command_line: line.to_owned(),
             code: output.status.code(),
-            out: String::from_utf8(output.stdout).unwrap(),
-            err: String::from_utf8(output.stderr).unwrap(),
+            stdout: String::from_utf8(output.stdout).unwrap(),
+            stderr: String::from_utf8(output.stderr).unwrap(),
         }
     }
 
@@ -82,29 +82,29 @@ impl Ended {
 
     /// Asserts that the last line of standard output is `closing`.
     #[track_caller]
-    pub(crate) fn assert_closing(&self, closing: &str) -> &Self {
-        assert_eq!(self.out.lines().last(), Some(closing), "{self:#?}");
+    pub(crate) fn assert_last_line(&self, closing: &str) -> &Self {
+        assert_eq!(self.stdout.lines().last(), Some(closing), "{self:#?}");
         self
     }
 
     /// Asserts that standard output contains `text`.
     #[track_caller]
-    pub(crate) fn assert_says(&self, text: &str) -> &Self {
-        assert!(self.out.contains(text), "{text:?} is not in {self:#?}");
+    pub(crate) fn assert_stdout_contains(&self, text: &str) -> &Self {
+        assert!(self.stdout.contains(text), "{text:?} is not in {self:#?}");
         self
     }
 
     /// Parses standard output, which must consist only of JSON lines.
     #[track_caller]
-    pub(crate) fn json(&self) -> Vec<Value> {
+    pub(crate) fn json_lines(&self) -> Vec<Value> {
         let read = |line| serde_json::from_str(line).unwrap_or_else(|e| panic!("{e}: {self:#?}"));
-        self.out.lines().map(read).collect()
+        self.stdout.lines().map(read).collect()
     }
 
     /// Returns the last JSON line, which must be the verdict.
     #[track_caller]
     pub(crate) fn verdict(&self) -> Value {
-        let last = self.json().pop().unwrap_or_else(|| panic!("no line: {self:#?}"));
+        let last = self.json_lines().pop().unwrap_or_else(|| panic!("no line: {self:#?}"));
         assert_eq!(last["type"], "verdict", "{self:#?}");
         assert_eq!(last["exit"].as_i64(), self.code.map(i64::from), "{self:#?}");
         last
@@ -112,7 +112,7 @@ impl Ended {
 }
 
 /// Resolves a path relative to the repository root.
-pub(crate) fn repository(inside: &str) -> PathBuf {
+pub(crate) fn repo_path(inside: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(inside)
 }
 

@@ -11,44 +11,51 @@ use crate::shell::{BROKEN, Shell};
 const STALE: &str =
     "test lin-kv --nemesis partition --nemesis-interval 2 --time-limit 10 FLAGS -- --without ask";
 
-fn stale(flags: &str) -> String {
+fn stale_read_command(flags: &str) -> String {
     STALE.replace("FLAGS", flags)
 }
 
 #[test]
 fn broken_run_reports_its_minimal_plan() {
     let shell = Shell::new();
-    let ended = shell.run(&stale("--seed 4"));
-    ended.assert_code(1).assert_closing(BROKEN);
-    ended
-        .assert_says("  needed     1 of 3 faults and 3 of 67 operations\n             partition n");
-    ended.assert_says("  reproduce  squall replay store/lin-kv/");
+    let ended = shell.run(&stale_read_command("--seed 4"));
+    ended.assert_code(1).assert_last_line(BROKEN);
+    ended.assert_stdout_contains(
+        "  needed     1 of 3 faults and 3 of 67 operations\n             partition n",
+    );
+    ended.assert_stdout_contains("  reproduce  squall replay store/lin-kv/");
     let small = shell.run("replay store/latest/needed.json");
-    small.assert_code(1).assert_says("  operations 3: 3 ok, 0 failed, 0 unknown");
-    small.assert_says("✓ the plan expects broken: every key is a linearizable register");
+    small.assert_code(1).assert_stdout_contains("  operations 3: 3 ok, 0 failed, 0 unknown");
+    small.assert_stdout_contains("✓ the plan expects broken: every key is a linearizable register");
 
     let held = shell.run("test echo --time-limit 2 --seed 1");
-    assert!(!held.assert_code(0).out.contains("needed"), "{held:#?}");
+    assert!(!held.assert_code(0).stdout.contains("needed"), "{held:#?}");
     assert!(!shell.path("store/latest/needed.json").exists());
 }
 
 #[test]
 fn advice_mentions_only_the_needed_faults() {
     let shell = Shell::new();
-    let ended = shell.run(&stale("--seed 5").replace("partition", "partition,kill"));
-    ended.assert_code(1).assert_says("needed     1 of 5 faults").assert_says("were partitioned");
-    assert!(!ended.out.contains("were killed"), "{ended:#?}");
+    let ended = shell.run(&stale_read_command("--seed 5").replace("partition", "partition,kill"));
+    ended
+        .assert_code(1)
+        .assert_stdout_contains("needed     1 of 5 faults")
+        .assert_stdout_contains("were partitioned");
+    assert!(!ended.stdout.contains("were killed"), "{ended:#?}");
     // Without the minimal plan, any earlier fault could be the cause.
-    shell.run("analyze latest").assert_says("were killed");
+    shell.run("analyze latest").assert_stdout_contains("were killed");
 }
 
 #[test]
 fn sweep_shrinks_its_first_broken_seed() {
     let shell = Shell::new();
-    let ended = shell.run(&stale("--seeds 0..6"));
-    ended.assert_code(1).assert_says("  needed           1 of ").assert_says("reproduce");
-    let json = shell.run(&stale("--seeds 0..6 --json"));
-    let lines = json.out.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let ended = shell.run(&stale_read_command("--seeds 0..6"));
+    ended
+        .assert_code(1)
+        .assert_stdout_contains("  needed           1 of ")
+        .assert_stdout_contains("reproduce");
+    let json = shell.run(&stale_read_command("--seeds 0..6 --json"));
+    let lines = json.stdout.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
     let found: Vec<_> = lines.filter(|line| line["type"] == "counterexample").collect();
     assert_eq!(found.len(), 2, "{json:#?}");
     assert!(found[1]["needed"].is_null());
@@ -62,11 +69,14 @@ fn sweep_shrinks_its_first_broken_seed() {
 #[test]
 fn saved_run_can_be_shrunk_on_request() {
     let shell = Shell::new();
-    shell.run(&stale("--seed 4")).assert_code(1);
+    shell.run(&stale_read_command("--seed 4")).assert_code(1);
     let first = shell.read("store/latest/needed.json");
     fs::remove_file(shell.path("store/latest/needed.json")).unwrap();
     let ended = shell.run("replay latest --shrink");
-    ended.assert_code(1).assert_says("✓ identical run").assert_says("3 of 67 operations");
+    ended
+        .assert_code(1)
+        .assert_stdout_contains("✓ identical run")
+        .assert_stdout_contains("3 of 67 operations");
     assert_eq!(shell.read("store/latest/needed.json"), first, "the same run, the same plan");
     let json = shell.run("replay latest --shrink --json").verdict();
     assert_eq!(json["needed"]["operations"]["needed"], 3);
@@ -74,10 +84,10 @@ fn saved_run_can_be_shrunk_on_request() {
     shell.run("test echo --time-limit 2 --seed 1").assert_code(0);
     let held = shell.run("replay latest --shrink");
     held.assert_code(0);
-    assert!(held.err.contains("--shrink: no guarantee was violated"), "{held:#?}");
+    assert!(held.stderr.contains("--shrink: no guarantee was violated"), "{held:#?}");
     let plan = shell.read("store/latest/plan.json").replace("\"virtual\"", "\"wall\"");
     fs::write(shell.path("plan.json"), plan).unwrap();
     let program = shell.run("replay plan.json --shrink");
     program.assert_code(64);
-    assert!(program.err.contains("a node is an external program"), "{program:#?}");
+    assert!(program.stderr.contains("a node is an external program"), "{program:#?}");
 }

@@ -8,7 +8,7 @@ use crate::shell::Shell;
 fn starter_has_a_description_and_next_steps() {
     let shell = Shell::new();
     let ended = shell.run("new python broadcast");
-    ended.assert_code(0).assert_says("squall test -w broadcast --bin ./node.py");
+    ended.assert_code(0).assert_stdout_contains("squall test -w broadcast --bin ./node.py");
     let node = shell.read("broadcast/node.py");
     assert!(node.starts_with("#!/usr/bin/env python3\n\"\"\"Accepts values"), "{node}");
     assert!(node.lines().count() <= 40, "{node}");
@@ -22,7 +22,7 @@ fn existing_files_are_never_overwritten() {
     fs::write(shell.path("mine/README.md"), "my own").unwrap();
     let ended = shell.run("new go echo --dir mine");
     ended.assert_code(73);
-    assert!(ended.err.contains("mine/README.md already exists"), "{ended:?}");
+    assert!(ended.stderr.contains("mine/README.md already exists"), "{ended:?}");
     assert_eq!(fs::read_dir(shell.path("mine")).unwrap().count(), 1);
     assert_eq!(shell.read("mine/README.md"), "my own");
 }

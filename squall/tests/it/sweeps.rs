@@ -30,15 +30,20 @@ fn sweep_writes_one_line_per_seed_regardless_of_jobs() {
 fn sweep_reports_its_counts() {
     let shell = Shell::new();
     let ended = shell.run(&format!("{SWEEP} --assert msgs-per-op<100"));
-    ended.assert_code(0).assert_closing(HELD).assert_says("20 seeds: held 20");
-    ended.assert_says("true 20, false 0").assert_says("partition ").assert_says("kill ");
+    ended.assert_code(0).assert_last_line(HELD).assert_stdout_contains("20 seeds: held 20");
+    ended
+        .assert_stdout_contains("true 20, false 0")
+        .assert_stdout_contains("partition ")
+        .assert_stdout_contains("kill ");
     let ended = shell.run(&format!("{SWEEP} --assert msgs-per-op<0.01"));
-    ended.assert_code(1).assert_closing(BROKEN).assert_says("true 0, false 20");
-    ended.assert_says("20 seeds: broken 20").assert_says("failed: the value is ");
-    ended.assert_says("again            squall replay store/broadcast/");
-    shell.run("replay latest").assert_code(1).assert_says("✗ assert msgs-per-op<0.01");
+    ended.assert_code(1).assert_last_line(BROKEN).assert_stdout_contains("true 0, false 20");
+    ended
+        .assert_stdout_contains("20 seeds: broken 20")
+        .assert_stdout_contains("failed: the value is ");
+    ended.assert_stdout_contains("again            squall replay store/broadcast/");
+    shell.run("replay latest").assert_code(1).assert_stdout_contains("✗ assert msgs-per-op<0.01");
     let ended = shell.run(&format!("{SWEEP} --double"));
-    ended.assert_code(0).assert_says("0 of 20 seeds differed when run twice");
+    ended.assert_code(0).assert_stdout_contains("0 of 20 seeds differed when run twice");
     let json = shell.run(&format!("{SWEEP} --double --jobs 2 --json"));
     assert_eq!(json.assert_code(0).verdict()["double_runs"]["differed"], 0);
 }

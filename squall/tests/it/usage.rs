@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::shell::{Ended, Shell};
+use crate::shell::{CommandOutput, Shell};
 
 /// Each case is a command, its exit code and the fragments that its error must contain.
 const WRONG: &[(&str, i32, &[&str])] = &[
@@ -111,20 +111,20 @@ fn usage_errors_print_one_line_and_the_right_exit_code() {
     let shell = Shell::new();
     fs::write(shell.path("plain.py"), "print()\n").unwrap();
     fs::create_dir(shell.path("folder")).unwrap();
-    program(&shell, "folder/node", "#!/bin/sh\n");
-    program(&shell, "lost", "#!/usr/bin/env no-such-interpreter\n");
-    program(&shell, "text", "a text without an interpreter\n");
-    program(&shell, "empty", "");
-    program(&shell, "short", "\x7fELF\0");
+    write_program(&shell, "folder/node", "#!/bin/sh\n");
+    write_program(&shell, "lost", "#!/usr/bin/env no-such-interpreter\n");
+    write_program(&shell, "text", "a text without an interpreter\n");
+    write_program(&shell, "empty", "");
+    write_program(&shell, "short", "\x7fELF\0");
     let mut wrong = Vec::new();
     for (line, code, words) in WRONG {
         let ended = shell.run(line);
         ended.assert_code(*code);
-        assert_eq!(ended.out, "", "{ended:#?}");
+        assert_eq!(ended.stdout, "", "{ended:#?}");
         assert_one_line(&ended);
-        assert!(ended.err.matches("try").count() <= 1, "one hint: {ended:#?}");
-        let missing = words.iter().filter(|word| !ended.err.contains(**word));
-        wrong.extend(missing.map(|word| format!("{line}: {word:?} is not in {}", ended.err)));
+        assert!(ended.stderr.matches("try").count() <= 1, "one hint: {ended:#?}");
+        let missing = words.iter().filter(|word| !ended.stderr.contains(**word));
+        wrong.extend(missing.map(|word| format!("{line}: {word:?} is not in {}", ended.stderr)));
         let is_left = shell.path("store/latest").exists();
         assert!(!is_left, "{line} left a run");
     }
@@ -136,37 +136,37 @@ fn usage_errors_print_one_line_and_the_right_exit_code() {
 #[test]
 fn node_names_cannot_point_to_other_directories() {
     let shell = Shell::new();
-    program(&shell, "node", "#!/bin/sh\n");
+    write_program(&shell, "node", "#!/bin/sh\n");
     fs::create_dir(shell.path("precious")).unwrap();
     fs::write(shell.path("precious/file"), "x").unwrap();
-    let folder = shell.path("precious");
-    let names = [folder.to_str().unwrap(), "../precious", ".", "a/b", "a\\b"];
+    let dir = shell.path("precious");
+    let names = [dir.to_str().unwrap(), "../precious", ".", "a/b", "a\\b"];
     for name in names {
         let mut command = shell.command("test -w echo --bin ./node --time-limit 1 --recovery 0 -n");
-        let ended = Ended::of(name, command.arg(name).output().unwrap());
+        let ended = CommandOutput::from_output(name, command.arg(name).output().unwrap());
         ended.assert_code(64);
         assert_one_line(&ended);
     }
     let long = "n".repeat(300);
     for name in [long.as_str(), "n\n1", "n\u{1b}[2J"] {
         let mut command = shell.command("test -w echo -n");
-        let ended = Ended::of(name, command.arg(name).output().unwrap());
+        let ended = CommandOutput::from_output(name, command.arg(name).output().unwrap());
         ended.assert_code(64);
-        assert!(!ended.err.contains('\x1b'), "{ended:#?}");
+        assert!(!ended.stderr.contains('\x1b'), "{ended:#?}");
     }
     assert_eq!(shell.read("precious/file"), "x");
     let seed = shell.command("node echo").env("SQUALL_SEED", "zzz").output().unwrap();
-    Ended::of("node echo", seed).assert_code(78);
+    CommandOutput::from_output("node echo", seed).assert_code(78);
 }
 
 /// Asserts that standard error is a single line that starts with the program name.
 #[track_caller]
-fn assert_one_line(ended: &Ended) {
-    assert!(ended.err.starts_with("squall: "), "{ended:#?}");
-    assert_eq!(ended.err.trim_end().lines().count(), 1, "{ended:#?}");
+fn assert_one_line(ended: &CommandOutput) {
+    assert!(ended.stderr.starts_with("squall: "), "{ended:#?}");
+    assert_eq!(ended.stderr.trim_end().lines().count(), 1, "{ended:#?}");
 }
 
-fn program(shell: &Shell, name: &str, text: &str) {
+fn write_program(shell: &Shell, name: &str, text: &str) {
     use std::os::unix::fs::PermissionsExt;
     fs::write(shell.path(name), text).unwrap();
     fs::set_permissions(shell.path(name), fs::Permissions::from_mode(0o755)).unwrap();
@@ -177,11 +177,14 @@ fn bin_with_arguments_suggests_the_correct_syntax() {
     let shell = Shell::new();
     fs::write(shell.path("node.py"), "print()\n").unwrap();
     let mut command = shell.command("test -w echo --bin");
-    let ended = Ended::of("--bin", command.arg("python3 node.py --fast").output().unwrap());
+    let ended = CommandOutput::from_output(
+        "--bin",
+        command.arg("python3 node.py --fast").output().unwrap(),
+    );
     ended.assert_code(69);
     assert_one_line(&ended);
     let right = "; try: squall test -w echo --bin python3 -- node.py --fast\n";
-    assert!(ended.err.ends_with(right), "{ended:#?}");
+    assert!(ended.stderr.ends_with(right), "{ended:#?}");
 }
 
 #[test]
@@ -189,17 +192,20 @@ fn help_opens_with_examples() {
     let shell = Shell::new();
     let help = shell.run("test --help");
     help.assert_code(0);
-    assert!(help.out.starts_with("Examples:\n  squall test broadcast --nemesis"), "{help:#?}");
-    help.assert_says("Exit codes:\n  0    held: no guarantee was violated\n");
-    shell.run("replay --help").assert_code(0).assert_says("Examples:\n  squall replay latest");
+    assert!(help.stdout.starts_with("Examples:\n  squall test broadcast --nemesis"), "{help:#?}");
+    help.assert_stdout_contains("Exit codes:\n  0    held: no guarantee was violated\n");
+    shell
+        .run("replay --help")
+        .assert_code(0)
+        .assert_stdout_contains("Examples:\n  squall replay latest");
     shell
         .run("help test")
         .assert_code(0)
-        .assert_says("Examples:\n  squall test broadcast --nemesis");
-    shell.run("--help").assert_code(0).assert_says("squall test broadcast");
+        .assert_stdout_contains("Examples:\n  squall test broadcast --nemesis");
+    shell.run("--help").assert_code(0).assert_stdout_contains("squall test broadcast");
     let welcome = shell.run("");
-    welcome.assert_code(0).assert_says("squall test broadcast");
-    shell.run("--version").assert_code(0).assert_says(env!("CARGO_PKG_VERSION"));
+    welcome.assert_code(0).assert_stdout_contains("squall test broadcast");
+    shell.run("--version").assert_code(0).assert_stdout_contains(env!("CARGO_PKG_VERSION"));
 }
 
 #[test]
@@ -209,7 +215,7 @@ fn pasted_en_dash_is_accepted_in_a_flag() {
         shell.run("test -w broadcast \u{2013}-nemesis partition --time-limit 30 --seed 1 --json");
     ended.assert_code(0);
     assert_one_line(&ended);
-    assert!(ended.err.contains("--nemesis"), "{ended:#?}");
+    assert!(ended.stderr.contains("--nemesis"), "{ended:#?}");
     assert!(ended.verdict()["faults"]["partition"].as_u64() > Some(0), "{ended:#?}");
 }
 
@@ -219,7 +225,7 @@ fn space_separated_faults_are_rejected() {
     let ended = shell.run("test echo --bin cat --nemesis partition kill --time-limit 1");
     ended.assert_code(64);
     assert_one_line(&ended);
-    assert!(ended.err.contains("--nemesis partition,kill"), "{ended:#?}");
+    assert!(ended.stderr.contains("--nemesis partition,kill"), "{ended:#?}");
 }
 
 #[test]
@@ -233,8 +239,8 @@ fn spaces_around_list_commas_are_ignored() {
         assert!(verdict["faults"]["partition"].as_u64() > Some(0), "{list}: {verdict}");
     }
     let mut command = shell.command("test echo --time-limit 1 --seed 1 --nodes");
-    let ended = Ended::of("--nodes", command.arg("x, y ,z").output().unwrap());
-    ended.assert_code(0).assert_says("3 nodes");
+    let ended = CommandOutput::from_output("--nodes", command.arg("x, y ,z").output().unwrap());
+    ended.assert_code(0).assert_stdout_contains("3 nodes");
 }
 
 #[test]

@@ -6,11 +6,11 @@ use crate::shell::{BROKEN, HELD, Shell, UNKNOWN};
 fn held_exits_with_0() {
     let shell = Shell::new();
     let ended = shell.run("test -w broadcast --time-limit 10 --nemesis partition --seed 1");
-    ended.assert_code(0).assert_closing(HELD);
-    ended.assert_says("✓ held  broadcast  5 nodes, built-in, virtual time  seed 0x1\n");
-    ended.assert_says("  again      squall replay store/broadcast/");
-    assert_eq!(ended.err, "", "nothing moves where nobody looks");
-    assert!(!ended.out.contains('\x1b'), "no colour where nobody looks: {ended:#?}");
+    ended.assert_code(0).assert_last_line(HELD);
+    ended.assert_stdout_contains("✓ held  broadcast  5 nodes, built-in, virtual time  seed 0x1\n");
+    ended.assert_stdout_contains("  again      squall replay store/broadcast/");
+    assert_eq!(ended.stderr, "", "nothing moves where nobody looks");
+    assert!(!ended.stdout.contains('\x1b'), "no colour where nobody looks: {ended:#?}");
 }
 
 #[test]
@@ -23,9 +23,13 @@ fn broken_exits_with_1_and_shows_what_clients_observed() {
     let row: serde_json::Value = serde_json::from_str(row).unwrap();
     let seed = row["seed"].as_str().unwrap();
     let ended = shell.run(&format!("{BROKEN_LAW} --seed {seed}"));
-    ended.assert_code(1).assert_closing(BROKEN).assert_says("✗ broken");
-    ended.assert_says("\n   1  ").assert_says(&format!("seed {seed}\n"));
-    shell.run("replay latest").assert_code(1).assert_says("broken").assert_says("identical run");
+    ended.assert_code(1).assert_last_line(BROKEN).assert_stdout_contains("✗ broken");
+    ended.assert_stdout_contains("\n   1  ").assert_stdout_contains(&format!("seed {seed}\n"));
+    shell
+        .run("replay latest")
+        .assert_code(1)
+        .assert_stdout_contains("broken")
+        .assert_stdout_contains("identical run");
 }
 
 /// A test whose node sends acknowledgements before its writes are durable.
@@ -37,10 +41,12 @@ fn run_without_operations_is_not_exercised() {
     let shell = Shell::new();
     for line in ["test -w echo --rate 0", "test -w broadcast --rate 0", "test -w lin-kv --rate 0"] {
         let ended = shell.run(line);
-        ended.assert_code(2).assert_closing(UNKNOWN).assert_says("? not exercised");
-        ended.assert_says("to get a verdict: ").assert_says("--rate");
+        ended.assert_code(2).assert_last_line(UNKNOWN).assert_stdout_contains("? not exercised");
+        ended.assert_stdout_contains("to get a verdict: ").assert_stdout_contains("--rate");
         let next = line.replace("--rate 0", "--rate 10");
-        ended.assert_says(&format!("make clients send requests:\n             squall {next}\n"));
+        ended.assert_stdout_contains(&format!(
+            "make clients send requests:\n             squall {next}\n"
+        ));
     }
     let json = shell.run("test -w echo --rate 0 --json");
     json.assert_code(2);
@@ -53,9 +59,12 @@ fn assertions_affect_the_verdict() {
     let shell = Shell::new();
     let line = "test -w broadcast --time-limit 10 --seed 1 --latency 10";
     let ended = shell.run(&format!("{line} --assert msgs-per-op<30 --assert stable-max<=1s"));
-    ended.assert_code(0).assert_closing(HELD).assert_says("✓ assert msgs-per-op<30");
+    ended.assert_code(0).assert_last_line(HELD).assert_stdout_contains("✓ assert msgs-per-op<30");
     let ended = shell.run(&format!("{line} --assert msgs-per-op<0.01 --assert ok-fraction>=99%"));
-    ended.assert_code(1).assert_closing(BROKEN).assert_says("✗ assert msgs-per-op<0.01");
+    ended
+        .assert_code(1)
+        .assert_last_line(BROKEN)
+        .assert_stdout_contains("✗ assert msgs-per-op<0.01");
     let json = shell.run(&format!("{line} --assert msgs-per-op<0.01 --json"));
     json.assert_code(1);
     assert_eq!(json.verdict()["verdict"], "broken");
@@ -67,18 +76,18 @@ fn assertions_affect_the_verdict() {
     assert_eq!(results["asserts"][0]["assert"], "msgs-per-op<0.01");
     let trace = shell.read("store/latest/trace.jsonl");
     assert!(trace.lines().last().unwrap().contains("\"name\":\"broken\""));
-    shell.run("replay latest").assert_code(1).assert_says("✗ assert msgs-per-op<0.01");
+    shell.run("replay latest").assert_code(1).assert_stdout_contains("✗ assert msgs-per-op<0.01");
     // If no value became stable, the metric does not exist and the assertion is inconclusive.
     let idle = "test -w broadcast --rate 0 --assert stable-max<1s";
-    shell.run(idle).assert_code(2).assert_says("? assert stable-max<1s");
+    shell.run(idle).assert_code(2).assert_stdout_contains("? assert stable-max<1s");
 }
 
 #[test]
 fn json_output_ends_with_the_verdict() {
     let shell = Shell::new();
     let ended = shell.run("test -w lin-kv --time-limit 5 --rate 20 --seed 3 --json");
-    let lines = ended.assert_code(0).json();
-    assert_eq!(ended.err, "");
+    let lines = ended.assert_code(0).json_lines();
+    assert_eq!(ended.stderr, "");
     assert_eq!((&lines[0]["type"], &lines[0]["seed"]), (&"start".into(), &"0x3".into()));
     for line in &lines {
         assert_eq!(line["v"], 1, "{line}");
@@ -103,11 +112,11 @@ fn json_output_has_a_verdict_even_without_a_run() {
     for (line, code, kinds, why) in lines {
         let ended = shell.run(line);
         let verdict = ended.assert_code(code).verdict();
-        let told: Vec<_> = ended.json().iter().map(|line| line["type"].clone()).collect();
+        let told: Vec<_> = ended.json_lines().iter().map(|line| line["type"].clone()).collect();
         assert_eq!(told, kinds, "{line}");
         assert_eq!(verdict["verdict"], "unknown", "nothing was tested: {line}");
         let error = verdict["error"].as_str().unwrap();
         assert!(error.contains(why), "{error}");
-        assert_eq!(ended.err, format!("squall: {error}\n"));
+        assert_eq!(ended.stderr, format!("squall: {error}\n"));
     }
 }

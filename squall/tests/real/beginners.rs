@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use crate::running::{Running, each, python, results};
+use crate::process::{RunningCommand, for_each_parallel, latest_results, python_bin_flag};
 use crate::shell::Shell;
 
 /// A mistake and its flags, followed by the expected exit code, finding code and output fragments.
@@ -48,18 +48,18 @@ const CASES: &[Case] = &[
 
 #[test]
 fn beginner_mistakes_are_diagnosed() {
-    let bin = python("tests/nodes/beginner.py");
-    each(CASES, |(mistake, flags, code, finding, says)| {
+    let bin = python_bin_flag("tests/nodes/beginner.py");
+    for_each_parallel(CASES, |(mistake, flags, code, finding, says)| {
         let shell = Shell::new();
         let outcome =
-            Running::start(&shell, &format!("test {flags} {bin} -- {mistake}")).finish(110);
-        outcome.ended.assert_code(*code);
+            RunningCommand::start(&shell, &format!("test {flags} {bin} -- {mistake}")).finish(110);
+        outcome.output.assert_code(*code);
         let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
         for text in *says {
-            let is_said = words(&outcome.ended.out).contains(&words(text));
-            assert!(is_said, "{mistake}: {text:?} is not in {:#?}", outcome.ended);
+            let is_said = words(&outcome.output.stdout).contains(&words(text));
+            assert!(is_said, "{mistake}: {text:?} is not in {:#?}", outcome.output);
         }
-        let results = results(&shell);
+        let results = latest_results(&shell);
         let findings = results["findings"].as_array().unwrap();
         let is_found = findings.iter().any(|one| one["code"] == *finding);
         assert!(is_found || finding.is_empty() && findings.is_empty(), "{mistake}: {findings:?}");

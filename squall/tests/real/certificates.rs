@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::Stdio;
 
-use crate::members::{free_port, until};
-use crate::queue::{Program, sign};
+use crate::members::{free_port, wait_until};
+use crate::queue::{ChildGuard, create_certificates};
 use crate::shell::Shell;
 use crate::starters::succeeds;
 
@@ -23,8 +23,8 @@ sys.exit(member.recv(99) != b"+OK\r\n")
 #[ignore = "needs openssl"]
 fn members_with_server_only_certificates_use_a_second_one_for_peers() {
     let shell = Shell::new();
-    sign(&shell.path("own"));
-    sign(&shell.path("public"));
+    create_certificates(&shell.path("own"));
+    create_certificates(&shell.path("public"));
     let for_servers = "set -e; for n in n1 n2; do echo extendedKeyUsage=serverAuth >> $n.txt; \
         openssl x509 -req -in $n.csr -CA ca.pem -CAkey ca.key -extfile $n.txt -out $n.pem; done";
     assert!(succeeds(for_servers, &shell.path("public")));
@@ -36,14 +36,17 @@ fn members_with_server_only_certificates_use_a_second_one_for_peers() {
              --tls-cert public/n{n}.pem --tls-key public/n{n}.key --members-ca own/ca.pem \
              --member-cert own/n{n}.pem --member-key own/n{n}.key"
         );
-        Program(shell.command(&line).stderr(Stdio::null()).spawn().unwrap())
+        ChildGuard(shell.command(&line).stderr(Stdio::null()).spawn().unwrap())
     });
     fs::write(shell.path("strict.py"), STRICT_CLIENT).unwrap();
-    until("a write", || succeeds(&format!("python3 strict.py {port}"), &shell.path("")));
+    wait_until("a write", || succeeds(&format!("python3 strict.py {port}"), &shell.path("")));
 
     let at = format!("keys.resp --at 127.0.0.1:{port} --tls-ca");
-    shell.run(&format!("backup {at} public/ca.pem")).assert_code(0).assert_says("1 key");
+    shell.run(&format!("backup {at} public/ca.pem")).assert_code(0).assert_stdout_contains("1 key");
     shell.run(&format!("restore {at} public/ca.pem --merge")).assert_code(0);
     let untrusted = shell.run(&format!("backup other-{at} own/ca.pem"));
-    assert!(untrusted.code != Some(0) && untrusted.err.contains("certificate"), "{untrusted:#?}");
+    assert!(
+        untrusted.code != Some(0) && untrusted.stderr.contains("certificate"),
+        "{untrusted:#?}"
+    );
 }

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::members::{Cluster, free_port, until};
+use crate::members::{Cluster, free_port, wait_until};
 use crate::starters::succeeds;
 
 /// A Python client that sends messages through one member and resumes on another.
@@ -106,27 +106,27 @@ setTimeout(() => process.exit(1), 20000);
 #[test]
 #[ignore = "needs curl, websockets and ws"]
 fn third_party_clients_can_chat_through_any_member() {
-    let mut cluster = Cluster::of("chat", 3);
+    let mut cluster = Cluster::for_system("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
-    let folder = cluster.shell.path("");
+    let dir = cluster.shell.path("");
     let [first, second, third] = cluster.addresses()[..] else { panic!("three members") };
     let messages = format!("curl -sf 'http://{third}/rooms/lobby/messages'");
-    until("the chat answers", || succeeds(&messages, &folder));
-    fs::write(folder.join("chat.py"), PYTHON).unwrap();
-    assert!(succeeds(&format!("python3 chat.py ws://{first}/ws ws://{second}/"), &folder));
-    assert!(succeeds(&format!("{messages} | grep '\"sequence\":2'"), &folder));
+    wait_until("the chat answers", || succeeds(&messages, &dir));
+    fs::write(dir.join("chat.py"), PYTHON).unwrap();
+    assert!(succeeds(&format!("python3 chat.py ws://{first}/ws ws://{second}/"), &dir));
+    assert!(succeeds(&format!("{messages} | grep '\"sequence\":2'"), &dir));
     // The name is now registered, and this request cannot supply its token.
     let address = format!("http://{first}/rooms/lobby/messages");
     let (status, error) = curl(&[&address, "-d", r#"{"sender": "ada", "content": "hi"}"#]);
     assert_eq!(status, "403", "{error}");
-    fs::write(folder.join("away.py"), AWAY).unwrap();
+    fs::write(dir.join("away.py"), AWAY).unwrap();
     assert_eq!(curl(&[&format!("{address}/1"), "-X", "DELETE"]).0, "403");
-    assert!(succeeds(&format!("python3 away.py ws://{first}/ws ws://{second}/ws"), &folder));
-    fs::write(folder.join("chat.cjs"), NODE).unwrap();
-    assert!(succeeds(&format!("node chat.cjs ws://{third}/ws"), &folder));
+    assert!(succeeds(&format!("python3 away.py ws://{first}/ws ws://{second}/ws"), &dir));
+    fs::write(dir.join("chat.cjs"), NODE).unwrap();
+    assert!(succeeds(&format!("node chat.cjs ws://{third}/ws"), &dir));
     let other =
         format!("curl -s -o /dev/null -w '%{{http_code}}' -H 'Origin: http://evil' {first}");
-    assert!(succeeds(&format!("test $({other}) = 403"), &folder));
+    assert!(succeeds(&format!("test $({other}) = 403"), &dir));
 }
 
 /// Runs `curl` with `arguments`, and returns the response status and body.
@@ -141,13 +141,13 @@ fn curl(arguments: &[&str]) -> (String, Value) {
 #[test]
 #[ignore = "needs curl"]
 fn messages_can_be_posted_without_a_websocket() {
-    let mut cluster = Cluster::of("chat", 3);
+    let mut cluster = Cluster::for_system("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
     let addresses = cluster.addresses();
     let room = |at: usize| format!("http://{}/rooms/lobby/messages", addresses[at]);
     let post = |at: usize, message: &str| curl(&[&room(at), "-d", message]);
     let hi = r#"{"sender": "ada", "content": "hi", "clientMsgId": "a-1"}"#;
-    until("the chat answers", || post(0, hi).0 == "200");
+    wait_until("the chat answers", || post(0, hi).0 == "200");
     // A resent message is deduplicated, even by another member.
     let first = json!({ "room": "lobby", "sequence": 1, "clientMsgId": "a-1" });
     assert_eq!(post(1, hi), ("200".to_owned(), first));
@@ -189,16 +189,16 @@ fn messages_can_be_posted_without_a_websocket() {
 #[test]
 #[ignore = "needs curl"]
 fn member_announces_its_client_address() {
-    let mut cluster = Cluster::of("chat", 1);
+    let mut cluster = Cluster::for_system("chat", 1);
     let [announced, foreign] = [free_port(), free_port()];
     cluster.start(0, &format!("--announce 127.0.0.1:{announced}"));
-    let (folder, address) = (cluster.shell.path(""), cluster.addresses()[0]);
+    let (dir, address) = (cluster.shell.path(""), cluster.addresses()[0]);
     let page = |port| format!("curl -sif -H 'Origin: http://localhost:{port}' http://{address}/");
-    until("its other pages may ask", || succeeds(&page(announced), &folder));
+    wait_until("its other pages may ask", || succeeds(&page(announced), &dir));
     let policy = format!("connect-src.* ws://127.0.0.1:{announced}");
-    assert!(succeeds(&format!("{} | grep '{policy}'", page(announced)), &folder));
-    assert!(!succeeds(&page(foreign), &folder));
-    let compose = cluster.shell.run("run chat --print-compose").assert_code(0).out.clone();
+    assert!(succeeds(&format!("{} | grep '{policy}'", page(announced)), &dir));
+    assert!(!succeeds(&page(foreign), &dir));
+    let compose = cluster.shell.run("run chat --print-compose").assert_code(0).stdout.clone();
     for port in 8081..=8083 {
         assert!(compose.contains(&format!("\"--announce\", \"127.0.0.1:{port}\"")), "{compose}");
         assert!(compose.contains(&format!("\"127.0.0.1:{port}:8081\"")), "{compose}");
@@ -298,13 +298,15 @@ asyncio.run(main(sys.argv[1]))
 #[test]
 #[ignore = "needs curl and websockets"]
 fn clients_from_every_course_step_work() {
-    let mut cluster = Cluster::of("chat", 1);
+    let mut cluster = Cluster::for_system("chat", 1);
     cluster.start(0, "");
-    let folder = cluster.shell.path("");
+    let dir = cluster.shell.path("");
     let address = cluster.addresses()[0];
-    until("the chat answers", || succeeds(&format!("curl -sf 'http://{address}/rooms'"), &folder));
-    fs::write(folder.join("steps.py"), STEPS).unwrap();
-    assert!(succeeds(&format!("python3 steps.py ws://{address}/"), &folder));
+    wait_until("the chat answers", || {
+        succeeds(&format!("curl -sf 'http://{address}/rooms'"), &dir)
+    });
+    fs::write(dir.join("steps.py"), STEPS).unwrap();
+    assert!(succeeds(&format!("python3 steps.py ws://{address}/"), &dir));
 }
 
 /// Sends invalid input on fresh connections while another client keeps chatting. Uses raw bytes for
@@ -407,32 +409,32 @@ asyncio.run(main(sys.argv[1]))
 #[test]
 #[ignore = "needs curl and websockets"]
 fn invalid_input_is_rejected_without_affecting_other_clients() {
-    let mut cluster = Cluster::of("chat", 1);
+    let mut cluster = Cluster::for_system("chat", 1);
     cluster.start(0, "");
-    let folder = cluster.shell.path("");
+    let dir = cluster.shell.path("");
     let address = cluster.addresses()[0];
     let rooms = format!("curl -sf 'http://{address}/rooms'");
-    until("the chat answers", || succeeds(&rooms, &folder));
-    fs::write(folder.join("nonsense.py"), NONSENSE).unwrap();
-    assert!(succeeds(&format!("python3 nonsense.py {address}"), &folder));
-    assert!(succeeds(&format!("{rooms} | grep '\"sequence\":302'"), &folder));
+    wait_until("the chat answers", || succeeds(&rooms, &dir));
+    fs::write(dir.join("nonsense.py"), NONSENSE).unwrap();
+    assert!(succeeds(&format!("python3 nonsense.py {address}"), &dir));
+    assert!(succeeds(&format!("{rooms} | grep '\"sequence\":302'"), &dir));
 }
 
 /// The server crashes between two lines of input. Each line must be stored exactly once.
 #[test]
 #[ignore = "needs curl, websockets and npm"]
 fn bundled_clients_fail_over_to_another_server() {
-    let mut cluster = Cluster::of("chat", 3);
+    let mut cluster = Cluster::for_system("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
-    let folder = cluster.shell.path("");
+    let dir = cluster.shell.path("");
     let addresses = cluster.addresses();
     let servers: Vec<_> = addresses.iter().map(|address| format!("ws://{address}/ws")).collect();
     let servers = servers.join(",");
     let has = |count: usize| {
         let messages = format!("curl -sf 'http://{}/rooms/lobby/messages'", addresses[2]);
-        succeeds(&format!("test $({messages} | grep -o '\"sequence\"' | wc -l) = {count}"), &folder)
+        succeeds(&format!("test $({messages} | grep -o '\"sequence\"' | wc -l) = {count}"), &dir)
     };
-    until("the chat answers", || has(0));
+    wait_until("the chat answers", || has(0));
     let mut said = 0;
     let install = "npm install --silent --fetch-retries=0 --fetch-timeout=10000";
     for (language, program, prepare) in [
@@ -444,10 +446,10 @@ fn bundled_clients_fail_over_to_another_server() {
         ),
     ] {
         cluster.shell.run(&format!("new {language} chat-client --dir {language}")).assert_code(0);
-        assert!(succeeds(&prepare, &folder), "{prepare}");
+        assert!(succeeds(&prepare, &dir), "{prepare}");
         let mut client = Command::new("sh")
             .args(["-c", &format!("exec {program} {language}")])
-            .current_dir(&folder)
+            .current_dir(&dir)
             .env("CHAT_URL", &servers)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -455,7 +457,7 @@ fn bundled_clients_fail_over_to_another_server() {
             .unwrap();
         let mut typed = client.stdin.take().unwrap();
         typed.write_all(b"one\n").unwrap();
-        until("the first line is said", || has(said + 1));
+        wait_until("the first line is said", || has(said + 1));
         cluster.kill(0);
         typed.write_all(b"two\n").unwrap();
         drop(typed);
@@ -512,21 +514,23 @@ asyncio.run(main(*sys.argv[1:]))
 #[test]
 #[ignore = "needs curl and websockets"]
 fn member_without_a_quorum_completes_requests_later() {
-    let mut cluster = Cluster::of("chat", 3);
+    let mut cluster = Cluster::for_system("chat", 3);
     (0..3).for_each(|at| cluster.start(at, ""));
-    let folder = cluster.shell.path("");
+    let dir = cluster.shell.path("");
     let address = cluster.addresses()[0];
-    until("the chat answers", || succeeds(&format!("curl -sf 'http://{address}/rooms'"), &folder));
-    fs::write(folder.join("alone.py"), ALONE).unwrap();
+    wait_until("the chat answers", || {
+        succeeds(&format!("curl -sf 'http://{address}/rooms'"), &dir)
+    });
+    fs::write(dir.join("alone.py"), ALONE).unwrap();
     let client = Command::new("python3")
         .args(["alone.py", &format!("ws://{address}/ws")])
-        .current_dir(&folder)
+        .current_dir(&dir)
         .spawn();
     let mut client = client.unwrap();
-    until("a message is there", || folder.join("said").exists());
+    wait_until("a message is there", || dir.join("said").exists());
     [1, 2].into_iter().for_each(|at| cluster.kill(at));
-    fs::write(folder.join("alone"), "").unwrap();
-    until("nobody gets a name", || folder.join("told").exists());
+    fs::write(dir.join("alone"), "").unwrap();
+    wait_until("nobody gets a name", || dir.join("told").exists());
     [1, 2].into_iter().for_each(|at| cluster.start(at, ""));
     assert!(client.wait().unwrap().success());
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::members::{Cluster, until};
+use crate::members::{Cluster, wait_until};
 use crate::starters::succeeds;
 
 const CLIENT: &str = r#"
@@ -71,17 +71,17 @@ assert ask("GET", ROOM, ada, Origin="https://other.example")[0] == 403
 #[test]
 #[ignore = "needs curl, PyJWT and websockets"]
 fn signed_tokens_admit_users_and_let_administrators_delete() {
-    let mut cluster = Cluster::of("chat", 3);
-    let folder = cluster.shell.path("");
-    fs::write(folder.join("passwords"), "correct-horse-battery\n").unwrap();
-    fs::write(folder.join("secrets"), "a secret that is long enough for HS256\n").unwrap();
-    fs::write(folder.join("client.py"), CLIENT).unwrap();
+    let mut cluster = Cluster::for_system("chat", 3);
+    let dir = cluster.shell.path("");
+    fs::write(dir.join("passwords"), "correct-horse-battery\n").unwrap();
+    fs::write(dir.join("secrets"), "a secret that is long enough for HS256\n").unwrap();
+    fs::write(dir.join("client.py"), CLIENT).unwrap();
     let flags = "--passwords passwords --jwt-secrets secrets --allow-origin https://app.example";
     (0..3).for_each(|at| cluster.start(at, flags));
     for address in cluster.addresses() {
         let rooms = format!("curl -sf --oauth2-bearer correct-horse-battery {address}/rooms");
-        until("the chat answers", || succeeds(&rooms, &folder));
+        wait_until("the chat answers", || succeeds(&rooms, &dir));
     }
     let [first, second, _] = cluster.addresses()[..] else { panic!("three members") };
-    assert!(succeeds(&format!("python3 client.py {first} {second}"), &folder));
+    assert!(succeeds(&format!("python3 client.py {first} {second}"), &dir));
 }

@@ -11,13 +11,13 @@ use std::time::{Duration, Instant};
 
 use squall_history::Kind;
 use squall_node::{Random, draw_key};
-use squall_raft_kv::client::{Answer, Client};
+use squall_raft_kv::client::{Client, RedisReply};
 use squall_raft_kv::workload::Load;
 
-use crate::members::{Cluster, assert_held, free_port, rounds, until};
-use crate::running::signal;
+use crate::members::{Cluster, assert_held, free_port, round_count, wait_until};
+use crate::process::signal;
+use crate::proxy::TcpProxy;
 use crate::shell::Shell;
-use crate::wire::Wire;
 
 /// Client timeout. Members respond to every request within ten seconds, if only to report an
 /// unknown outcome.
@@ -86,50 +86,50 @@ RESERVE(fallocate64, off64_t)
 "#;
 
 /// Three members with links that can be cut and disks that can fail.
-struct Stage {
+struct FaultyCluster {
     cluster: Cluster,
     /// The proxy for each directed link, keyed by sender and receiver.
-    wires: BTreeMap<(usize, usize), Wire>,
+    proxies: BTreeMap<(usize, usize), TcpProxy>,
     shim: PathBuf,
 }
 
-impl Stage {
+impl FaultyCluster {
     /// Starts the cluster.
     fn new() -> Self {
         let cluster = Cluster::new(COUNT);
         let shim = build_shim(&cluster.shell);
         let pairs = (0..COUNT).flat_map(|from| (0..COUNT).map(move |to| (from, to)));
         let wire =
-            |(from, to): (usize, usize)| ((from, to), Wire::new(0, cluster.members[to].peers));
-        let wires = pairs.filter(|(from, to)| from != to).map(wire).collect();
-        let mut stage = Self { cluster, wires, shim };
+            |(from, to): (usize, usize)| ((from, to), TcpProxy::new(0, cluster.members[to].peers));
+        let proxies = pairs.filter(|(from, to)| from != to).map(wire).collect();
+        let mut stage = Self { cluster, proxies, shim };
         (0..COUNT).for_each(|at| stage.start(at));
         stage
     }
 
     /// Returns the path of the trigger file that enables the fault `what` on a member.
-    fn switch(&self, what: &str, at: usize) -> PathBuf {
+    fn trigger_file(&self, what: &str, at: usize) -> PathBuf {
         self.cluster.shell.path(&format!("{what}-{at}"))
     }
 
     fn start(&mut self, at: usize) {
-        let mut line = self.cluster.line(at, "");
+        let mut line = self.cluster.command_line(at, "");
         for (other, member) in self.cluster.members.iter().enumerate() {
-            if let Some(wire) = self.wires.get(&(at, other)) {
+            if let Some(wire) = self.proxies.get(&(at, other)) {
                 line = line.replace(&member.peers.to_string(), &wire.address.to_string());
             }
         }
         let mut command = self.cluster.shell.command(&line);
         command.env("LD_PRELOAD", &self.shim);
-        command.env("SYNCS_FAIL", self.switch("syncs-fail", at));
-        command.env("DISK_IS_FULL", self.switch("disk-is-full", at));
+        command.env("SYNCS_FAIL", self.trigger_file("syncs-fail", at));
+        command.env("DISK_IS_FULL", self.trigger_file("disk-is-full", at));
         self.cluster.start_logged(at, command);
     }
 
     /// Waits for a leader and returns its index.
     fn leader(&self) -> usize {
         let mut leader = None;
-        until("a leader", || {
+        wait_until("a leader", || {
             leader = (0..COUNT).find(|&at| self.info(at, "raft_role") == "leader");
             leader.is_some()
         });
@@ -140,7 +140,8 @@ impl Stage {
     /// respond.
     fn info(&self, at: usize, name: &str) -> String {
         let client = Client::connect(self.cluster.members[at].clients, Duration::from_secs(2));
-        let Ok(Answer::Value(Some(info))) = client.and_then(|mut it| it.ask(&[b"INFO"])) else {
+        let Ok(RedisReply::Value(Some(info))) = client.and_then(|mut it| it.call(&[b"INFO"]))
+        else {
             return String::new();
         };
         let info = String::from_utf8(info).unwrap();
@@ -149,9 +150,9 @@ impl Stage {
     }
 
     /// Sends a request to a member, without retrying.
-    fn ask_once(&self, at: usize, parts: &[&[u8]]) -> Answer {
+    fn call_once(&self, at: usize, parts: &[&[u8]]) -> RedisReply {
         let client = Client::connect(self.cluster.members[at].clients, ANSWERED_WITHIN);
-        client.and_then(|mut client| client.ask(parts)).expect("every request has an end")
+        client.and_then(|mut client| client.call(parts)).expect("every request has an end")
     }
 
     fn signal(&self, at: usize, name: &str) {
@@ -172,44 +173,45 @@ fn build_shim(shell: &Shell) -> PathBuf {
 }
 
 /// Waits for the duration of a fault.
-fn last(time: Duration) {
+fn sleep_during_fault(time: Duration) {
     let begin = Instant::now();
-    until("time to pass", || begin.elapsed() >= time);
+    wait_until("time to pass", || begin.elapsed() >= time);
 }
 
 /// Returns whether an error message indicates a client timeout.
-fn is_endless(error: &str) -> bool {
+fn is_client_timeout(error: &str) -> bool {
     error.contains("os error 11") || error.contains("timed out")
 }
 
 const FAULTS: [&str; 5] = ["kill", "pause", "cut", "full disk", "failed sync"];
 
 /// Injects a fault into the `struck` members, then heals it.
-fn strike(stage: &mut Stage, fault: &str, struck: &[usize], random: &mut Random) {
+fn inject_and_heal(stage: &mut FaultyCluster, fault: &str, struck: &[usize], random: &mut Random) {
     let time = Duration::from_millis(100 + random.below(1_100));
     match fault {
         "kill" => {
             struck.iter().for_each(|&at| stage.cluster.kill(at));
-            last(time / 4);
+            sleep_during_fault(time / 4);
             struck.iter().for_each(|&at| stage.start(at));
         }
         "pause" => {
             struck.iter().for_each(|&at| stage.signal(at, "STOP"));
-            last(time);
+            sleep_during_fault(time);
             struck.iter().for_each(|&at| stage.signal(at, "CONT"));
         }
         "cut" => {
             // Cut one direction or both.
             let ways = random.below(3);
-            for ((from, to), wire) in &stage.wires {
+            for ((from, to), wire) in &stage.proxies {
                 let is_out = struck.contains(from) && ways != 1;
-                wire.cut(is_out || struck.contains(to) && ways != 2);
+                wire.set_cut(is_out || struck.contains(to) && ways != 2);
             }
-            last(time);
-            stage.wires.values().for_each(|wire| wire.cut(false));
+            sleep_during_fault(time);
+            stage.proxies.values().for_each(|wire| wire.set_cut(false));
         }
         "full disk" => {
-            let full: Vec<_> = struck.iter().map(|&at| stage.switch("disk-is-full", at)).collect();
+            let full: Vec<_> =
+                struck.iter().map(|&at| stage.trigger_file("disk-is-full", at)).collect();
             full.iter().for_each(|path| drop(File::create(path).unwrap()));
             // Members preallocate disk space, so write enough to use it up.
             let ballast = vec![b'x'; 300_000];
@@ -218,18 +220,19 @@ fn strike(stage: &mut Stage, fault: &str, struck: &[usize], random: &mut Random)
                 let client = Client::connect(stage.cluster.members[at].clients, ANSWERED_WITHIN);
                 // The member may still be starting.
                 let Ok(mut client) = client else { continue };
-                let answer = client.ask(&[b"SET", b"ballast", &ballast]);
-                assert!(!answer.is_err_and(|error| is_endless(&error.to_string())));
+                let answer = client.call(&[b"SET", b"ballast", &ballast]);
+                assert!(!answer.is_err_and(|error| is_client_timeout(&error.to_string())));
             }
-            last(time / 2);
+            sleep_during_fault(time / 2);
             full.iter().for_each(|path| fs::remove_file(path).unwrap());
         }
         _ => {
-            let fail: Vec<_> = struck.iter().map(|&at| stage.switch("syncs-fail", at)).collect();
+            let fail: Vec<_> =
+                struck.iter().map(|&at| stage.trigger_file("syncs-fail", at)).collect();
             fail.iter().for_each(|path| drop(File::create(path).unwrap()));
             // A member that writes stops by itself. One with nothing to write is killed before it
             // reports a failure.
-            last(time / 4);
+            sleep_during_fault(time / 4);
             struck.iter().for_each(|&at| stage.cluster.kill(at));
             fail.iter().for_each(|path| fs::remove_file(path).unwrap());
             struck.iter().for_each(|&at| stage.start(at));
@@ -239,14 +242,14 @@ fn strike(stage: &mut Stage, fault: &str, struck: &[usize], random: &mut Random)
 
 #[test]
 fn members_under_any_faults_lose_nothing_and_answer_every_request() {
-    let mut stage = Stage::new();
+    let mut stage = FaultyCluster::new();
     let seed = std::env::var("SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
     let mut random = Random::new(draw_key(seed, 0, 0, 0));
-    stage.cluster.ask(0, &[b"SET", b"warm", b"up"]);
+    stage.cluster.call(0, &[b"SET", b"warm", b"up"]);
     let members = stage.cluster.addresses();
     let load = Load { members, clients: 6, keys: 8, seed, patience: ANSWERED_WITHIN }.start();
     let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
-    for round in 0..rounds(10) {
+    for round in 0..round_count(10) {
         // The first five rounds cover every fault, so that CI's short runs do too.
         let nth = if round < 5 { round } else { random.below(5) };
         let fault = FAULTS[usize::try_from(nth).unwrap()];
@@ -257,23 +260,23 @@ fn members_under_any_faults_lose_nothing_and_answer_every_request() {
             1 => vec![first, (first + 1) % COUNT],
             _ => vec![first],
         };
-        strike(&mut stage, fault, &struck, &mut random);
+        inject_and_heal(&mut stage, fault, &struck, &mut random);
         for at in 0..COUNT {
             let child = stage.cluster.members[at].child.as_mut();
             let ended = child.and_then(|child| child.try_wait().unwrap());
-            assert_eq!(ended, None, "n{at} after {fault}: {}", stage.cluster.reported(at));
+            assert_eq!(ended, None, "n{at} after {fault}: {}", stage.cluster.read_log(at));
         }
         // Sometimes skip the wait, so that the next fault hits before the members have recovered.
         if random.below(3) > 0 {
             let before = load.writes();
-            until("writes go on", || load.writes() > before + 20);
+            wait_until("writes go on", || load.writes() > before + 20);
         }
     }
     let history = load.stop();
     let errors = history.events.iter().filter(|event| event.kind == Kind::Info);
     let errors: Vec<String> =
         errors.filter_map(|event| Some(format!("{:?}", event.error.as_ref()?))).collect();
-    let endless = errors.iter().filter(|text| is_endless(text)).count();
+    let endless = errors.iter().filter(|text| is_client_timeout(text)).count();
     let is_write = |f: &str| f != "read";
     let writes = history.events.iter().filter(|it| it.kind == Kind::Ok && is_write(&it.f));
     println!(
@@ -290,102 +293,102 @@ fn members_under_any_faults_lose_nothing_and_answer_every_request() {
 /// When both followers' disks are full, nothing can be committed and writes fail immediately.
 #[test]
 fn writes_are_refused_while_most_disks_are_full() {
-    let stage = Stage::new();
-    stage.cluster.ask(0, &[b"SET", b"k", b"v"]);
+    let stage = FaultyCluster::new();
+    stage.cluster.call(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
     let others: Vec<usize> = (0..COUNT).filter(|&at| at != leader).collect();
-    let full: Vec<_> = others.iter().map(|&at| stage.switch("disk-is-full", at)).collect();
+    let full: Vec<_> = others.iter().map(|&at| stage.trigger_file("disk-is-full", at)).collect();
     full.iter().for_each(|path| drop(File::create(path).unwrap()));
     let long = vec![b'x'; 300_000];
     let mut refused = 0;
     for _ in 0..60 {
-        match stage.ask_once(leader, &[b"SET", b"long", &long]) {
-            Answer::Error(text) => {
+        match stage.call_once(leader, &[b"SET", b"long", &long]) {
+            RedisReply::Error(text) => {
                 assert_eq!(text, "CLUSTERDOWN the disks of too many members are full");
                 refused += 1;
             }
-            answer => assert_eq!((answer, refused), (Answer::Text("OK".to_owned()), 0)),
+            answer => assert_eq!((answer, refused), (RedisReply::Text("OK".to_owned()), 0)),
         }
     }
     assert!(refused > 20, "{refused}");
     // Commands that free space are still accepted.
-    let removed = stage.cluster.ask(leader, &[b"DEL", b"long"]);
-    assert_eq!(removed, Answer::Number(1));
+    let removed = stage.cluster.call(leader, &[b"DEL", b"long"]);
+    assert_eq!(removed, RedisReply::Number(1));
     for &at in &others {
         let is_full = |line: &str| line.contains(" is full");
-        until("it is reported", || stage.cluster.reported(at).lines().any(is_full));
-        assert_eq!(stage.cluster.reported(at).lines().filter(|line| is_full(line)).count(), 1);
+        wait_until("it is reported", || stage.cluster.read_log(at).lines().any(is_full));
+        assert_eq!(stage.cluster.read_log(at).lines().filter(|line| is_full(line)).count(), 1);
     }
     full.iter().for_each(|path| fs::remove_file(path).unwrap());
-    stage.cluster.ask(leader, &[b"SET", b"long", &long]);
+    stage.cluster.call(leader, &[b"SET", b"long", &long]);
 }
 
 /// A value that does not fit even in the followers' reserved space blocks all later entries until
 /// the leader changes.
 #[test]
 fn oversized_value_does_not_prevent_freeing_space() {
-    let stage = Stage::new();
-    stage.cluster.ask(0, &[b"SET", b"k", b"v"]);
+    let stage = FaultyCluster::new();
+    stage.cluster.call(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
     for at in (0..COUNT).filter(|&at| at != leader) {
-        drop(File::create(stage.switch("disk-is-full", at)).unwrap());
+        drop(File::create(stage.trigger_file("disk-is-full", at)).unwrap());
     }
     let long = vec![b'x'; 6 << 20];
-    until("it is refused", || match stage.ask_once(leader, &[b"SET", b"long", &long]) {
-        Answer::Error(text) => text.contains("the disks of too many members are full"),
+    wait_until("it is refused", || match stage.call_once(leader, &[b"SET", b"long", &long]) {
+        RedisReply::Error(text) => text.contains("the disks of too many members are full"),
         _ => false,
     });
-    assert_eq!(stage.cluster.ask(leader, &[b"DEL", b"k"]), Answer::Number(1));
+    assert_eq!(stage.cluster.call(leader, &[b"DEL", b"k"]), RedisReply::Number(1));
 }
 
 /// A leader that loses its followers fails requests promptly instead of letting them time out.
 #[test]
 fn isolated_leader_steps_down_and_returns_an_error() {
-    let stage = Stage::new();
-    stage.cluster.ask(0, &[b"SET", b"k", b"v"]);
+    let stage = FaultyCluster::new();
+    stage.cluster.call(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
-    for ((from, to), wire) in &stage.wires {
-        wire.cut(*from == leader || *to == leader);
+    for ((from, to), wire) in &stage.proxies {
+        wire.set_cut(*from == leader || *to == leader);
     }
     let mut text = String::new();
-    until("it hears nobody", || match stage.ask_once(leader, &[b"SET", b"k", b"w"]) {
-        Answer::Error(error) => {
+    wait_until("it hears nobody", || match stage.call_once(leader, &[b"SET", b"k", b"w"]) {
+        RedisReply::Error(error) => {
             text = error;
             true
         }
         _ => false,
     });
     assert!(text.contains("replaced before the outcome") || text.contains("no leader"), "{text}");
-    stage.wires.values().for_each(|wire| wire.cut(false));
+    stage.proxies.values().for_each(|wire| wire.set_cut(false));
 }
 
 /// A follower has the wrong address for the leader, so it receives the leader's messages but cannot
 /// reply.
 #[test]
 fn member_reports_that_it_cannot_reach_the_leader() {
-    let mut stage = Stage::new();
-    stage.cluster.ask(0, &[b"SET", b"k", b"v"]);
+    let mut stage = FaultyCluster::new();
+    stage.cluster.call(0, &[b"SET", b"k", b"v"]);
     let leader = stage.leader();
     let (at, port) = ((leader + 1) % COUNT, free_port());
     stage.cluster.kill(at);
     // Nothing listens on this port.
-    stage.wires.get_mut(&(at, leader)).unwrap().address.set_port(port);
+    stage.proxies.get_mut(&(at, leader)).unwrap().address.set_port(port);
     stage.start(at);
-    until("it hears the leader", || !stage.info(at, "raft_leader").is_empty());
+    wait_until("it hears the leader", || !stage.info(at, "raft_leader").is_empty());
     for request in [&[&b"GET"[..], b"k"][..], &[b"SET", b"k", b"w"]] {
-        let answer = stage.ask_once(at, request);
-        let Answer::Error(text) = answer else { panic!("{answer:?}") };
+        let answer = stage.call_once(at, request);
+        let RedisReply::Error(text) = answer else { panic!("{answer:?}") };
         assert!(text.starts_with("CLUSTERDOWN") && text.contains("cannot connect"), "{text}");
     }
     let name = format!("n{leader}");
     let lines =
-        |says: &str| stage.cluster.reported(at).lines().filter(|line| line.contains(says)).count();
+        |says: &str| stage.cluster.read_log(at).lines().filter(|line| line.contains(says)).count();
     let (lost, back) =
         (format!("no connection to {name} "), format!("reconnected to {name} after"));
-    until("it is reported", || lines(&lost) > 0);
-    let _found = Wire::new(port, stage.cluster.members[leader].peers);
-    stage.cluster.ask(at, &[b"SET", b"k", b"w"]);
-    until("it is reported, too", || lines(&back) > 0);
+    wait_until("it is reported", || lines(&lost) > 0);
+    let _found = TcpProxy::new(port, stage.cluster.members[leader].peers);
+    stage.cluster.call(at, &[b"SET", b"k", b"w"]);
+    wait_until("it is reported, too", || lines(&back) > 0);
     assert_eq!((lines(&lost), lines(&back)), (1, 1));
 }
 
@@ -393,32 +396,32 @@ fn member_reports_that_it_cannot_reach_the_leader() {
 /// reject the original from then on.
 #[test]
 fn member_reports_that_its_files_were_used_elsewhere() {
-    let mut stage = Stage::new();
-    (0..COUNT).for_each(|at| drop(stage.cluster.ask(at, &[b"SET", b"k", b"v"])));
+    let mut stage = FaultyCluster::new();
+    (0..COUNT).for_each(|at| drop(stage.cluster.call(at, &[b"SET", b"k", b"v"])));
     let at = (stage.leader() + 1) % COUNT;
     let copy = stage.cluster.shell.path(&format!("copy/n{at}"));
     fs::create_dir_all(&copy).unwrap();
-    for file in fs::read_dir(stage.cluster.data(at)).unwrap() {
+    for file in fs::read_dir(stage.cluster.data_dir(at)).unwrap() {
         let file = file.unwrap();
         fs::copy(file.path(), copy.join(file.file_name())).unwrap();
     }
     let is_refused = |line: &str| line.contains("it rejected this member");
-    let line = stage.cluster.line(at, "--data copy");
+    let line = stage.cluster.command_line(at, "--data copy");
     let own = [&stage.cluster.members[at].peers, &stage.cluster.members[at].clients];
     let line = own.into_iter().fold(line, |line, address| {
         line.replace(&address.to_string(), &format!("127.0.0.1:{}", free_port()))
     });
     let mut command = stage.cluster.shell.command(&line);
     let mut other = command.stderr(Stdio::null()).spawn().unwrap();
-    until("the first one is refused", || stage.cluster.reported(at).lines().any(is_refused));
+    wait_until("the first one is refused", || stage.cluster.read_log(at).lines().any(is_refused));
     other.kill().unwrap();
     other.wait().unwrap();
-    let answer = stage.ask_once(at, &[b"GET", b"k"]);
-    let Answer::Error(text) = answer else { panic!("{answer:?}") };
+    let answer = stage.call_once(at, &[b"GET", b"k"]);
+    let RedisReply::Error(text) = answer else { panic!("{answer:?}") };
     assert!(text.starts_with("CLUSTERDOWN"), "{text}");
     stage.cluster.kill(at);
     stage.start(at);
     // The original files lack the state that the newer incarnation acknowledged.
     let is_old = |line: &str| line.contains("has an old copy of its data");
-    until("it says why it ends", || stage.cluster.reported(at).lines().any(is_old));
+    wait_until("it says why it ends", || stage.cluster.read_log(at).lines().any(is_old));
 }

@@ -4,8 +4,8 @@ use std::net::TcpStream;
 use std::process::Command;
 
 use crate::http_requests::send;
-use crate::members::{Cluster, rounds, until};
-use crate::queue::sign;
+use crate::members::{Cluster, round_count, wait_until};
+use crate::queue::create_certificates;
 use crate::shell::SQUALL;
 
 const OWN_CREDENTIALS: (&str, &str) = ("backup", "a secret of our own");
@@ -23,13 +23,15 @@ fn run_script(name: &str, args: &[&str], (key, secret): (&str, &str)) {
 
 fn start_all(cluster: &mut Cluster, flags: &str) {
     (0..cluster.members.len()).for_each(|at| cluster.start(at, flags));
-    until("members listen", || cluster.addresses().iter().all(|it| TcpStream::connect(it).is_ok()));
+    wait_until("members listen", || {
+        cluster.addresses().iter().all(|it| TcpStream::connect(it).is_ok())
+    });
 }
 
 #[test]
 #[ignore = "needs boto3"]
 fn boto3_works_over_http() {
-    let mut cluster = Cluster::of("files", 3);
+    let mut cluster = Cluster::for_system("files", 3);
     start_all(&mut cluster, "");
     let url = format!("http://{}", cluster.addresses()[1]);
     run_script("s3.py", &[&url], ("squall", "squall-secret"));
@@ -39,8 +41,8 @@ fn boto3_works_over_http() {
 #[test]
 #[ignore = "needs boto3 and openssl"]
 fn boto3_works_over_tls_with_its_own_credentials() {
-    let mut cluster = Cluster::of("files", 1);
-    sign(&cluster.shell.path("tls"));
+    let mut cluster = Cluster::for_system("files", 1);
+    create_certificates(&cluster.shell.path("tls"));
     let (key, secret) = OWN_CREDENTIALS;
     std::fs::write(cluster.shell.path("keys"), format!("{key}:{secret}\r\n")).unwrap();
     start_all(&mut cluster, "--tls-cert tls/n1.pem --tls-key tls/n1.key --passwords keys");
@@ -52,7 +54,7 @@ fn boto3_works_over_tls_with_its_own_credentials() {
 #[test]
 #[ignore = "needs boto3"]
 fn kills_a_wiped_disk_and_corruption_lose_nothing() {
-    run_script("s3_faults.py", &[SQUALL, &rounds(5).to_string()], ("", ""));
+    run_script("s3_faults.py", &[SQUALL, &round_count(5).to_string()], ("", ""));
 }
 
 #[test]
@@ -82,7 +84,7 @@ fn abandoned_multipart_uploads_expire() {
 /// Uses the routes of the cluster page, which need no S3 client.
 #[test]
 fn a_file_outlives_the_member_that_received_it() {
-    let mut cluster = Cluster::of("files", 3);
+    let mut cluster = Cluster::for_system("files", 3);
     start_all(&mut cluster, "");
     let addresses = cluster.addresses();
     let post = |at: usize, route: &str, file: u32| {
@@ -90,12 +92,12 @@ fn a_file_outlives_the_member_that_received_it() {
         response.filter(|(status, _)| *status == 200).map(|(_, body)| body)
     };
     let (mut file, mut download) = (0, None);
-    until("the cluster accepts uploads", || {
+    wait_until("the cluster accepts uploads", || {
         file += 1;
         post(0, "upload", file).is_some()
     });
     cluster.kill(0);
-    until("the survivors serve the file", || {
+    wait_until("the survivors serve the file", || {
         download = post(1, "download", file);
         download.is_some()
     });
@@ -104,8 +106,8 @@ fn a_file_outlives_the_member_that_received_it() {
 
 #[test]
 fn the_default_credentials_are_only_for_this_machine() {
-    let cluster = Cluster::of("files", 1);
-    let line = cluster.line(0, "").replace("--listen 127.0.0.1", "--listen 0.0.0.0");
+    let cluster = Cluster::for_system("files", 1);
+    let line = cluster.command_line(0, "").replace("--listen 127.0.0.1", "--listen 0.0.0.0");
     let ended = cluster.shell.run(&line);
-    assert!(ended.code != Some(0) && ended.err.contains("--passwords"), "{}", ended.err);
+    assert!(ended.code != Some(0) && ended.stderr.contains("--passwords"), "{}", ended.stderr);
 }

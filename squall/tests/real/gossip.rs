@@ -8,41 +8,49 @@ use std::time::Duration;
 use serde_json::Value;
 use squall_node::Random;
 
-use crate::members::until;
-use crate::running::Running;
+use crate::members::wait_until;
+use crate::process::RunningCommand;
 use crate::service::Service;
 use crate::shell::Shell;
 
-pub(crate) fn agent(name: &str, seed: Option<&Service>, flags: &str) -> Service {
-    let join = seed.map_or(String::new(), |seed| format!("--join {}", udp(seed)));
+pub(crate) fn start_agent(name: &str, seed: Option<&Service>, flags: &str) -> Service {
+    let join = seed.map_or(String::new(), |seed| format!("--join {}", udp_address(seed)));
     Service::start(&format!("run gossip --me {name} --listen 127.0.0.1:0 {join} {flags}"))
 }
 
-fn udp(agent: &Service) -> &str {
+fn udp_address(agent: &Service) -> &str {
     agent.line.split([' ', ';']).nth(3).unwrap()
 }
 
-fn brief(member: &Value) -> String {
+fn member_summary(member: &Value) -> String {
     format!("{} {}", member["name"].as_str().unwrap(), member["state"].as_str().unwrap())
 }
 
-fn view(agent: &Service) -> Vec<String> {
-    agent.ask("/members", None)["members"].as_array().unwrap().iter().map(brief).collect()
+fn member_summaries(agent: &Service) -> Vec<String> {
+    agent.request("/members", None)["members"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(member_summary)
+        .collect()
 }
 
 #[test]
 fn agents_join_through_any_member_and_stream_crashes_and_departures() {
-    let a = agent("a", None, "");
-    let mut b = agent("b", Some(&a), "");
-    let c = agent("c", Some(&b), "");
+    let a = start_agent("a", None, "");
+    let mut b = start_agent("b", Some(&a), "");
+    let c = start_agent("c", Some(&b), "");
     for one in [&a, &b, &c] {
-        until("all have joined", || view(one) == ["a alive", "b alive", "c alive"]);
+        wait_until("all have joined", || {
+            member_summaries(one) == ["a alive", "b alive", "c alive"]
+        });
     }
     let mut stream = TcpStream::connect(&a.addresses[0]).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
     write!(stream, "GET /changes HTTP/1.0\r\nHost: localhost\r\n\r\n").unwrap();
     let lines = BufReader::new(stream).lines().map(Result::unwrap);
-    let mut changes = lines.filter_map(|line| line.parse().ok()).map(|it: Value| brief(&it));
+    let mut changes =
+        lines.filter_map(|line| line.parse().ok()).map(|it: Value| member_summary(&it));
     assert!(changes.any(|change| change.starts_with("c ")));
     drop(c);
     assert!(changes.any(|change| change == "c suspect"));
@@ -59,18 +67,21 @@ fn packets_with_another_key_or_no_meaning_are_dropped() {
         fs::write(shell.path(name), text).unwrap();
         format!("--key {}", shell.path(name).display())
     };
-    let a =
-        agent("a", None, &key("a", "the new secret of the group\nthe old secret of the group\n"));
+    let a = start_agent(
+        "a",
+        None,
+        &key("a", "the new secret of the group\nthe old secret of the group\n"),
+    );
     let rotating = "\u{feff}the old secret of the group\r\nthe new secret of the group\r\n";
-    let _stranger = agent("stranger", Some(&a), &key("c", "a secret of another group"));
-    until("a warning", || a.log().contains("--key differs"));
+    let _stranger = start_agent("stranger", Some(&a), &key("c", "a secret of another group"));
+    wait_until("a warning", || a.log().contains("--key differs"));
     let (socket, mut random) = (UdpSocket::bind("127.0.0.1:0").unwrap(), Random::new(1));
     for length in (0..3_000).step_by(37) {
         let noise: Vec<u8> = (0..length).map(|_| random.next_u64().to_le_bytes()[0]).collect();
-        socket.send_to(&noise, udp(&a)).unwrap();
+        socket.send_to(&noise, udp_address(&a)).unwrap();
     }
-    let _b = agent("b", Some(&a), &key("b", rotating));
-    until("b has joined", || view(&a) == ["a alive", "b alive"]);
+    let _b = start_agent("b", Some(&a), &key("b", rotating));
+    wait_until("b has joined", || member_summaries(&a) == ["a alive", "b alive"]);
     assert_eq!(a.log().matches("dropped").count(), 1, "{}", a.log());
 }
 
@@ -86,7 +97,7 @@ fn unsafe_and_unusable_flags_are_refused() {
         ("--me a --node-count 3", 64, "--node-count"),
     ] {
         let ended = shell.run(&format!("run gossip {flags}"));
-        assert!(ended.assert_code(code).err.contains(says), "{ended:?}");
+        assert!(ended.assert_code(code).stderr.contains(says), "{ended:?}");
     }
 }
 
@@ -95,7 +106,7 @@ fn a_local_group_takes_faults_from_the_terminal() {
     let shell = Shell::new();
     let script = "wait 3s\nisolate n3\nwait 5s\nstatus\nexit\n";
     let line = "run gossip --port 0 --no-page --node-count 3";
-    let ended = Running::typed(&shell, line, script).finish(60).ended;
-    ended.assert_code(0).assert_says("n1  alive ").assert_says("cut: ");
-    assert!(ended.err.contains(" suspects n3."), "{ended:?}");
+    let ended = RunningCommand::start_with_stdin(&shell, line, script).finish(60).output;
+    ended.assert_code(0).assert_stdout_contains("n1  alive ").assert_stdout_contains("cut: ");
+    assert!(ended.stderr.contains(" suspects n3."), "{ended:?}");
 }

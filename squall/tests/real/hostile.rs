@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use crate::running::{Running, each, python, results};
-use crate::shell::{Ended, Shell};
+use crate::process::{RunningCommand, for_each_parallel, latest_results, python_bin_flag};
+use crate::shell::{CommandOutput, Shell};
 
 /// Each case is a node behavior, the expected exit code and the expected finding code, if any.
 const MODES: &[(&str, i32, &str)] = &[
@@ -21,23 +21,23 @@ const MODES: &[(&str, i32, &str)] = &[
 
 #[test]
 fn hostile_nodes_do_no_harm() {
-    let bin = python("tests/nodes/hostile.py");
-    each(MODES, |(mode, code, finding)| {
+    let bin = python_bin_flag("tests/nodes/hostile.py");
+    for_each_parallel(MODES, |(mode, code, finding)| {
         let shell = Shell::new();
         let line = format!(
             "test -w echo {bin} --node-count 1 --rate 10 --time-limit 1 --recovery 1 --seed 1 \
              -- --mode {mode}"
         );
-        let outcome = Running::start(&shell, &line).finish(16 + 10);
-        outcome.ended.assert_code(*code);
-        assert!(outcome.took < Duration::from_secs(16), "{mode}: {:?}", outcome.took);
+        let outcome = RunningCommand::start(&shell, &line).finish(16 + 10);
+        outcome.output.assert_code(*code);
+        assert!(outcome.elapsed < Duration::from_secs(16), "{mode}: {:?}", outcome.elapsed);
         assert!(outcome.peak_mib < 500, "{mode}: {} MiB", outcome.peak_mib);
         if mode.ends_with("daemon") {
             let log = shell.read("store/latest/node-logs/n0.log");
             let daemon = log.strip_prefix("daemon ").expect("its number");
-            assert!(is_gone(daemon.trim()), "{mode}: the daemon lives");
+            assert!(has_exited(daemon.trim()), "{mode}: the daemon lives");
         }
-        let results = results(&shell);
+        let results = latest_results(&shell);
         let findings = results["findings"].as_array().unwrap();
         let codes: Vec<_> = findings.iter().map(|one| one["code"].as_str().unwrap()).collect();
         let expected = Some(*finding).filter(|code| !code.is_empty());
@@ -49,8 +49,11 @@ fn hostile_nodes_do_no_harm() {
 fn flood_of_bad_lines_is_counted_as_a_lower_bound() {
     let shell = Shell::new();
     let line = "test -w echo --bin yes --node-count 1 --time-limit 1 --recovery 0 --init-timeout 1";
-    let ended = Running::start(&shell, line).finish(16 + 10).ended;
-    ended.assert_code(76).assert_says("(at least 100 times)").assert_says(" more lines on its");
+    let ended = RunningCommand::start(&shell, line).finish(16 + 10).output;
+    ended
+        .assert_code(76)
+        .assert_stdout_contains("(at least 100 times)")
+        .assert_stdout_contains(" more lines on its");
 }
 
 /// A program may depend on the name under which it was invoked.
@@ -60,13 +63,13 @@ fn symlinked_program_is_not_resolved() {
     std::os::unix::fs::symlink("/bin/sh", shell.path("the-link")).unwrap();
     let line = "test -w echo --bin ./the-link --node-count 1 --time-limit 1 --recovery 0 -- -c";
     let output = shell.command(line).arg("echo $0 >&2").output().unwrap();
-    Ended::of(line, output).assert_code(76);
+    CommandOutput::from_output(line, output).assert_code(76);
     let log = shell.read("store/latest/node-logs/n0.log");
     assert!(log.lines().next().is_some_and(|line| line.ends_with("/the-link")), "{log}");
 }
 
 /// Returns whether the process `pid` has exited.
-fn is_gone(pid: &str) -> bool {
+fn has_exited(pid: &str) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     stat.rsplit_once(") ").is_none_or(|(_, fields)| fields.starts_with('Z'))
 }

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::members::{Cluster, until};
+use crate::members::{Cluster, wait_until};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const UPGRADE: &str = "Connection: Upgrade\r\nUpgrade: websocket\r\n";
 const KEY: &str = "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
 
-fn open(address: SocketAddr, request: &str, headers: &str) -> Option<TcpStream> {
+fn open_request(address: SocketAddr, request: &str, headers: &str) -> Option<TcpStream> {
     let mut parts = request.splitn(3, ' ');
     let (method, path, body) = (parts.next()?, parts.next()?, parts.next().unwrap_or(""));
     let mut stream = TcpStream::connect(address).ok()?;
@@ -26,7 +26,7 @@ fn open(address: SocketAddr, request: &str, headers: &str) -> Option<TcpStream> 
 /// Sends `METHOD PATH [BODY]` with additional header lines. Returns the status and the JSON body.
 pub(crate) fn send(address: SocketAddr, request: &str, headers: &str) -> Option<(u16, Value)> {
     let mut response = String::new();
-    let mut stream = open(address, request, &format!("{headers}Connection: close\r\n"))?;
+    let mut stream = open_request(address, request, &format!("{headers}Connection: close\r\n"))?;
     stream.read_to_string(&mut response).ok()?;
     let body = serde_json::from_str(response.split_once("\r\n\r\n")?.1).unwrap_or_default();
     Some((response.get(9..12)?.parse().ok()?, body))
@@ -34,16 +34,16 @@ pub(crate) fn send(address: SocketAddr, request: &str, headers: &str) -> Option<
 
 /// Waits until a member serves this path.
 #[track_caller]
-pub(crate) fn ready(address: SocketAddr, path: &str) {
+pub(crate) fn wait_until_ready(address: SocketAddr, path: &str) {
     let status = || send(address, &format!("GET {path}"), "").map(|(status, _)| status);
-    until(path, || matches!(status(), Some(200 | 404)));
+    wait_until(path, || matches!(status(), Some(200 | 404)));
 }
 
 /// Sends text frames, and returns everything received until `last` appears or the connection
 /// closes.
-pub(crate) fn chat(address: SocketAddr, frames: &[&str], last: &str) -> String {
+pub(crate) fn exchange_frames(address: SocketAddr, frames: &[&str], last: &str) -> String {
     let headers = format!("{UPGRADE}{KEY}Sec-WebSocket-Version: 13\r\n");
-    let mut stream = open(address, "GET /ws", &headers).unwrap();
+    let mut stream = open_request(address, "GET /ws", &headers).unwrap();
     let mut heard = String::new();
     let mut hear = |stream: &mut TcpStream, text: &str| {
         let mut buffer = vec![0; 65_536];
@@ -64,17 +64,17 @@ pub(crate) fn chat(address: SocketAddr, frames: &[&str], last: &str) -> String {
     heard
 }
 
-fn single(system: &'static str, probe: &str) -> (Cluster, SocketAddr) {
-    let mut cluster = Cluster::of(system, 1);
+fn start_single_member(system: &'static str, probe: &str) -> (Cluster, SocketAddr) {
+    let mut cluster = Cluster::for_system(system, 1);
     cluster.start(0, "");
     let address = cluster.addresses()[0];
-    ready(address, probe);
+    wait_until_ready(address, probe);
     (cluster, address)
 }
 
 #[test]
 fn an_idempotency_key_covers_every_option_of_its_task() {
-    let (_cluster, queue) = single("queue", "/stats");
+    let (_cluster, queue) = start_single_member("queue", "/stats");
     let add = |options: &str| {
         let request = format!(r#"POST /task {{"type":"a","payload":1,{options}}}"#);
         send(queue, &request, "Idempotency-Key: k\r\n").unwrap()
@@ -89,7 +89,7 @@ fn an_idempotency_key_covers_every_option_of_its_task() {
 
 #[test]
 fn field_aliases_work_and_unknown_fields_cause_warnings() {
-    let (_cluster, queue) = single("queue", "/stats");
+    let (_cluster, queue) = start_single_member("queue", "/stats");
     let ask = |request: &str| send(queue, request, "").unwrap();
     let later = ask(r#"POST /task {"type":"a","payload":1,"execute_at":4e12,"colour":"red"}"#).1;
     assert!(later["warnings"][0].as_str().unwrap().contains("colour"), "{later}");
@@ -106,10 +106,10 @@ fn field_aliases_work_and_unknown_fields_cause_warnings() {
 
 #[test]
 fn a_bad_websocket_handshake_is_refused() {
-    let (_cluster, chat) = single("chat", "/rooms");
+    let (_cluster, chat) = start_single_member("chat", "/rooms");
     let status = |headers: &str| {
         let mut line = [0; 12];
-        let mut stream = open(chat, "GET /ws", &format!("{UPGRADE}{headers}")).unwrap();
+        let mut stream = open_request(chat, "GET /ws", &format!("{UPGRADE}{headers}")).unwrap();
         stream.read_exact(&mut line).unwrap();
         String::from_utf8_lossy(&line[9..]).into_owned()
     };
@@ -120,10 +120,10 @@ fn a_bad_websocket_handshake_is_refused() {
 
 #[test]
 fn a_chat_token_is_stored_as_its_sha_256() {
-    let (cluster, address) = single("chat", "/rooms");
+    let (cluster, address) = start_single_member("chat", "/rooms");
     let hello = |token: &str, last| {
         let frame = json!({ "type": "hello", "user": "ada", "token": token }).to_string();
-        chat(address, &[&frame], last).contains(last)
+        exchange_frames(address, &[&frame], last).contains(last)
     };
     assert!(hello("abc", r#""token":"abc""#));
     assert!(hello("abd", r#""auth""#));

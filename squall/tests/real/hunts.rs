@@ -6,31 +6,31 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
 
 use crate::languages::{Language, test_each_language};
-use crate::running::{Running, python, run};
-use crate::shell::{Ended, Shell, repository};
+use crate::process::{RunningCommand, python_bin_flag, run};
+use crate::shell::{CommandOutput, Shell, repo_path};
 use crate::starters::succeeds;
 
 /// Writes a Python echo node with this code before its main loop.
-fn echo_with(code: &str) -> Shell {
+fn install_echo_node(code: &str) -> Shell {
     let shell = Shell::new();
     let program = format!(
         "#!/usr/bin/env python3\nfrom squall import *\nnode = Node()\n@node.on('echo')\n\
          def echo(msg):\n    node.reply(msg, {{'type': 'echo_ok', 'echo': msg['echo']}})\n{code}\n\
          node.run()\n"
     );
-    install(&shell, &program);
+    install_node(&shell, &program);
     shell
 }
 
-fn install(shell: &Shell, program: &str) {
+fn install_node(shell: &Shell, program: &str) {
     fs::write(shell.path("node.py"), program).unwrap();
     fs::set_permissions(shell.path("node.py"), fs::Permissions::from_mode(0o755)).unwrap();
-    fs::copy(repository("nodes/python/squall.py"), shell.path("squall.py")).unwrap();
+    fs::copy(repo_path("nodes/python/squall.py"), shell.path("squall.py")).unwrap();
 }
 
-fn quorum() -> Shell {
+fn install_quorum_node() -> Shell {
     let shell = Shell::new();
-    install(&shell, &fs::read_to_string(repository("tests/nodes/quorum.py")).unwrap());
+    install_node(&shell, &fs::read_to_string(repo_path("tests/nodes/quorum.py")).unwrap());
     shell
 }
 
@@ -38,10 +38,14 @@ const SHORT: &str = "test echo --bin ./node.py --node-count 3 --time-limit 2";
 
 #[test]
 fn hunt_finds_a_lost_write_and_one_node_replays_under_pdb() {
-    let shell = quorum();
+    let shell = install_quorum_node();
     let ended = run(&shell, "hunt store --bin ./node.py --runs 200 -- forgetful");
-    ended.assert_code(1).assert_says("restart n").assert_says("log: stored ").assert_says("kill ");
-    run(&shell, "replay latest").assert_code(1).assert_says("✓ identical run");
+    ended
+        .assert_code(1)
+        .assert_stdout_contains("restart n")
+        .assert_stdout_contains("log: stored ")
+        .assert_stdout_contains("kill ");
+    run(&shell, "replay latest").assert_code(1).assert_stdout_contains("✓ identical run");
 
     // The node sends what it sent in the run, through its restarts.
     let trace = shell.read("store/latest/trace.jsonl");
@@ -49,41 +53,44 @@ fn hunt_finds_a_lost_write_and_one_node_replays_under_pdb() {
         let alone = run(&shell, &format!("replay latest --node {node}"));
         let sends = trace.lines().flat_map(serde_json::from_str::<serde_json::Value>);
         let count = sends.filter(|it| it["k"] == "send" && it["a"] == node).count();
-        assert_eq!(alone.assert_code(0).out.matches(&format!("  {node} → ")).count(), count);
+        assert_eq!(alone.assert_code(0).stdout.matches(&format!("  {node} → ")).count(), count);
     }
 
     let stopping =
         shell.read("node.py").replace("def put(msg):", "def put(msg):\n    breakpoint()");
-    install(&shell, &stopping);
+    install_node(&shell, &stopping);
     let mut command = shell.command("replay latest --node n2");
     let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = child.unwrap();
     let commands = format!("p 'at ' + msg.type\n{}", "continue\n".repeat(2_000));
     child.stdin.as_mut().unwrap().write_all(commands.as_bytes()).unwrap();
     let _open = child.stdin.take();
-    let ended = Ended::of("replay", child.wait_with_output().unwrap());
-    assert!(ended.assert_code(0).err.contains("'at put'"), "{ended:?}");
+    let ended = CommandOutput::from_output("replay", child.wait_with_output().unwrap());
+    assert!(ended.assert_code(0).stderr.contains("'at put'"), "{ended:?}");
 }
 
 #[test]
 fn a_finding_names_the_faults_that_it_needs_and_the_correct_node_passes() {
-    let shell = quorum();
+    let shell = install_quorum_node();
     let hunt = "hunt store --bin ./node.py --nemesis partition,delay";
     let ended = run(&shell, &format!("{hunt} --runs 200 -- stale-acks"));
-    assert!(!ended.assert_code(1).assert_says("needs      ").out.contains("restart"));
+    assert!(!ended.assert_code(1).assert_stdout_contains("needs      ").stdout.contains("restart"));
     let ended = run(&shell, "hunt store --bin ./node.py --runs 20 --json");
     assert!(ended.assert_code(0).verdict()["faults"]["kill"].as_u64() > Some(0), "{ended:?}");
 }
 
 #[test]
 fn a_node_that_stores_nothing_is_not_restarted() {
-    let ended = run(&echo_with(""), "hunt echo --bin ./node.py --runs 8");
-    assert!(!ended.assert_code(0).assert_says("no restarts").out.contains("kill 1"), "{ended:?}");
+    let ended = run(&install_echo_node(""), "hunt echo --bin ./node.py --runs 8");
+    assert!(
+        !ended.assert_code(0).assert_stdout_contains("no restarts").stdout.contains("kill 1"),
+        "{ended:?}"
+    );
 }
 
 #[test]
 fn no_state_leaks_between_runs() {
-    let shell = echo_with(
+    let shell = install_echo_node(
         "import builtins, json, os, helper\nhelper.starts.append(1)\n\
          is_fresh = not hasattr(json, 'seen') and not hasattr(builtins, 'seen')\n\
          json.seen = builtins.seen = True\n\
@@ -98,9 +105,9 @@ fn no_state_leaks_between_runs() {
 }
 
 /// Asserts that no run failed, even one that a fresh process would not have reproduced.
-fn assert_clean(ended: &Ended) {
+fn assert_clean(ended: &CommandOutput) {
     assert_eq!(ended.assert_code(0).verdict()["not_reproduced"], 0);
-    assert_eq!(ended.err, "");
+    assert_eq!(ended.stderr, "");
 }
 
 #[test]
@@ -121,19 +128,25 @@ fn no_state_leaks_between_javascript_runs() {
 
 #[test]
 fn a_failed_assert_is_a_verdict_and_other_exceptions_are_warnings() {
-    let shell = echo_with("def audit():\n    assert False, 'two leaders'\nnode.after(1, audit)");
-    run(&shell, &format!("{SHORT} --seeds 0..2")).assert_code(1).assert_says("broken 2");
-    run(&shell, "hunt echo --bin ./node.py --runs 3").assert_code(1).assert_says("two leaders");
+    let shell =
+        install_echo_node("def audit():\n    assert False, 'two leaders'\nnode.after(1, audit)");
+    run(&shell, &format!("{SHORT} --seeds 0..2")).assert_code(1).assert_stdout_contains("broken 2");
+    run(&shell, "hunt echo --bin ./node.py --runs 3")
+        .assert_code(1)
+        .assert_stdout_contains("two leaders");
 
-    let shell = echo_with("node.after(1, lambda: {}[7])");
+    let shell = install_echo_node("node.after(1, lambda: {}[7])");
     let warning = "a handler failed in 4 seeds: KeyError: 7";
-    run(&shell, &format!("{SHORT} --seeds 0..4")).assert_code(0).assert_says(warning);
+    run(&shell, &format!("{SHORT} --seeds 0..4")).assert_code(0).assert_stdout_contains(warning);
     for index in 0..2 {
         run(&shell, &format!("{SHORT} --seeds 0..4 --shard {index}/2 --store shards/{index}"));
     }
-    run(&shell, "merge shards").assert_code(0).assert_says(warning);
+    run(&shell, "merge shards").assert_code(0).assert_stdout_contains(warning);
     let ended = run(&shell, "hunt echo --bin ./node.py --runs 5");
-    ended.assert_code(0).assert_says("KeyError: 7").assert_says("/node-logs/");
+    ended
+        .assert_code(0)
+        .assert_stdout_contains("KeyError: 7")
+        .assert_stdout_contains("/node-logs/");
 }
 
 fn assertions_work_in_every_language(language: &Language) {
@@ -170,23 +183,23 @@ fn assertions_work_in_every_language(language: &Language) {
     };
     ended(format!("node.{always}({id} == \"n0\", \"first\")"))
         .assert_code(1)
-        .assert_says("always first");
+        .assert_stdout_contains("always first");
     let differing = ended(format!("node.{agree}(\"leader\", 4, {id})"));
-    differing.assert_code(1).assert_says("leader differs for 4: n0 reported \"n0\"");
+    differing.assert_code(1).assert_stdout_contains("leader differs for 4: n0 reported \"n0\"");
     let equal = ended(format!("node.{agree}(\"leader\", 4, \"n1\")"));
     let never = ended(format!("node.{sometimes}({id} == \"n9\", \"ninth\")"));
-    never.assert_code(0).assert_says("never true sometimes ninth");
+    never.assert_code(0).assert_stdout_contains("never true sometimes ninth");
     let once = ended(format!("node.{sometimes}({id} == \"n1\", \"second\")"));
-    assert!(!once.assert_code(0).out.contains("never true"));
+    assert!(!once.assert_code(0).stdout.contains("never true"));
     // Assertions are not messages, so they do not change the run.
-    let hash = |it: &Ended| it.out.split_once(", hash ").unwrap().1[..16].to_owned();
+    let hash = |it: &CommandOutput| it.stdout.split_once(", hash ").unwrap().1[..16].to_owned();
     assert_eq!(hash(equal.assert_code(0)), hash(&never));
 }
 test_each_language!(assertions_work_in_every_language);
 
 #[test]
 fn random_ids_do_not_repeat_after_a_restart() {
-    let shell = echo_with(
+    let shell = install_echo_node(
         "import random\nnode.on('generate')(lambda msg: node.reply(msg, \
          {'type': 'generate_ok', 'id': str(random.getrandbits(128))}))",
     );
@@ -196,54 +209,72 @@ fn random_ids_do_not_repeat_after_a_restart() {
 
 #[test]
 fn a_node_that_serves_no_writes_has_not_been_tested() {
-    let shell =
-        echo_with("node.on('read')(lambda it: node.reply(it, {'type': 'read_ok', 'value': 0}))");
+    let shell = install_echo_node(
+        "node.on('read')(lambda it: node.reply(it, {'type': 'read_ok', 'value': 0}))",
+    );
     let ended = run(&shell, "hunt g-counter --bin ./node.py --runs 3");
-    ended.assert_code(2).assert_says("every add request failed").assert_says("not-supported");
+    ended
+        .assert_code(2)
+        .assert_stdout_contains("every add request failed")
+        .assert_stdout_contains("not-supported");
 }
 
 #[test]
 fn a_syntax_error_is_shown_instead_of_a_remark_on_real_time() {
-    let ended = run(&echo_with("def"), "hunt echo --bin ./node.py --runs 3");
-    assert_eq!(ended.assert_code(76).assert_says("SyntaxError").err, "");
+    let ended = run(&install_echo_node("def"), "hunt echo --bin ./node.py --runs 3");
+    assert_eq!(ended.assert_code(76).assert_stdout_contains("SyntaxError").stderr, "");
 }
 
 #[test]
 #[ignore = "slow: waits for a hung handler several times"]
 fn an_endless_loop_is_a_node_error() {
-    let shell = echo_with("def spin():\n    while node.id == 'n2': pass\nnode.after(1, spin)");
+    let shell =
+        install_echo_node("def spin():\n    while node.id == 'n2': pass\nnode.after(1, spin)");
     // The trial runs, the search and the confirmation each wait 5 s for the handler, twice.
-    let running = Running::start(&shell, "hunt echo --bin ./node.py --runs 3 --jobs 1");
-    running.finish(180).ended.assert_code(76).assert_says("a handler that never returns");
+    let running = RunningCommand::start(&shell, "hunt echo --bin ./node.py --runs 3 --jobs 1");
+    running
+        .finish(180)
+        .output
+        .assert_code(76)
+        .assert_stdout_contains("a handler that never returns");
 }
 
 #[test]
 fn a_crash_is_a_shrunk_node_error() {
-    let shell = echo_with("import os\nnode.after(0.5, lambda: os._exit(3))");
+    let shell = install_echo_node("import os\nnode.after(0.5, lambda: os._exit(3))");
     let ended = run(&shell, "hunt unique-ids --bin ./node.py --runs 5");
-    ended.assert_code(76).assert_says("exit status 3").assert_says("needs      no faults");
+    ended
+        .assert_code(76)
+        .assert_stdout_contains("exit status 3")
+        .assert_stdout_contains("needs      no faults");
 }
 
 #[test]
 fn a_program_with_its_own_clock_gets_real_time_runs() {
     let shell = Shell::new();
-    let hunt = format!("hunt echo {} --time-limit 1 --rate 20", python("nodes/python/echo.py"));
+    let hunt =
+        format!("hunt echo {} --time-limit 1 --rate 20", python_bin_flag("nodes/python/echo.py"));
     let ended = run(&shell, &format!("{hunt} --clock wall --budget 1 --nemesis pause"));
-    assert!(ended.assert_says("real time").err.contains("using real time"), "{ended:?}");
-    let shell = echo_with("import subprocess\nsubprocess.Popen(['sleep', '99'])");
+    assert!(
+        ended.assert_stdout_contains("real time").stderr.contains("using real time"),
+        "{ended:?}"
+    );
+    let shell = install_echo_node("import subprocess\nsubprocess.Popen(['sleep', '99'])");
     let ended = run(&shell, "hunt echo --bin ./node.py --runs 3");
-    assert!(ended.assert_code(64).err.contains("subprocess"), "{ended:?}");
+    assert!(ended.assert_code(64).stderr.contains("subprocess"), "{ended:?}");
 }
 
 #[test]
 fn a_hunt_leaves_nothing_behind_however_it_ends() {
     for signal in ["INT", "KILL"] {
-        let shell = echo_with("node.after(0.1, lambda: open(__file__ + '.ran', 'a').write('.'))");
-        let running = Running::start(&shell, "hunt echo --bin ./node.py --budget 10m --jobs 2");
+        let shell =
+            install_echo_node("node.after(0.1, lambda: open(__file__ + '.ran', 'a').write('.'))");
+        let running =
+            RunningCommand::start(&shell, "hunt echo --bin ./node.py --budget 10m --jobs 2");
         let has_searched = || fs::read(shell.path("node.py.ran")).is_ok_and(|it| it.len() > 30);
-        crate::running::wait_for("ten runs", has_searched);
+        crate::process::wait_for("ten runs", has_searched);
         running.signal(signal);
-        let ended = running.finish(60).ended;
+        let ended = running.finish(60).output;
         assert_eq!(ended.code, (signal == "INT").then_some(130), "{ended:?}");
         let files = fs::read_dir(shell.path("")).unwrap().flatten();
         assert_eq!(

@@ -1,20 +1,20 @@
 //! Enables one bug at a time in a test node, and checks the verdict, exit code and report. With no
 //! bug enabled, the same tests pass.
 
-use crate::running::{each, python, results, run};
+use crate::process::{for_each_parallel, latest_results, python_bin_flag, run};
 use crate::shell::{BROKEN, HELD, Shell};
 
 /// A bug to enable, and the expected results.
 struct Case {
     bug: &'static str,
-    load: &'static str,
+    workload: &'static str,
     verdict: &'static str,
     /// The expected finding codes for `n0`, and whether each has a line number.
     findings: &'static [(&'static str, bool)],
     /// The expected anomaly class, or an empty string for none.
     anomaly: &'static str,
     /// Fragments that the report must contain.
-    says: &'static [&'static str],
+    expected_output: &'static [&'static str],
 }
 
 const ECHO: &str = "-w echo --node-count 1 --rate 20 --time-limit 1";
@@ -23,34 +23,34 @@ const LIN_KV: &str = "-w lin-kv --node-count 2 --rate 40 --time-limit 2";
 const PARTED: &str = "-w broadcast --node-count 3 --rate 20 --time-limit 2 --recovery 2 \
     --nemesis partition --nemesis-interval 1";
 
-const fn case(bug: &'static str, load: &'static str, verdict: &'static str) -> Case {
-    Case { bug, load, verdict, findings: &[], anomaly: "", says: &[] }
+const fn case(bug: &'static str, workload: &'static str, verdict: &'static str) -> Case {
+    Case { bug, workload, verdict, findings: &[], anomaly: "", expected_output: &[] }
 }
 
 const CASES: &[Case] = &[
     Case {
         anomaly: "not-converged",
-        says: &["At the end ", " lack", "⚡ partition ", "faults     partition "],
+        expected_output: &["At the end ", " lack", "⚡ partition ", "faults     partition "],
         ..case("drops-under-partition", PARTED, "broken")
     },
     Case {
         anomaly: "duplicate-id",
-        says: &["was issued 2 times"],
+        expected_output: &["was issued 2 times"],
         ..case("duplicate-ids", UNIQUE, "broken")
     },
     Case {
         anomaly: "not-linearizable",
-        says: &[", but the value was "],
+        expected_output: &[", but the value was "],
         ..case("stale-read", LIN_KV, "broken")
     },
     Case {
         anomaly: "not-linearizable",
-        says: &[", but the value was "],
+        expected_output: &[", but the value was "],
         ..case("lost-write", LIN_KV, "broken")
     },
     Case {
         findings: &[("SQ05", true)],
-        says: &[
+        expected_output: &[
             "was answered twice",
             "first  {",
             "second {",
@@ -61,7 +61,7 @@ const CASES: &[Case] = &[
     Case {
         findings: &[("SQ04", true)],
         anomaly: "not-answered",
-        says: &[
+        expected_output: &[
             "received an invalid response to echo",
             "expected type \"echo_ok\", got \"fine\"",
             "request {\"type\":\"echo\"",
@@ -71,13 +71,13 @@ const CASES: &[Case] = &[
     },
     Case {
         findings: &[("SQ04", true)],
-        says: &["expected type \"generate_ok\", got \"fine\""],
+        expected_output: &["expected type \"generate_ok\", got \"fine\""],
         ..case("wrong-type", UNIQUE, "node error")
     },
     Case {
         findings: &[("SQ04", true)],
         anomaly: "not-answered",
-        says: &[
+        expected_output: &[
             "the extra key \"debug\"",
             "\"debug\":\"served by n0\"",
             "operation is invalid on its own",
@@ -86,41 +86,48 @@ const CASES: &[Case] = &[
     },
     Case {
         findings: &[("SQ01", true)],
-        says: &["n0, line 6 of its stdout", "^ here", "print(…, file=sys.stderr)"],
+        expected_output: &["n0, line 6 of its stdout", "^ here", "print(…, file=sys.stderr)"],
         ..case("debug-print", ECHO, "node error")
     },
     Case {
         findings: &[("SQ01", true)],
-        says: &["a newline is missing", "^ here", "print(…, flush=True)"],
+        expected_output: &["a newline is missing", "^ here", "print(…, flush=True)"],
         ..case("no-newline", ECHO, "node error")
     },
     Case {
         findings: &[("SQ06", false), ("SQ03", false)],
-        says: &["exit status 1", "cannot start today", "the process had already ended"],
+        expected_output: &["exit status 1", "cannot start today", "the process had already ended"],
         ..case("dies-at-once", ECHO, "node error")
     },
     Case {
         findings: &[("SQ06", false)],
         anomaly: "not-answered",
-        says: &["exit status 3", "giving up at request 5", "the last message sent to it was {"],
+        expected_output: &[
+            "exit status 3",
+            "giving up at request 5",
+            "the last message sent to it was {",
+        ],
         ..case("dies-later", ECHO, "broken")
     },
     Case {
         findings: &[("SQ06", false)],
-        says: &["exit status 3", "last lines on stderr:", "/node-logs/\n"],
+        expected_output: &["exit status 3", "last lines on stderr:", "/node-logs/\n"],
         ..case("dies-later", UNIQUE, "node error")
     },
     Case {
         findings: &[("SQ07", false)],
         anomaly: "not-answered",
-        says: &["got no reply, although no fault was in force", "request got no response"],
+        expected_output: &[
+            "got no reply, although no fault was in force",
+            "request got no response",
+        ],
         ..case("never-answers", ECHO, "broken")
     },
     case("floods-stderr", ECHO, "held"),
     Case {
         findings: &[("SQ07", false)],
         anomaly: "not-answered",
-        says: &["closed its stdout", "keep stdout open"],
+        expected_output: &["closed its stdout", "keep stdout open"],
         ..case("closes-stdout", ECHO, "broken")
     },
 ];
@@ -132,27 +139,27 @@ const TIMES: &str = "--init-timeout 10 --rpc-timeout 2 --seed 1";
 
 #[test]
 fn every_bug_is_diagnosed_correctly() {
-    let bin = python("tests/nodes/switch.py");
-    each(CASES, |case| check(case, &bin));
+    let bin = python_bin_flag("tests/nodes/switch.py");
+    for_each_parallel(CASES, |case| check(case, &bin));
 }
 
 fn check(case: &Case, bin: &str) {
-    let Case { bug, load, verdict, findings, anomaly, says } = case;
+    let Case { bug, workload, verdict, findings, anomaly, expected_output } = case;
     let (code, closing) = match *verdict {
         "held" => (0, HELD),
         "broken" => (1, BROKEN),
         _ => (76, NODE),
     };
     let shell = Shell::new();
-    let ended = run(&shell, &format!("test {load} {bin} {TIMES} -- --bug {bug}"));
-    ended.assert_code(code).assert_closing(closing);
+    let ended = run(&shell, &format!("test {workload} {bin} {TIMES} -- --bug {bug}"));
+    ended.assert_code(code).assert_last_line(closing);
     // Long text is wrapped, so normalize whitespace before comparing.
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let is_said = |text: &str| words(&ended.out).contains(&words(text));
-    for text in *says {
+    let is_said = |text: &str| words(&ended.stdout).contains(&words(text));
+    for text in *expected_output {
         assert!(is_said(text), "{text:?} is not in {ended:#?}");
     }
-    let results = results(&shell);
+    let results = latest_results(&shell);
     assert_eq!(results["verdict"], *verdict, "{ended:#?}");
     let found = results["findings"].as_array().unwrap();
     assert_eq!(found.len(), findings.len(), "{bug}: {found:#?}");
@@ -161,7 +168,7 @@ fn check(case: &Case, bin: &str) {
         let one = one.unwrap_or_else(|| panic!("{bug}: {code} is not in {found:#?}"));
         assert_eq!(one["node"], "n0", "{one}");
         assert_eq!(one["line_no"].is_u64(), *has_line, "{one}");
-        ended.assert_says(&format!("! {code} n0"));
+        ended.assert_stdout_contains(&format!("! {code} n0"));
         let help = format!("help: {}", one["help"].as_str().unwrap());
         assert!(is_said(&help), "{help:?} is not in {ended:#?}");
     }
@@ -177,11 +184,11 @@ fn check(case: &Case, bin: &str) {
 
 #[test]
 fn node_passes_without_its_bugs() {
-    let bin = python("tests/nodes/switch.py");
-    each(&[ECHO, UNIQUE, LIN_KV, PARTED], |load| {
+    let bin = python_bin_flag("tests/nodes/switch.py");
+    for_each_parallel(&[ECHO, UNIQUE, LIN_KV, PARTED], |load| {
         let shell = Shell::new();
         let ended = run(&shell, &format!("test {load} {bin} {TIMES}"));
-        ended.assert_code(0).assert_closing(HELD);
-        assert_eq!(results(&shell)["findings"], serde_json::json!([]), "{ended:#?}");
+        ended.assert_code(0).assert_last_line(HELD);
+        assert_eq!(latest_results(&shell)["findings"], serde_json::json!([]), "{ended:#?}");
     });
 }

@@ -4,11 +4,11 @@
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use squall_raft_kv::client::{Answer, Client};
+use squall_raft_kv::client::{Client, RedisReply};
 
-use crate::members::{free_port, until};
-use crate::queue::Program;
-use crate::shell::{Ended, Shell};
+use crate::members::{free_port, wait_until};
+use crate::queue::ChildGuard;
+use crate::shell::{CommandOutput, Shell};
 
 const ASK: &str = r#"
 import json, sys
@@ -64,19 +64,19 @@ fn keys_are_read_and_written_over_http() {
             "run {system} --me a --members a=127.0.0.1:{peers} \
              --listen 127.0.0.1:{clients},127.0.0.1:{web}"
         );
-        let _member = Program(shell.command(&line).stderr(Stdio::null()).spawn().unwrap());
+        let _member = ChildGuard(shell.command(&line).stderr(Stdio::null()).spawn().unwrap());
         let ask = |parts: &[&[u8]]| {
             let address = format!("127.0.0.1:{clients}").parse().unwrap();
-            Client::connect(address, Duration::from_secs(5))?.ask(parts)
+            Client::connect(address, Duration::from_secs(5))?.call(parts)
         };
-        until("a client of Redis writes", || {
-            matches!(ask(&[b"SET", b"greeting", b"hello"]), Ok(Answer::Text(_)))
+        wait_until("a client of Redis writes", || {
+            matches!(ask(&[b"SET", b"greeting", b"hello"]), Ok(RedisReply::Text(_)))
         });
         ask(&[b"RPUSH", b"list", b"1"]).unwrap();
         let url = format!("http://127.0.0.1:{web}");
         let output = Command::new("python3").args(["-c", ASK, &url]).output().unwrap();
-        Ended::of(system, output).assert_code(0).assert_says("done");
-        let Ok(Answer::Number(left)) = ask(&[b"TTL", b"short"]) else { panic!("it expires") };
+        CommandOutput::from_output(system, output).assert_code(0).assert_stdout_contains("done");
+        let Ok(RedisReply::Number(left)) = ask(&[b"TTL", b"short"]) else { panic!("it expires") };
         assert!((1..=100).contains(&left), "{left}");
     }
 }

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use crate::members::until;
-use crate::running::Running;
+use crate::members::wait_until;
+use crate::process::RunningCommand;
 use crate::shell::Shell;
 
 #[test]
@@ -11,17 +11,21 @@ fn program_gets_stars_and_a_relevant_hint() {
     let shell = Shell::new();
     shell.run("learn start 7 --lang python").assert_code(0);
     let begun = shell.run("learn check 7");
-    begun.assert_code(1).assert_says("★★").assert_says("✗ broken").assert_says("Hint:");
+    begun
+        .assert_code(1)
+        .assert_stdout_contains("★★")
+        .assert_stdout_contains("✗ broken")
+        .assert_stdout_contains("Hint:");
     assert!(shell.read("squall-progress.txt").contains("07-partitions 1\n"));
 
-    let solution = shell.run("learn solution 7 --anyway").out;
+    let solution = shell.run("learn solution 7 --anyway").stdout;
     fs::write(shell.path("07-partitions/node.py"), solution).unwrap();
     let ended = shell.run("learn check 7 --json");
-    let lines = ended.assert_code(0).json();
+    let lines = ended.assert_code(0).json_lines();
     let verdicts: Vec<_> = lines.iter().filter_map(|line| line["verdict"].as_str()).collect();
     assert_eq!(verdicts, ["held"; 3], "{ended:?}");
     assert!(shell.read("squall-progress.txt").contains("07-partitions 3\n"));
-    shell.run("learn").assert_says("★★★");
+    shell.run("learn").assert_stdout_contains("★★★");
 }
 
 /// A node that never responds to `echo`. On the first request it overwrites itself with `next.txt`,
@@ -43,12 +47,13 @@ for line in sys.stdin:
 fn watch_discards_the_verdict_if_the_program_changes() {
     let shell = Shell::new();
     shell.run("learn start 1 --lang python").assert_code(0);
-    fs::write(shell.path("01-echo/next.txt"), shell.run("learn solution 1 --anyway").out).unwrap();
+    fs::write(shell.path("01-echo/next.txt"), shell.run("learn solution 1 --anyway").stdout)
+        .unwrap();
     fs::write(shell.path("01-echo/node.py"), REPLACED).unwrap();
-    let watching = Running::start(&shell, "learn watch 1 --star 1");
-    until("a verdict", || shell.read("out").contains("Save a file"));
+    let watching = RunningCommand::start(&shell, "learn watch 1 --star 1");
+    wait_until("a verdict", || shell.read("out").contains("Save a file"));
     watching.signal("INT");
-    let said = watching.finish(120).ended.out;
+    let said = watching.finish(120).output.stdout;
     assert_eq!(said.matches("Echo  node.py").count(), 2, "{said}");
     assert!(said.contains("✓ held") && !said.contains('✗'), "{said}");
 }
@@ -57,9 +62,9 @@ fn watch_discards_the_verdict_if_the_program_changes() {
 fn missing_lesson_or_program_is_reported() {
     let shell = Shell::new();
     let lost = shell.run("learn check");
-    assert!(lost.assert_code(64).err.contains("squall learn check 1"), "{lost:?}");
+    assert!(lost.assert_code(64).stderr.contains("squall learn check 1"), "{lost:?}");
     let empty = shell.run("learn check 7");
-    assert!(empty.assert_code(66).err.contains("squall learn start 7"), "{empty:?}");
+    assert!(empty.assert_code(66).stderr.contains("squall learn start 7"), "{empty:?}");
 }
 
 #[test]
@@ -67,21 +72,23 @@ fn faults_from_a_broken_run_are_applied_to_the_learners_program() {
     let shell = Shell::new();
     shell.run("learn start 7 --lang python").assert_code(0);
     // This node catches up after a partition, but persists nothing.
-    let forgetful = shell.run("learn solution 7 --anyway").out;
+    let forgetful = shell.run("learn solution 7 --anyway").stdout;
     let forgetful = forgetful.replace("node.durable_set(\"values\")", "set()");
     fs::write(shell.path("07-partitions/node.py"), forgetful).unwrap();
     let kills = "test broadcast --rate 1 --time-limit 20 --seed 8 --nemesis kill \
                  --nemesis-interval 10";
     shell.run(kills).assert_code(0);
-    assert!(shell.run("learn storm 7").assert_code(65).err.contains("no guarantee was violated"));
+    assert!(
+        shell.run("learn storm 7").assert_code(65).stderr.contains("no guarantee was violated")
+    );
     let words = "broadcast 5 at n1\nstep\ndrop n1 n5 gossip 0\npause n2\nresume n2\nfinish\n";
     let play = "play broadcast --no-page --rate 0 --seed 1 -- --without push-again";
-    Running::typed(&shell, play, words).finish(60).ended.assert_code(1);
-    assert!(shell.run("learn storm 7").assert_code(65).err.contains("specific messages"));
+    RunningCommand::start_with_stdin(&shell, play, words).finish(60).output.assert_code(1);
+    assert!(shell.run("learn storm 7").assert_code(65).stderr.contains("specific messages"));
     shell.run(&format!("{kills} -- --without durable")).assert_code(1);
-    shell.run("learn storm 7").assert_code(0).assert_says("storm.json");
+    shell.run("learn storm 7").assert_code(0).assert_stdout_contains("storm.json");
 
-    let lines = shell.run("learn check 7 --json").assert_code(0).json();
+    let lines = shell.run("learn check 7 --json").assert_code(0).json_lines();
     let told = |line: &serde_json::Value| format!("{} {}", line["type"], line["verdict"]);
     let told: Vec<_> = lines[..3].iter().map(|line| told(line).replace('"', "")).collect();
     assert_eq!(told, ["star held", "star held", "storm broken"]);
@@ -91,27 +98,35 @@ fn faults_from_a_broken_run_are_applied_to_the_learners_program() {
 fn a_broken_rule_reads_like_a_unit_test_and_earns_no_star() {
     let shell = Shell::new();
     shell.run("learn start 23 --lang python").assert_code(0);
-    let solution = shell.run("learn solution 23 --anyway").out;
+    let solution = shell.run("learn solution 23 --anyway").stdout;
     fs::write(shell.path("23-replicated-log/node.py"), &solution).unwrap();
-    shell.run("learn check 23 --rules").assert_code(0).assert_says("The scripted tests pass");
+    shell
+        .run("learn check 23 --rules")
+        .assert_code(0)
+        .assert_stdout_contains("The scripted tests pass");
     assert!(!shell.path("squall-progress.txt").exists());
     let mistake = solution.replace(r#"if msg["success"]:"#, "if True:");
     fs::write(shell.path("23-replicated-log/node.py"), mistake).unwrap();
     let ended = shell.run("learn check 23 --rules");
-    ended.assert_code(1).assert_says("acknowledged a message after a rejection");
-    ended.assert_says("n2 → n1").assert_says("Rule: A rejection confirms no entries.");
+    ended.assert_code(1).assert_stdout_contains("acknowledged a message after a rejection");
+    ended
+        .assert_stdout_contains("n2 → n1")
+        .assert_stdout_contains("Rule: A rejection confirms no entries.");
 }
 
 #[test]
 fn an_exercise_from_scratch_has_only_a_specification_and_runs_the_given_command() {
     let shell = Shell::new();
-    shell.run("learn start 22 --from-scratch --dir .").assert_code(0).assert_says("Stage 1 of 4");
+    shell
+        .run("learn start 22 --from-scratch --dir .")
+        .assert_code(0)
+        .assert_stdout_contains("Stage 1 of 4");
     assert!(shell.read("spec/22-election.md").contains("request_vote"));
     assert!(!shell.path("node.py").exists());
-    assert!(shell.run("learn check").assert_code(65).err.contains("set run to the command"));
+    assert!(shell.run("learn check").assert_code(65).stderr.contains("set run to the command"));
     shell.run("new python echo --dir library").assert_code(0);
-    let solution = shell.run("learn solution 22 --lang python --anyway").out;
+    let solution = shell.run("learn solution 22 --lang python --anyway").stdout;
     fs::write(shell.path("library/raft.py"), solution).unwrap();
     fs::write(shell.path("squall-run.toml"), "run = \"python3 library/raft.py\"\n").unwrap();
-    shell.run("learn check --star 1").assert_code(0).assert_says("✓ held");
+    shell.run("learn check --star 1").assert_code(0).assert_stdout_contains("✓ held");
 }

@@ -6,30 +6,30 @@ use std::net::TcpStream;
 use std::time::Duration;
 use std::{fs, thread};
 
-use squall_raft_kv::client::{Answer, Client};
+use squall_raft_kv::client::{Client, RedisReply};
 
-use crate::members::{Cluster, until};
-use crate::store::{leaders, try_ask};
+use crate::members::{Cluster, wait_until};
+use crate::store::{groups_per_leader, try_call};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-fn store(count: usize, founders: usize) -> Cluster {
-    let mut cluster = Cluster::of("store", count);
+fn start_store(count: usize, founders: usize) -> Cluster {
+    let mut cluster = Cluster::for_system("store", count);
     (0..founders).for_each(|at| cluster.start(at, &format!("--founders {founders}")));
-    until("all members lead", || leaders(&cluster, 0).len() == founders);
+    wait_until("all members lead", || groups_per_leader(&cluster, 0).len() == founders);
     cluster
 }
 
 /// Sets `k0`, `k1` and so on.
-fn fill(cluster: &Cluster, count: usize) -> BTreeSet<Vec<u8>> {
-    cluster.ask(0, &[b"GET", b"k0"]);
+fn fill_keys(cluster: &Cluster, count: usize) -> BTreeSet<Vec<u8>> {
+    cluster.call(0, &[b"GET", b"k0"]);
     let keys: Vec<_> = (0..count).map(|n| format!("k{n}").into_bytes()).collect();
     for chunk in keys.chunks(500) {
         let sets: Vec<[&[u8]; 3]> = chunk.iter().map(|key| [&b"SET"[..], key, b"v"]).collect();
-        until("all keys are set", || {
+        wait_until("all keys are set", || {
             let mut client = Client::connect(cluster.members[0].clients, PATIENCE).unwrap();
-            let answers = client.ask_all(sets.iter().map(|set| &set[..])).unwrap();
-            answers.iter().all(|answer| matches!(answer, Answer::Text(_)))
+            let answers = client.pipeline(sets.iter().map(|set| &set[..])).unwrap();
+            answers.iter().all(|answer| matches!(answer, RedisReply::Text(_)))
         });
     }
     keys.into_iter().collect()
@@ -37,19 +37,21 @@ fn fill(cluster: &Cluster, count: usize) -> BTreeSet<Vec<u8>> {
 
 #[test]
 fn scan_returns_every_key_while_groups_move() {
-    let mut cluster = store(4, 3);
-    let mut missing = fill(&cluster, 2_000);
+    let mut cluster = start_store(4, 3);
+    let mut missing = fill_keys(&cluster, 2_000);
     let mut step = |cluster: &Cluster, at: usize, cursor: &[u8]| {
-        let Answer::List(page) = cluster.ask(at, &[b"SCAN", cursor, b"COUNT", b"50"]) else {
+        let RedisReply::List(page) = cluster.call(at, &[b"SCAN", cursor, b"COUNT", b"50"]) else {
             panic!("no page")
         };
-        let [Answer::Value(Some(next)), Answer::List(keys)] = &page[..] else { panic!("{page:?}") };
-        missing.retain(|key| !keys.contains(&Answer::Value(Some(key.clone()))));
+        let [RedisReply::Value(Some(next)), RedisReply::List(keys)] = &page[..] else {
+            panic!("{page:?}")
+        };
+        missing.retain(|key| !keys.contains(&RedisReply::Value(Some(key.clone()))));
         next.clone()
     };
     let cursors = [0, 1, 2].map(|at| step(&cluster, at, b"0"));
     cluster.start(3, "--founders 3");
-    until("the newcomer leads", || leaders(&cluster, 0).len() == 4);
+    wait_until("the newcomer leads", || groups_per_leader(&cluster, 0).len() == 4);
     for (at, mut cursor) in cursors.into_iter().enumerate() {
         while cursor != b"0" {
             cursor = step(&cluster, at, &cursor);
@@ -60,8 +62,8 @@ fn scan_returns_every_key_while_groups_move() {
 
 #[test]
 fn blocked_clients_get_their_element_or_an_error_after_groups_move() {
-    let mut cluster = store(4, 3);
-    fill(&cluster, 100);
+    let mut cluster = start_store(4, 3);
+    fill_keys(&cluster, 100);
     let block = |n: usize| {
         let mut stream = TcpStream::connect(cluster.members[n % 3].clients).unwrap();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -70,9 +72,9 @@ fn blocked_clients_get_their_element_or_an_error_after_groups_move() {
     };
     let blocked: Vec<_> = (0..36).map(block).collect();
     cluster.start(3, "--founders 3");
-    until("the load is even", || leaders(&cluster, 0) == [3; 4]);
+    wait_until("the load is even", || groups_per_leader(&cluster, 0) == [3; 4]);
     for (n, mut stream) in blocked.into_iter().enumerate() {
-        cluster.ask(0, &[b"RPUSH", format!("q{n}").as_bytes(), b"job"]);
+        cluster.call(0, &[b"RPUSH", format!("q{n}").as_bytes(), b"job"]);
         let mut first = [0];
         stream.read_exact(&mut first).unwrap_or_else(|error| panic!("q{n}: {error}"));
         assert!(b"*-".contains(&first[0]));
@@ -81,14 +83,14 @@ fn blocked_clients_get_their_element_or_an_error_after_groups_move() {
 
 #[test]
 fn backup_and_restore_survive_a_leader_crash() {
-    let mut cluster = store(3, 3);
-    let keys = fill(&cluster, 5_000);
+    let mut cluster = start_store(3, 3);
+    let keys = fill_keys(&cluster, 5_000);
     let elements: Vec<_> = (0..20_000).map(|n| format!("{n:0200}")).collect();
     for chunk in elements.chunks(1_000) {
         let head = [&b"RPUSH"[..], b"long"].into_iter();
-        cluster.ask(0, &head.chain(chunk.iter().map(String::as_bytes)).collect::<Vec<_>>());
+        cluster.call(0, &head.chain(chunk.iter().map(String::as_bytes)).collect::<Vec<_>>());
     }
-    let length = cluster.ask(0, &[b"LLEN", b"long"]);
+    let length = cluster.call(0, &[b"LLEN", b"long"]);
     for (verb, victim) in [("backup", 1), ("restore", 2)] {
         let line = format!("{verb} keys.resp --at {}", cluster.members[0].clients);
         let mut command = cluster.shell.command(&line);
@@ -97,36 +99,36 @@ fn backup_and_restore_survive_a_leader_crash() {
         let output = running.join().unwrap();
         assert!(output.status.success(), "{output:?}");
         cluster.start(victim, "");
-        until("all members lead", || leaders(&cluster, 0).len() == 3);
+        wait_until("all members lead", || groups_per_leader(&cluster, 0).len() == 3);
         if verb == "backup" {
-            cluster.ask(0, &[b"FLUSHALL"]);
+            cluster.call(0, &[b"FLUSHALL"]);
         }
     }
-    assert_eq!(cluster.ask(1, &[b"LLEN", b"long"]), length);
+    assert_eq!(cluster.call(1, &[b"LLEN", b"long"]), length);
     for key in keys.iter().step_by(25) {
-        assert_eq!(cluster.ask(1, &[b"GET", key]), Answer::Value(Some(b"v".to_vec())));
+        assert_eq!(cluster.call(1, &[b"GET", key]), RedisReply::Value(Some(b"v".to_vec())));
     }
 }
 
 #[test]
 fn restore_writes_nothing_if_the_file_is_corrupt_near_the_end() {
-    let cluster = Cluster::started(1);
-    fill(&cluster, 2_000);
+    let cluster = Cluster::new_started(1);
+    fill_keys(&cluster, 2_000);
     let at = format!("keys.resp --at {}", cluster.members[0].clients);
     cluster.shell.run(&format!("backup {at}")).assert_code(0);
-    cluster.ask(0, &[b"FLUSHALL"]);
+    cluster.call(0, &[b"FLUSHALL"]);
     let whole = cluster.shell.read("keys.resp");
     let (start, end) = whole.rsplit_once("\r\nv\r\n").unwrap();
     fs::write(cluster.shell.path("keys.resp"), format!("{start}\r\nedited\r\n{end}")).unwrap();
     cluster.shell.run(&format!("restore {at}")).assert_code(65);
-    assert_eq!(try_ask(&cluster, 0, &[b"DBSIZE"]).unwrap(), Answer::Number(0));
+    assert_eq!(try_call(&cluster, 0, &[b"DBSIZE"]).unwrap(), RedisReply::Number(0));
 }
 
 #[test]
 #[ignore = "needs strace"]
 fn a_backup_syncs_its_directory_after_the_rename() {
-    let cluster = Cluster::started(1);
-    fill(&cluster, 1);
+    let cluster = Cluster::new_started(1);
+    fill_keys(&cluster, 1);
     let (squall, at) = (crate::shell::SQUALL, cluster.members[0].clients);
     let line = format!("strace -fyo calls -e trace=fsync,/^rename {squall} backup b --at {at}");
     assert!(crate::starters::succeeds(&line, &cluster.shell.path("")));

@@ -15,15 +15,15 @@ use squall_check::linear::{self, NilRead, Options};
 use squall_check::{Outcome, Verdict};
 use squall_history::History;
 use squall_node::{Random, draw_key};
-use squall_raft_kv::client::{Answer, Client};
-use squall_raft_kv::workload::{Load, Working};
+use squall_raft_kv::client::{Client, RedisReply};
+use squall_raft_kv::workload::{Load, RunningLoad};
 
 use crate::shell::Shell;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Returns the number of rounds: `$ROUNDS` if it is set, or else `usual`.
-pub(crate) fn rounds(usual: u64) -> u64 {
+pub(crate) fn round_count(usual: u64) -> u64 {
     std::env::var("ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(usual)
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn free_port() -> u16 {
 
 /// Waits for a condition.
 #[track_caller]
-pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
+pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     let begin = Instant::now();
     while !is_so() {
         assert!(begin.elapsed() < PATIENCE, "{what}");
@@ -66,23 +66,23 @@ pub(crate) struct Member {
 
 impl Cluster {
     pub(crate) fn new(count: usize) -> Self {
-        Self::of("raft-kv", count)
+        Self::for_system("raft-kv", count)
     }
 
-    pub(crate) fn of(system: &'static str, count: usize) -> Self {
+    pub(crate) fn for_system(system: &'static str, count: usize) -> Self {
         let local = || SocketAddr::from(([127, 0, 0, 1], free_port()));
         let member = |_| Member { clients: local(), peers: local(), child: None };
         Self { system, shell: Shell::new(), members: (0..count).map(member).collect() }
     }
 
-    pub(crate) fn started(count: usize) -> Self {
+    pub(crate) fn new_started(count: usize) -> Self {
         let mut cluster = Self::new(count);
         (0..count).for_each(|at| cluster.start(at, ""));
         cluster
     }
 
     /// Returns the command line that starts a member.
-    pub(crate) fn line(&self, at: usize, flags: &str) -> String {
+    pub(crate) fn command_line(&self, at: usize, flags: &str) -> String {
         let all = self.members.iter().enumerate();
         let all: Vec<_> = all.map(|(at, it)| format!("n{at}={}", it.peers)).collect();
         let (system, clients) = (self.system, self.members[at].clients);
@@ -90,11 +90,11 @@ impl Cluster {
     }
 
     pub(crate) fn start(&mut self, at: usize, flags: &str) {
-        let command = self.shell.command(&self.line(at, flags));
-        self.start_as(at, command);
+        let command = self.shell.command(&self.command_line(at, flags));
+        self.start_with_command(at, command);
     }
 
-    pub(crate) fn start_as(&mut self, at: usize, mut command: Command) {
+    pub(crate) fn start_with_command(&mut self, at: usize, mut command: Command) {
         self.members[at].child = Some(command.stderr(Stdio::null()).spawn().unwrap());
     }
 
@@ -106,7 +106,7 @@ impl Cluster {
     }
 
     /// Returns the contents of a member's log file.
-    pub(crate) fn reported(&self, at: usize) -> String {
+    pub(crate) fn read_log(&self, at: usize) -> String {
         self.shell.read(&format!("log-{at}"))
     }
 
@@ -121,22 +121,22 @@ impl Cluster {
         self.members.iter().map(|member| member.clients).collect()
     }
 
-    fn load(&self, clients: u64, seed: u64) -> Working {
-        let patience = Duration::from_secs(2);
-        Load { members: self.addresses(), clients, keys: 8, seed, patience }.start()
+    fn start_load(&self, clients: u64, seed: u64) -> RunningLoad {
+        let timeout = Duration::from_secs(2);
+        Load { members: self.addresses(), clients, keys: 8, seed, patience: timeout }.start()
     }
 
-    pub(crate) fn data(&self, at: usize) -> PathBuf {
+    pub(crate) fn data_dir(&self, at: usize) -> PathBuf {
         self.shell.path(&format!("raft-kv/n{at}"))
     }
 
     /// Retries a request to a member until the response is not an error.
-    pub(crate) fn ask(&self, at: usize, parts: &[&[u8]]) -> Answer {
+    pub(crate) fn call(&self, at: usize, parts: &[&[u8]]) -> RedisReply {
         let mut answer = None;
-        until("an answer", || {
+        wait_until("an answer", || {
             let client = Client::connect(self.members[at].clients, Duration::from_secs(5));
-            answer = client.and_then(|mut client| client.ask(parts)).ok();
-            answer.as_ref().is_some_and(|answer| !matches!(answer, Answer::Error(_)))
+            answer = client.and_then(|mut client| client.call(parts)).ok();
+            answer.as_ref().is_some_and(|answer| !matches!(answer, RedisReply::Error(_)))
         });
         answer.unwrap()
     }
@@ -148,25 +148,25 @@ impl Drop for Cluster {
     }
 }
 
-fn judge(history: &History) -> Outcome {
+fn check_history(history: &History) -> Outcome {
     let options = Options { nil_read: NilRead::Initial, ..Options::lin_kv() };
     linear::check(history, &options)
 }
 
 #[track_caller]
 pub(crate) fn assert_held(history: &History) {
-    let outcome = judge(history);
+    let outcome = check_history(history);
     assert_eq!(outcome.verdict, Verdict::Held, "{}", outcome.explain());
 }
 
 #[test]
 fn members_killed_under_load_lose_nothing() {
-    let mut cluster = Cluster::started(3);
-    let load = cluster.load(6, 1);
+    let mut cluster = Cluster::new_started(3);
+    let load = cluster.start_load(6, 1);
     let mut random = Random::new(draw_key(1, 0, 0, 0));
-    for round in 0..rounds(5) {
+    for round in 0..round_count(5) {
         let before = load.writes();
-        until("writes go on", || load.writes() > before + 30);
+        wait_until("writes go on", || load.writes() > before + 30);
         // Every third round kills all members, like a power failure: only the data on disk
         // survives.
         let one = random.pick(&[0, 1, 2]).copied();
@@ -175,31 +175,31 @@ fn members_killed_under_load_lose_nothing() {
         struck.iter().for_each(|&at| cluster.start(at, ""));
     }
     let before = load.writes();
-    until("writes go on", || load.writes() > before + 30);
+    wait_until("writes go on", || load.writes() > before + 30);
     assert_held(&load.stop());
 }
 
 /// Negative control: the load generator and the checker detect the loss of acknowledged writes.
 #[test]
 fn clients_detect_lost_data() {
-    let mut cluster = Cluster::started(3);
-    let load = cluster.load(3, 2);
-    until("writes", || load.writes() > 100);
+    let mut cluster = Cluster::new_started(3);
+    let load = cluster.start_load(3, 2);
+    wait_until("writes", || load.writes() > 100);
     (0..3).for_each(|at| cluster.kill(at));
-    (0..3).for_each(|at| fs::remove_dir_all(cluster.data(at)).unwrap());
+    (0..3).for_each(|at| fs::remove_dir_all(cluster.data_dir(at)).unwrap());
     (0..3).for_each(|at| cluster.start(at, ""));
-    assert_eq!(judge(&load.stop()).verdict, Verdict::Broken);
+    assert_eq!(check_history(&load.stop()).verdict, Verdict::Broken);
 }
 
 /// A single member is its own majority, so everything that it acknowledges must be on its disk.
 #[test]
 fn nothing_is_acknowledged_after_a_failed_sync() {
-    for number in 1..=rounds(5) {
+    for number in 1..=round_count(5) {
         let mut cluster = Cluster::new(1);
         cluster.start(0, &format!("--fail-sync {number}"));
-        let load = cluster.load(4, number);
+        let load = cluster.start_load(4, number);
         let mut child = cluster.members[0].child.take().unwrap();
-        until("it ends", || child.try_wait().unwrap().is_some());
+        wait_until("it ends", || child.try_wait().unwrap().is_some());
         assert_eq!(child.wait().unwrap().code(), Some(74), "sync {number}");
         cluster.start(0, "");
         assert_held(&load.stop());
@@ -212,26 +212,26 @@ fn nothing_is_acknowledged_after_a_failed_sync() {
 fn member_exits_and_rejoins_after_a_disk_failure() {
     let mut cluster = Cluster::new(3);
     (0..2).for_each(|at| cluster.start(at, ""));
-    let load = cluster.load(4, 7);
-    for number in 1..=rounds(3) {
+    let load = cluster.start_load(4, 7);
+    for number in 1..=round_count(3) {
         cluster.start(2, &format!("--fail-sync {}", number * 7));
         let mut child = cluster.members[2].child.take().unwrap();
-        until("it ends", || child.try_wait().unwrap().is_some());
+        wait_until("it ends", || child.try_wait().unwrap().is_some());
         let before = load.writes();
-        until("the others go on", || load.writes() > before + 10);
+        wait_until("the others go on", || load.writes() > before + 10);
     }
     cluster.start(2, "");
     assert_held(&load.stop());
 }
 
 /// A system call made by a member, as recorded by strace.
-struct Call {
+struct Syscall {
     begin: f64,
     end: f64,
     text: String,
 }
 
-fn calls(text: &str) -> Vec<Call> {
+fn parse_syscalls(text: &str) -> Vec<Syscall> {
     // Lines have the form `PID TIME CALL <SECONDS>`. The two halves of an interrupted call are
     // matched by thread id.
     let mut open: std::collections::BTreeMap<&str, (f64, String)> = Default::default();
@@ -250,7 +250,7 @@ fn calls(text: &str) -> Vec<Call> {
         };
         let took = what.rsplit_once('<').and_then(|(_, it)| it.strip_suffix('>')?.parse().ok());
         let took: f64 = took.unwrap_or(0.0);
-        all.push(Call { begin, end: begin + took, text: head + what });
+        all.push(Syscall { begin, end: begin + took, text: head + what });
     }
     all
 }
@@ -263,28 +263,32 @@ fn a_write_is_acknowledged_after_a_majority_has_synced_it() {
         let mut command = Command::new("strace");
         let kinds = "trace=fdatasync,write,pwrite64,writev,pwritev,sendto";
         command.args(["-f", "-ttt", "-T", "-s", "100000", "-e", kinds, "-o", &format!("s{at}")]);
-        let line = cluster.line(at, "--with-parent");
+        let line = cluster.command_line(at, "--with-parent");
         let member = cluster.shell.command(&line);
         command.arg(member.get_program()).args(member.get_args());
         command.current_dir(cluster.shell.path("")).stdin(Stdio::piped());
-        cluster.start_as(at, command);
+        cluster.start_with_command(at, command);
     }
-    cluster.ask(0, &[b"SET", b"warm", b"up"]);
-    assert_eq!(cluster.ask(0, &[b"SET", b"k", b"a-rare-value"]), Answer::Text("OK".to_owned()));
+    cluster.call(0, &[b"SET", b"warm", b"up"]);
+    assert_eq!(
+        cluster.call(0, &[b"SET", b"k", b"a-rare-value"]),
+        RedisReply::Text("OK".to_owned())
+    );
     for member in &mut cluster.members {
         // Closing standard input stops the member, and strace exits with it.
         let mut child = member.child.take().unwrap();
         drop(child.stdin.take());
         child.wait().unwrap();
     }
-    let logs: Vec<_> = (0..3).map(|at| calls(&cluster.shell.read(&format!("s{at}")))).collect();
-    let is_ack = |call: &&Call| call.text.contains("\"+OK\\r\\n\"");
+    let logs: Vec<_> =
+        (0..3).map(|at| parse_syscalls(&cluster.shell.read(&format!("s{at}")))).collect();
+    let is_ack = |call: &&Syscall| call.text.contains("\"+OK\\r\\n\"");
     let acknowledged = logs[0].iter().rfind(is_ack).expect("an answer").begin;
-    let synced = |log: &&Vec<Call>| {
+    let synced = |log: &&Vec<Syscall>| {
         let to_disk =
-            |call: &&Call| call.text.starts_with("pwrite") && call.text.contains("a-rare-value");
+            |call: &&Syscall| call.text.starts_with("pwrite") && call.text.contains("a-rare-value");
         let written = log.iter().find(to_disk).map_or(f64::MAX, |call| call.end);
-        let covers = |call: &Call| call.begin >= written && call.end < acknowledged;
+        let covers = |call: &Syscall| call.begin >= written && call.end < acknowledged;
         log.iter().any(|call| call.text.contains("fdatasync") && covers(call))
     };
     assert!(logs.iter().filter(synced).count() >= 2);

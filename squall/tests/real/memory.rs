@@ -2,24 +2,24 @@
 
 use std::process::Command;
 
-use squall_raft_kv::client::Answer;
+use squall_raft_kv::client::RedisReply;
 
-use crate::http_requests::{ready, send};
-use crate::members::{Cluster, until};
-use crate::shell::{Ended, SQUALL, Shell};
-use crate::store::try_ask;
+use crate::http_requests::{send, wait_until_ready};
+use crate::members::{Cluster, wait_until};
+use crate::shell::{CommandOutput, SQUALL, Shell};
+use crate::store::try_call;
 
 #[test]
 fn above_the_limit_writes_are_refused_and_deletes_make_room() {
     for system in ["raft-kv", "store"] {
-        let mut cluster = Cluster::of(system, 3);
+        let mut cluster = Cluster::for_system(system, 3);
         (0..3).for_each(|at| cluster.start(at, "--max-memory 4MB"));
         let (value, mut count) = (vec![b'x'; 100_000], 0_u8);
         let is_refused = |cluster: &Cluster, key: &[u8]| {
-            let answer = try_ask(cluster, 0, &[b"SET", key, &value]);
-            matches!(answer, Ok(Answer::Error(text)) if text.starts_with("OOM"))
+            let answer = try_call(cluster, 0, &[b"SET", key, &value]);
+            matches!(answer, Ok(RedisReply::Error(text)) if text.starts_with("OOM"))
         };
-        cluster.ask(0, &[b"SET", b"{k}", b"small"]);
+        cluster.call(0, &[b"SET", b"{k}", b"small"]);
         while !is_refused(&cluster, &[b'{', b'k', b'}', count]) {
             count = count.checked_add(1).expect("25 MB were accepted");
         }
@@ -27,21 +27,21 @@ fn above_the_limit_writes_are_refused_and_deletes_make_room() {
         // Members can still restart when their data exceeds the limit.
         (0..3).for_each(|at| cluster.kill(at));
         (0..3).for_each(|at| cluster.start(at, "--max-memory 1MB"));
-        assert_eq!(cluster.ask(1, &[b"STRLEN", b"{k}\x09"]), Answer::Number(100_000));
-        until("a refusal", || is_refused(&cluster, b"{k}"));
+        assert_eq!(cluster.call(1, &[b"STRLEN", b"{k}\x09"]), RedisReply::Number(100_000));
+        wait_until("a refusal", || is_refused(&cluster, b"{k}"));
         for key in 0..count {
-            cluster.ask(2, &[b"DEL", &[b'{', b'k', b'}', key]]);
+            cluster.call(2, &[b"DEL", &[b'{', b'k', b'}', key]]);
         }
-        cluster.ask(0, &[b"SET", b"{k}", &value]);
+        cluster.call(0, &[b"SET", b"{k}", &value]);
     }
 }
 
 #[test]
 fn a_queue_above_the_limit_refuses_tasks_and_can_be_drained() {
-    let mut cluster = Cluster::of("queue", 1);
+    let mut cluster = Cluster::for_system("queue", 1);
     cluster.start(0, "--max-memory 1MB");
     let queue = cluster.addresses()[0];
-    ready(queue, "/stats");
+    wait_until_ready(queue, "/stats");
     let ask = |request: &str| send(queue, request, "").unwrap();
     let task = format!(r#"POST /task {{"type":"a","payload":"{}"}}"#, "x".repeat(100_000));
     let accepted = (0..100).take_while(|_| ask(&task).0 == 202).count();
@@ -51,7 +51,7 @@ fn a_queue_above_the_limit_refuses_tasks_and_can_be_drained() {
         let taken = ask("POST /dequeue {}").1;
         assert_eq!(ask(&format!("POST /complete/{} {{}}", taken["id"].as_str().unwrap())).0, 200);
     }
-    until("room for a task", || ask(&task).0 == 202);
+    wait_until("room for a task", || ask(&task).0 == 202);
 }
 
 #[test]
@@ -59,6 +59,6 @@ fn a_cluster_that_cannot_fit_into_memory_is_refused() {
     let shell = Shell::new();
     let line = "ulimit -v 1000000; exec \"$0\" test -w echo --node-count 5000";
     let output = Command::new("sh").args(["-c", line, SQUALL]).current_dir(shell.path("")).output();
-    let ended = Ended::of(line, output.unwrap());
-    assert!(ended.assert_code(64).err.contains("use fewer nodes"), "{ended:#?}");
+    let ended = CommandOutput::from_output(line, output.unwrap());
+    assert!(ended.assert_code(64).stderr.contains("use fewer nodes"), "{ended:#?}");
 }

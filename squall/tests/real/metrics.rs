@@ -2,8 +2,8 @@
 
 use std::process::{Command, Stdio};
 
-use crate::members::{free_port, until};
-use crate::queue::Program;
+use crate::members::{free_port, wait_until};
+use crate::queue::ChildGuard;
 use crate::shell::Shell;
 
 const READ: &str = "
@@ -25,13 +25,13 @@ fn prometheus_parses_member_and_log_metrics() {
             "run {system} --me a --members a=127.0.0.1:{peers} --listen 127.0.0.1:{clients} \
              --metrics 127.0.0.1:{metrics}"
         );
-        let _member = Program(shell.command(&line).stderr(Stdio::null()).spawn().unwrap());
+        let _member = ChildGuard(shell.command(&line).stderr(Stdio::null()).spawn().unwrap());
         let url = format!("http://127.0.0.1:{metrics}/metrics");
         let read = || {
             let output = Command::new("python3").args(["-c", READ, &url]).output().unwrap();
             String::from_utf8(output.stdout).unwrap()
         };
-        until("it leads", || {
+        wait_until("it leads", || {
             read().contains("gauge squall_member_info") && read().contains(figure)
         });
         assert!(read().contains("counter squall_messages_sent_total a 0"), "{}", read());
@@ -66,10 +66,10 @@ fn readiness_follows_the_majority_and_needs_no_password() {
                 "run {system} --me n{at} --members {members} --listen 127.0.0.1:{clients} \
                  --metrics 127.0.0.1:{metrics} --passwords passwords"
             );
-            Program(shell.command(&line).stderr(Stdio::null()).spawn().unwrap())
+            ChildGuard(shell.command(&line).stderr(Stdio::null()).spawn().unwrap())
         };
         let (_first, others, port) = (start(0), [start(1), start(2)], ports[0][2]);
-        until(&format!("{system} is ready"), || get(port, "/readyz", None).0 == "200");
+        wait_until(&format!("{system} is ready"), || get(port, "/readyz", None).0 == "200");
         assert_eq!(get(port, "/metrics", None).0, "401");
         std::fs::write(shell.path("metrics"), get(port, "/metrics", Some(PASSWORD)).1).unwrap();
         assert!(shell.read("metrics").contains("\nsquall_disk_available_bytes "), "{system}");
@@ -79,7 +79,7 @@ fn readiness_follows_the_majority_and_needs_no_password() {
         assert!(lint.status.success(), "{system}: {lint:?}");
 
         drop(others);
-        until(&format!("{system} is not ready"), || {
+        wait_until(&format!("{system} is not ready"), || {
             get(port, "/metrics", Some(PASSWORD)).1.contains("\nsquall_ready 0\n")
                 && get(port, "/readyz", None).0 == "503"
         });

@@ -11,8 +11,8 @@ use std::process::Command;
 
 use squall_workbench::workloads::WORKLOADS;
 
-use crate::running::{each, run_words};
-use crate::shell::{SQUALL, Shell, repository};
+use crate::process::{for_each_parallel, run_args};
+use crate::shell::{SQUALL, Shell, repo_path};
 
 /// The minimum terminal width.
 const COLUMNS: usize = 80;
@@ -21,12 +21,12 @@ const NEEDED: &str = "  needed     …\n";
 
 #[test]
 fn every_mistake_gets_actionable_advice() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/report/mistakes");
-    let scripts: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|f| f.unwrap().path()).collect();
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/report/mistakes");
+    let scripts: Vec<PathBuf> = fs::read_dir(dir).unwrap().map(|f| f.unwrap().path()).collect();
     assert!(scripts.len() >= 10, "only {} scripts", scripts.len());
-    each(&scripts, |script| {
+    for_each_parallel(&scripts, |script| {
         let text = fs::read_to_string(script).unwrap();
-        let said = play(&text);
+        let said = run_script(&text);
         if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
             fs::write(script, &said).unwrap();
         }
@@ -36,7 +36,7 @@ fn every_mistake_gets_actionable_advice() {
 }
 
 /// Runs a script and returns it with the actual output.
-fn play(script: &str) -> String {
+fn run_script(script: &str) -> String {
     let shell = Shell::new();
     let mut said = String::new();
     for line in script.lines() {
@@ -46,9 +46,9 @@ fn play(script: &str) -> String {
             said.push_str(&format!("{line}\n"));
             set_up(&shell, command);
         } else if let Some(command) = line.strip_prefix("> squall ") {
-            let ended = run_words(&shell, &words(command));
-            said.push_str(&format!("{line}\n{}", shown(&ended.err, false)));
-            said.push_str(&shown(&ended.out, true));
+            let ended = run_args(&shell, &split_args(command));
+            said.push_str(&format!("{line}\n{}", normalize_output(&ended.stderr, false)));
+            said.push_str(&normalize_output(&ended.stdout, true));
             said.push_str(&format!("exit {}\n", ended.code.unwrap_or(-1)));
         }
     }
@@ -56,19 +56,19 @@ fn play(script: &str) -> String {
 }
 
 fn set_up(shell: &Shell, command: &str) {
-    let folder = Path::new(SQUALL).parent().unwrap().display();
-    let command = format!("PATH='{folder}':$PATH; {command}");
+    let dir = Path::new(SQUALL).parent().unwrap().display();
+    let command = format!("PATH='{dir}':$PATH; {command}");
     let mut sh = Command::new("sh");
     sh.args(["-c", &command])
         .env("PATH", &*crate::shell::PATH)
         .current_dir(shell.path(""))
-        .env("REPOSITORY", repository("."));
+        .env("REPOSITORY", repo_path("."));
     let output = sh.output().unwrap();
     assert!(output.status.success(), "set-up failed: {command}: {output:?}");
 }
 
 /// Splits a command into arguments. Double quotes group an argument that contains spaces.
-fn words(command: &str) -> Vec<String> {
+fn split_args(command: &str) -> Vec<String> {
     let pieces = command.split('"').enumerate();
     let words = pieces.flat_map(|(at, piece)| match at % 2 {
         0 => piece.split_whitespace().map(str::to_owned).collect(),
@@ -79,9 +79,11 @@ fn words(command: &str) -> Vec<String> {
 
 /// Normalizes output by removing the parts that vary between runs: operation counts, elapsed time
 /// and paths.
-fn shown(text: &str, is_report: bool) -> String {
+fn normalize_output(text: &str, is_report: bool) -> String {
     let text = match text.split_once("\n  operations ") {
-        Some((story, end)) if is_report => format!("{}{}", without_story(story), next(end)),
+        Some((story, end)) if is_report => {
+            format!("{}{}", without_story(story), report_ending(end))
+        }
         _ => text.to_owned(),
     };
     let text = without_workloads(&text);
@@ -127,7 +129,7 @@ fn without_story(story: &str) -> String {
 }
 
 /// Returns the end of a report: the suggested next command and the closing line.
-fn next(end: &str) -> String {
+fn report_ending(end: &str) -> String {
     let place = end.find("\n  next ").or_else(|| end.find("\n  again "));
     let next = &end[place.unwrap_or_else(|| panic!("no command comes next: {end}"))..];
     assert!(next.contains(" squall "), "{next}");

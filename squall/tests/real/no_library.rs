@@ -2,38 +2,38 @@
 
 use squall_workbench::workloads::WORKLOADS;
 
-use crate::running::run;
-use crate::shell::{HELD, Shell, repository};
+use crate::process::run;
+use crate::shell::{HELD, Shell, repo_path};
 use crate::starters::succeeds;
 
 /// Builds a program with `build` and runs a workload on it.
-fn holds(build: &str, load: &str) {
+fn assert_workload_holds(build: &str, load: &str) {
     let shell = Shell::new();
-    let nodes = repository("tests/nodes").canonicalize().unwrap();
+    let nodes = repo_path("tests/nodes").canonicalize().unwrap();
     let build = build.replace("NODES", &nodes.display().to_string());
     assert!(succeeds(&build, &shell.path("")), "{build}");
-    run(&shell, &format!("test {load} --bin ./node")).assert_code(0).assert_closing(HELD);
+    run(&shell, &format!("test {load} --bin ./node")).assert_code(0).assert_last_line(HELD);
 }
 
 #[test]
 fn c_node_generates_unique_ids() {
     let load = "-w unique-ids --node-count 3 --rate 100 --time-limit 2 --recovery 0 \
         --nemesis partition,kill --nemesis-interval 1";
-    holds("cc -o node NODES/ids.c", load);
+    assert_workload_holds("cc -o node NODES/ids.c", load);
 }
 
 #[test]
 #[ignore = "needs Perl"]
 fn perl_node_implements_a_set() {
     let load = "-w g-set --node-count 3 --rate 50 --time-limit 1 --recovery 0.5";
-    holds("cp NODES/set.pl node", load);
+    assert_workload_holds("cp NODES/set.pl node", load);
 }
 
 #[test]
 #[ignore = "needs Node.js"]
 fn javascript_node_implements_registers() {
     let load = "-w lin-kv --node-count 1 --rate 100 --time-limit 1 --recovery 0";
-    holds("cp NODES/kv.js node && chmod +x node", load);
+    assert_workload_holds("cp NODES/kv.js node && chmod +x node", load);
 }
 
 #[test]
@@ -41,13 +41,13 @@ fn javascript_node_implements_registers() {
 fn go_node_implements_a_counter() {
     let load = "-w g-counter --node-count 3 --rate 50 --time-limit 2 --recovery 1 \
         --nemesis partition --nemesis-interval 0.5";
-    holds("cp NODES/sum.go main.go && go build -o node main.go", load);
+    assert_workload_holds("cp NODES/sum.go main.go && go build -o node main.go", load);
 }
 
 #[test]
 fn run_without_responses_never_passes() {
     let shell = Shell::new();
-    let node = repository("tests/nodes/silent.py").canonicalize().unwrap();
+    let node = repo_path("tests/nodes/silent.py").canonicalize().unwrap();
     for workload in WORKLOADS {
         let load = "--node-count 1 --time-limit 0.3 --rpc-timeout 0.1 --recovery 0";
         let ended = run(&shell, &format!("test {} {load} --bin {}", workload.name, node.display()));

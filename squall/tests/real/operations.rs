@@ -5,8 +5,8 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::members::{Cluster, free_port, until};
-use crate::running::each;
+use crate::members::{Cluster, free_port, wait_until};
+use crate::process::for_each_parallel;
 use crate::shell::{SQUALL, Shell};
 use crate::starters::succeeds;
 
@@ -15,7 +15,7 @@ const DRILL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/operations/dr
 #[test]
 #[ignore = "slow: five clusters, each with a dozen steps"]
 fn every_system_is_resized_and_restored_under_load() {
-    each(&["raft-kv chat queue", "store", "files"].map(str::to_owned), |systems| {
+    for_each_parallel(&["raft-kv chat queue", "store", "files"].map(str::to_owned), |systems| {
         let line = format!("python3 '{DRILL}' --bin '{SQUALL}' {systems}");
         assert!(succeeds(&line, &Shell::new().path("")));
     });
@@ -30,16 +30,16 @@ fn documented_commands_work() {
     for port in [7000, 7100, 9100].into_iter().flat_map(|base| base + 1..=base + 5) {
         script = script.replace(&format!(":{port}"), &format!(":'{}'", free_port()));
     }
-    let (shell, folder) = (Shell::new(), Path::new(SQUALL).parent().unwrap().display());
-    let prelude = format!("PATH='{folder}':$PATH\ntrap 'kill $(jobs -p) || true' EXIT\n");
+    let (shell, dir) = (Shell::new(), Path::new(SQUALL).parent().unwrap().display());
+    let prelude = format!("PATH='{dir}':$PATH\ntrap 'kill $(jobs -p) || true' EXIT\n");
     fs::write(shell.path("walkthrough.sh"), prelude + &script).unwrap();
     assert!(succeeds("timeout 300 bash -ex walkthrough.sh", &shell.path("")));
 }
 
 #[test]
 fn a_damaged_backup_restores_nothing() {
-    let cluster = Cluster::started(1);
-    cluster.ask(0, &[b"SET", b"key", b"value"]);
+    let cluster = Cluster::new_started(1);
+    cluster.call(0, &[b"SET", b"key", b"value"]);
     let shell = &cluster.shell;
     shell.run(&format!("backup whole --at {}", cluster.members[0].peers)).assert_code(0);
     let whole = fs::read(shell.path("whole")).unwrap();
@@ -52,17 +52,17 @@ fn a_damaged_backup_restores_nothing() {
     }
     shell.run("restore whole --data new").assert_code(0);
     let again = shell.run("restore whole --data new");
-    assert!(again.err.contains("not empty"), "{again:#?}");
+    assert!(again.stderr.contains("not empty"), "{again:#?}");
 }
 
 #[test]
 #[ignore = "needs curl"]
 fn waiting_tasks_are_listed_in_pages() {
-    let mut cluster = Cluster::of("queue", 1);
+    let mut cluster = Cluster::for_system("queue", 1);
     cluster.start(0, "");
-    let (address, folder) = (cluster.members[0].clients, cluster.shell.path(""));
-    let curl = |rest: &str| succeeds(&format!("curl -sf -o body {address}{rest}"), &folder);
-    until("the queue answers", || curl("/pending"));
+    let (address, dir) = (cluster.members[0].clients, cluster.shell.path(""));
+    let curl = |rest: &str| succeeds(&format!("curl -sf -o body {address}{rest}"), &dir);
+    wait_until("the queue answers", || curl("/pending"));
     for payload in ["a", "b", "c"] {
         assert!(curl(&format!("/task -d '{{\"type\": \"t\", \"payload\": \"{payload}\"}}'")));
     }
@@ -75,7 +75,7 @@ fn waiting_tasks_are_listed_in_pages() {
     assert_eq!(payloads(""), ["b", "c"]);
     assert_eq!(payloads("?limit=1"), ["b"]);
     assert_eq!(payloads("?after=2"), ["c"]);
-    until("the oldest task ages", || {
+    wait_until("the oldest task ages", || {
         curl("/metrics") && !cluster.shell.read("body").contains("oldest_ready_age_seconds 0\n")
     });
     assert!(cluster.shell.read("body").contains("\nsquall_queue_oldest_ready_age_seconds "));
@@ -83,17 +83,17 @@ fn waiting_tasks_are_listed_in_pages() {
 
 #[test]
 fn a_recovery_stops_waiting_for_a_member_that_is_removed() {
-    let mut cluster = Cluster::started(5);
+    let mut cluster = Cluster::new_started(5);
     // A member that has answered has joined the cluster.
-    (0..5).for_each(|at| drop(cluster.ask(at, &[b"SET", b"key", b"value"])));
+    (0..5).for_each(|at| drop(cluster.call(at, &[b"SET", b"key", b"value"])));
     cluster.kill(3);
     cluster.kill(4);
-    fs::remove_dir_all(cluster.data(4)).unwrap();
+    fs::remove_dir_all(cluster.data_dir(4)).unwrap();
     cluster.start(4, "--recover n4");
     let at = cluster.members[0].peers;
-    let list = || cluster.shell.run(&format!("member list --at {at}")).out;
-    until("n4 waits for n3", || list().contains("recovering"));
+    let list = || cluster.shell.run(&format!("member list --at {at}")).stdout;
+    wait_until("n4 waits for n3", || list().contains("recovering"));
     cluster.shell.run(&format!("member remove n3 --at {at}")).assert_code(0);
-    assert_eq!(cluster.ask(4, &[b"GET", b"key"]), cluster.ask(0, &[b"GET", b"key"]));
-    until("n4 has recovered", || !list().contains("recovering"));
+    assert_eq!(cluster.call(4, &[b"GET", b"key"]), cluster.call(0, &[b"GET", b"key"]));
+    wait_until("n4 has recovered", || !list().contains("recovering"));
 }

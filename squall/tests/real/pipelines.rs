@@ -10,11 +10,11 @@ use std::time::Duration;
 use std::{io, thread};
 
 use squall_node::{Random, draw_key};
-use squall_raft_kv::client::{Answer, Client};
+use squall_raft_kv::client::{Client, RedisReply};
 use squall_raft_kv::slot;
 
-use crate::members::{Cluster, rounds, until};
-use crate::store::leaders;
+use crate::members::{Cluster, round_count, wait_until};
+use crate::store::groups_per_leader;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const KEYS: u64 = 16;
@@ -23,7 +23,7 @@ const PAIRS: u64 = 400;
 
 /// The values that a read of one key may return.
 #[derive(Clone, Default)]
-struct Key {
+struct KeyState {
     /// The last value that was acknowledged or read.
     latest: u64,
     /// Writes with an unknown outcome on the current connection, which can only take effect in
@@ -46,7 +46,7 @@ struct Writer<'a> {
     /// key to its leader.
     is_cluster_aware: bool,
     counts: &'a Counts,
-    keys: BTreeMap<String, Key>,
+    keys: BTreeMap<String, KeyState>,
     connections: BTreeMap<SocketAddr, Client>,
     /// The member to which each key was last routed.
     routes: BTreeMap<String, SocketAddr>,
@@ -58,7 +58,7 @@ impl Writer<'_> {
         if !self.connections.contains_key(&address) {
             let mut client = Client::connect(address, PATIENCE)?;
             if self.is_cluster_aware {
-                client.ask(&[b"READONLY"])?;
+                client.call(&[b"READONLY"])?;
             }
             self.connections.insert(address, client);
         }
@@ -66,13 +66,13 @@ impl Writer<'_> {
     }
 
     /// Fetches the slot map from `seed`, then sends one pipeline to each member involved.
-    fn round(&mut self, seed: SocketAddr) -> io::Result<()> {
-        let slots = self.connection(seed)?.ask(&[b"CLUSTER", b"SLOTS"])?;
+    fn run_round(&mut self, seed: SocketAddr) -> io::Result<()> {
+        let slots = self.connection(seed)?.call(&[b"CLUSTER", b"SLOTS"])?;
         let mut pipelines: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for _ in 0..PAIRS {
             self.next += 1;
             let key = format!("w{}:{}", self.name, self.next % KEYS);
-            let leader = leader_of(&slots, &key).filter(|_| self.is_cluster_aware);
+            let leader = leader_for_key(&slots, &key).filter(|_| self.is_cluster_aware);
             let address = leader.unwrap_or(seed);
             if self.routes.insert(key.clone(), address) != Some(address) {
                 let known = self.keys.entry(key.clone()).or_default();
@@ -80,15 +80,15 @@ impl Writer<'_> {
             }
             pipelines.entry(address).or_default().push((key, self.next.to_string()));
         }
-        pipelines.into_iter().try_for_each(|(address, pairs)| self.pipeline(address, &pairs))
+        pipelines.into_iter().try_for_each(|(address, pairs)| self.send_pipeline(address, &pairs))
     }
 
-    fn pipeline(&mut self, address: SocketAddr, pairs: &[(String, String)]) -> io::Result<()> {
+    fn send_pipeline(&mut self, address: SocketAddr, pairs: &[(String, String)]) -> io::Result<()> {
         let requests = pairs.iter().flat_map(|(key, value)| {
             [vec![b"SET", key.as_bytes(), value.as_bytes()], vec![b"GET", key.as_bytes()]]
         });
         let requests: Vec<Vec<&[u8]>> = requests.collect();
-        let answers = self.connection(address)?.ask_all(requests.iter().map(Vec::as_slice));
+        let answers = self.connection(address)?.pipeline(requests.iter().map(Vec::as_slice));
         for (at, (key, value)) in pairs.iter().enumerate() {
             let (known, value) = (self.keys.get_mut(key).unwrap(), value.parse().unwrap());
             let Ok(answers) = &answers else {
@@ -96,11 +96,11 @@ impl Writer<'_> {
                 continue;
             };
             match &answers[2 * at] {
-                Answer::Error(text) if text.starts_with("UNKNOWN") => known.pending.push(value),
-                Answer::Error(_) => {}
+                RedisReply::Error(text) if text.starts_with("UNKNOWN") => known.pending.push(value),
+                RedisReply::Error(_) => {}
                 _ => known.latest = value,
             }
-            let Answer::Value(read) = &answers[2 * at + 1] else {
+            let RedisReply::Value(read) = &answers[2 * at + 1] else {
                 self.counts.errors.fetch_add(1, Relaxed);
                 continue;
             };
@@ -120,7 +120,7 @@ impl Writer<'_> {
     fn run(&mut self, members: &[SocketAddr], is_over: &AtomicBool) {
         let mut seeds = members.iter().cycle().skip(self.name).peekable();
         while !is_over.load(Relaxed) {
-            if self.round(**seeds.peek().unwrap()).is_err() {
+            if self.run_round(**seeds.peek().unwrap()).is_err() {
                 self.connections.clear();
                 self.routes.clear();
                 seeds.next();
@@ -129,8 +129,8 @@ impl Writer<'_> {
     }
 }
 
-fn leader_of(slots: &Answer, key: &str) -> Option<SocketAddr> {
-    use Answer::{List, Number};
+fn leader_for_key(slots: &RedisReply, key: &str) -> Option<SocketAddr> {
+    use RedisReply::{List, Number};
     let List(ranges) = slots else { return None };
     ranges.iter().find_map(|range| {
         let List(range) = range else { return None };
@@ -142,9 +142,9 @@ fn leader_of(slots: &Answer, key: &str) -> Option<SocketAddr> {
 }
 
 /// Stops the clients even if the test fails.
-struct Stop<'a>(&'a AtomicBool);
+struct StopOnDrop<'a>(&'a AtomicBool);
 
-impl Drop for Stop<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Relaxed);
     }
@@ -153,18 +153,20 @@ impl Drop for Stop<'_> {
 #[test]
 fn pipelining_clients_see_no_stale_reads() {
     const FLAGS: &str = "--founders 5";
-    let mut cluster = Cluster::of("store", 6);
+    let mut cluster = Cluster::for_system("store", 6);
     (0..5).for_each(|at| cluster.start(at, FLAGS));
-    until("all members lead", || leaders(&cluster, 0).len() == 5);
+    wait_until("all members lead", || groups_per_leader(&cluster, 0).len() == 5);
     let (members, is_over) = (cluster.addresses(), AtomicBool::new(false));
     let counts: [Counts; 2] = Default::default();
     let progress = || {
         let goals = counts.each_ref().map(|it| it.reads.load(Relaxed) + 3 * PAIRS);
-        until("reads", || counts.iter().zip(goals).all(|(it, goal)| it.reads.load(Relaxed) > goal));
+        wait_until("reads", || {
+            counts.iter().zip(goals).all(|(it, goal)| it.reads.load(Relaxed) > goal)
+        });
     };
-    let kills = rounds(2);
+    let kills = round_count(2);
     thread::scope(|scope| {
-        let _stop = Stop(&is_over);
+        let _stop = StopOnDrop(&is_over);
         for name in 0..4 {
             let (keys, connections, routes) = Default::default();
             let (is_cluster_aware, counts) = (name % 2 == 1, &counts[name % 2]);
@@ -178,14 +180,14 @@ fn pipelining_clients_see_no_stale_reads() {
             if kill == kills / 2 {
                 cluster.start(5, FLAGS);
                 count = 6;
-                until("the newcomer leads", || leaders(&cluster, 0).len() == count);
+                wait_until("the newcomer leads", || groups_per_leader(&cluster, 0).len() == count);
             }
             progress();
             let victim = usize::try_from(random.below(count as u64)).unwrap();
             cluster.kill(victim);
             progress();
             cluster.start(victim, FLAGS);
-            until("it leads again", || leaders(&cluster, victim).len() == count);
+            wait_until("it leads again", || groups_per_leader(&cluster, victim).len() == count);
         }
     });
     for (kind, Counts { reads, errors, stale }) in ["plain", "cluster-aware"].iter().zip(&counts) {

@@ -6,8 +6,8 @@ use std::net::TcpStream;
 use std::process::Stdio;
 use std::time::Duration;
 
-use crate::running::{Running, wait_for};
-use crate::shell::{Ended, Shell};
+use crate::process::{RunningCommand, wait_for};
+use crate::shell::{CommandOutput, Shell};
 
 /// The starter node does not forward broadcasts, which manual reads reveal.
 #[test]
@@ -20,19 +20,19 @@ fn a_value_is_missing_at_the_other_node() {
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let words = "broadcast 7 at n0\nread at n0\nread at n1\ncut n0 n1\nstatus\nback 1s\nkill n1\n";
     child.stdin.take().unwrap().write_all(words.as_bytes()).unwrap();
-    let ended = Ended::of(line, child.wait_with_output().unwrap());
+    let ended = CommandOutput::from_output(line, child.wait_with_output().unwrap());
     // The history does not yet prove that the value is permanently lost.
     ended
         .assert_code(2)
-        .assert_says("You broadcast 7 at n0.")
-        .assert_says("You read one value: 7 at n0.")
-        .assert_says("You read no values at n1.")
-        .assert_says("n0–n1 was cut.\n")
-        .assert_says("n0–n1 is cut\n")
-        .assert_says("cannot be paused or rewound")
-        .assert_says("n1 was killed.")
-        .assert_says("kill 1, partition 1");
-    shell.run("replay latest").assert_says("new run with the same fault schedule");
+        .assert_stdout_contains("You broadcast 7 at n0.")
+        .assert_stdout_contains("You read one value: 7 at n0.")
+        .assert_stdout_contains("You read no values at n1.")
+        .assert_stdout_contains("n0–n1 was cut.\n")
+        .assert_stdout_contains("n0–n1 is cut\n")
+        .assert_stdout_contains("cannot be paused or rewound")
+        .assert_stdout_contains("n1 was killed.")
+        .assert_stdout_contains("kill 1, partition 1");
+    shell.run("replay latest").assert_stdout_contains("new run with the same fault schedule");
 }
 
 /// The node library signals the end of each step, so external programs can be rewound too.
@@ -42,12 +42,12 @@ fn programs_in_virtual_time_can_be_rewound() {
     shell.run("new python broadcast").assert_code(0);
     let line = "play broadcast --bin broadcast/node.py --node-count 2 --rate 0 --no-page";
     let words = "wait 1s\nbroadcast 7 at n0\nread at n0\nwait 1s\nback 2s\nread at n0\nfinish\n";
-    let ended = Running::typed(&shell, line, words).finish(60).ended;
+    let ended = RunningCommand::start_with_stdin(&shell, line, words).finish(60).output;
     ended
-        .assert_says("You read one value: 7 at n0.")
-        .assert_says("You read no values at n0.")
-        .assert_says("2 nodes, node.py, virtual time");
-    shell.run("replay latest").assert_says("identical run: hash");
+        .assert_stdout_contains("You read one value: 7 at n0.")
+        .assert_stdout_contains("You read no values at n0.")
+        .assert_stdout_contains("2 nodes, node.py, virtual time");
+    shell.run("replay latest").assert_stdout_contains("identical run: hash");
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn blocking_command_blocks_neither_the_page_nor_ctrl_c() {
     for (words, last) in
         [("wait 10m\n", "> wait 10m\n"), ("pause n1\nread at n1\n", "> read at n1\n")]
     {
-        let running = Running::typed(&shell, line, words);
+        let running = RunningCommand::start_with_stdin(&shell, line, words);
         wait_for(last, || shell.read("out").contains(last));
         let out = shell.read("out");
         let address = out.strip_prefix("http://").and_then(|url| url.split('/').next()).unwrap();
@@ -73,7 +73,7 @@ fn blocking_command_blocks_neither_the_page_nor_ctrl_c() {
         assert!(answer.starts_with("HTTP/1.1 200 OK"), "{answer}");
         running.signal("INT");
         // An interrupted session has no final verdict, which does not count as a failure.
-        running.finish(60).ended.assert_code(0).assert_says("interrupted");
+        running.finish(60).output.assert_code(0).assert_stdout_contains("interrupted");
     }
 }
 
@@ -88,10 +88,10 @@ fn exited_program_can_be_restarted() {
     let line = "play echo --bin echo/node.py --node-count 1 --rate 0 --no-page \
                 --recovery 0.1 --clock wall";
     let words = "echo end at n0\nstatus\nstart n0\nstatus\nstart n0\n";
-    let running = Running::typed(&shell, line, words);
-    let ended = running.finish(60).ended;
+    let running = RunningCommand::start_with_stdin(&shell, line, words);
+    let ended = running.finish(60).output;
     ended
-        .assert_says("n0  exited on its own")
-        .assert_says("> start n0\nn0 was restarted.\n> status\nn0  running")
-        .assert_says("> start n0\nn0 was not killed");
+        .assert_stdout_contains("n0  exited on its own")
+        .assert_stdout_contains("> start n0\nn0 was restarted.\n> status\nn0  running")
+        .assert_stdout_contains("> start n0\nn0 was not killed");
 }

@@ -13,19 +13,19 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use squall_queue::client::{Client, Reply};
 
-use crate::doc_examples::piece;
+use crate::doc_examples::find_code_block;
 use crate::http_requests::send;
-use crate::members::{free_port, until};
+use crate::members::{free_port, wait_until};
 use crate::shell::Shell;
 use crate::starters::succeeds;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A queue cluster whose terminal is controlled by the test.
-struct Queue {
+struct QueueCluster {
     shell: Shell,
     child: Child,
-    said: Receiver<String>,
+    output: Receiver<String>,
     leader: String,
     /// Each member's base URL, such as `http://127.0.0.1:3000`.
     members: Vec<String>,
@@ -33,39 +33,39 @@ struct Queue {
     beanstalk: Vec<String>,
 }
 
-impl Queue {
+impl QueueCluster {
     fn start(flags: &str, settings: &[(&str, &str)]) -> Self {
         let shell = Shell::new();
         let mut command = shell.command(&format!("run queue --port 0 --no-page {flags}"));
         command.envs(settings.iter().copied());
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let (says, said) = mpsc::channel();
+        let (says, output) = mpsc::channel();
         thread::spawn(move || lines.map_while(Result::ok).all(|line| says.send(line).is_ok()));
         let mut queue = Self {
             shell,
             child,
-            said,
+            output,
             leader: String::new(),
             members: Vec::new(),
             beanstalk: Vec::new(),
         };
-        queue.leader = queue.hears(" leads in term ")[..2].to_owned();
+        queue.leader = queue.wait_for_line(" leads in term ")[..2].to_owned();
         for name in ["n1", "n2", "n3"] {
-            let line = queue.hears(&format!("  {name}  http"));
+            let line = queue.wait_for_line(&format!("  {name}  http"));
             let mut words = line.split_whitespace().map(str::to_owned);
             queue.members.push(words.nth(1).unwrap());
             queue.beanstalk.push(words.nth(1).unwrap());
         }
-        queue.hears("Their data is kept");
+        queue.wait_for_line("Their data is kept");
         queue
     }
 
     /// Waits for an output line that contains `part`.
     #[track_caller]
-    fn hears(&self, part: &str) -> String {
+    fn wait_for_line(&self, part: &str) -> String {
         loop {
-            let line = self.said.recv_timeout(PATIENCE);
+            let line = self.output.recv_timeout(PATIENCE);
             let line = line.unwrap_or_else(|error| panic!("{part:?} was not said: {error}"));
             if line.contains(part) {
                 return line;
@@ -73,7 +73,7 @@ impl Queue {
         }
     }
 
-    fn types(&mut self, words: &str) {
+    fn type_line(&mut self, words: &str) {
         let mut input = self.child.stdin.as_ref().unwrap();
         input.write_all(format!("{words}\n").as_bytes()).unwrap();
     }
@@ -84,18 +84,18 @@ impl Queue {
     }
 
     /// Sends a request to a follower: a POST if there is a body, or else a GET.
-    fn ask(&self, path: &str, body: Option<Value>) -> Reply {
+    fn request(&self, path: &str, body: Option<Value>) -> Reply {
         let mut client = Client::new(vec![self.follower().to_owned()]);
-        client.ask(path, body.as_ref(), PATIENCE).unwrap()
+        client.request(path, body.as_ref(), PATIENCE).unwrap()
     }
 
     /// Returns a counter from `/stats`.
-    fn count(&self, name: &str) -> u64 {
-        self.ask("/stats", None).body[name].as_u64().unwrap_or(0)
+    fn counter(&self, name: &str) -> u64 {
+        self.request("/stats", None).body[name].as_u64().unwrap_or(0)
     }
 }
 
-impl Drop for Queue {
+impl Drop for QueueCluster {
     fn drop(&mut self) {
         // The members and workers exit with their parent.
         self.child.kill().unwrap();
@@ -104,9 +104,9 @@ impl Drop for Queue {
 }
 
 /// A child process that is killed on drop.
-pub(crate) struct Program(pub(crate) Child);
+pub(crate) struct ChildGuard(pub(crate) Child);
 
-impl Drop for Program {
+impl Drop for ChildGuard {
     fn drop(&mut self) {
         self.0.kill().ok();
         self.0.wait().unwrap();
@@ -118,7 +118,7 @@ impl Drop for Program {
 #[test]
 #[ignore = "needs curl"]
 fn tasks_complete_once_when_a_worker_and_the_leader_are_killed() {
-    let mut queue = Queue::start("--no-workers", &[]);
+    let mut queue = QueueCluster::start("--no-workers", &[]);
     queue.shell.run("new python worker").assert_code(0);
     let worker = queue.shell.read("worker/worker.py");
     let effect = "if WORKER_ID == \"worker-1\":\n        time.sleep(1000)\n    \
@@ -133,7 +133,7 @@ fn tasks_complete_once_when_a_worker_and_the_leader_are_killed() {
         let mut command = Command::new("./worker.py");
         command.current_dir(queue.shell.path("worker")).env("QUEUE_URL", queue.members.join(","));
         command.env("WORKER_ID", format!("worker-{number}")).stdout(Stdio::null());
-        Program(command.spawn().unwrap())
+        ChildGuard(command.spawn().unwrap())
     };
     let mut workers = vec![start(1)];
     let post = format!(
@@ -142,16 +142,16 @@ fn tasks_complete_once_when_a_worker_and_the_leader_are_killed() {
          done",
         queue.follower()
     );
-    let folder = queue.shell.path("");
-    let posting = thread::spawn(move || succeeds(&post, &folder));
-    until("worker-1 has a task", || queue.count("processing") == 1);
+    let dir = queue.shell.path("");
+    let posting = thread::spawn(move || succeeds(&post, &dir));
+    wait_until("worker-1 has a task", || queue.counter("processing") == 1);
     workers.extend([start(2), start(3)]);
-    until("others work", || queue.count("completed") > 10);
+    wait_until("others work", || queue.counter("completed") > 10);
     // Equivalent to `kill -9`.
     drop(workers.remove(0));
-    queue.types(&format!("kill {}", queue.leader));
+    queue.type_line(&format!("kill {}", queue.leader));
     assert!(posting.join().unwrap());
-    until("every task is done", || queue.count("completed") == 100);
+    wait_until("every task is done", || queue.counter("completed") == 100);
     let effects = queue.shell.read("worker/effects");
     let mut effects: Vec<_> = effects.lines().collect();
     effects.sort_by_key(|line| (line.len(), *line));
@@ -159,38 +159,38 @@ fn tasks_complete_once_when_a_worker_and_the_leader_are_killed() {
     assert_eq!(effects, expected);
     // The killed worker's lease expires, as may the leases of tasks that were in transit when the
     // leader died.
-    let expired = queue.count("expiredLeases");
+    let expired = queue.counter("expiredLeases");
     assert!((1..=3).contains(&expired), "{expired}");
 }
 
 #[test]
 fn bundled_workers_process_tasks_immediately() {
-    let mut queue = Queue::start("", &[]);
-    queue.types("help");
-    queue.hears("put 100, kill worker-2");
+    let mut queue = QueueCluster::start("", &[]);
+    queue.type_line("help");
+    queue.wait_for_line("put 100, kill worker-2");
     let task = json!({ "type": "email", "payload": { "to": "you" } });
-    let id = queue.ask("/task", Some(task)).body["taskId"].as_str().unwrap().to_owned();
-    let look = || queue.ask(&format!("/task/{id}"), None).body;
-    until("it is done", || look()["status"] == "completed");
+    let id = queue.request("/task", Some(task)).body["taskId"].as_str().unwrap().to_owned();
+    let look = || queue.request(&format!("/task/{id}"), None).body;
+    wait_until("it is done", || look()["status"] == "completed");
     assert_eq!(look()["result"], json!({ "sent": true, "to": "you" }));
-    queue.ask("/task", Some(json!({ "type": "fail", "payload": 1, "maxRetries": 1 })));
-    until("it is a dead letter", || queue.ask("/dlq", None).body["total"] == 1);
-    let letter = queue.ask("/dlq", None).body["tasks"][0]["id"].as_str().unwrap().to_owned();
+    queue.request("/task", Some(json!({ "type": "fail", "payload": 1, "maxRetries": 1 })));
+    wait_until("it is a dead letter", || queue.request("/dlq", None).body["total"] == 1);
+    let letter = queue.request("/dlq", None).body["tasks"][0]["id"].as_str().unwrap().to_owned();
     let delete = |id: &str| {
         let mut client = Client::new(vec![queue.members[0].clone()]);
         client.send(("DELETE", &format!("/dlq/{id}")), None, PATIENCE).unwrap().status < 400
     };
     assert!(!delete(&id), "it is no dead letter");
     assert!(delete(&letter));
-    assert_eq!(queue.ask("/dlq", None).body["total"], 0);
-    assert_eq!(queue.ask(&format!("/task/{letter}"), None).status, 404);
+    assert_eq!(queue.request("/dlq", None).body["total"], 0);
+    assert_eq!(queue.request(&format!("/task/{letter}"), None).status, 404);
 }
 
 /// A waiting worker gets the next task, no matter which member receives it.
 #[test]
 #[ignore = "needs Node.js"]
 fn node_and_python_need_only_their_standard_library() {
-    let queue = Queue::start("--no-workers", &[]);
+    let queue = QueueCluster::start("--no-workers", &[]);
     let [first, second, third] = &queue.members[..] else { panic!("three members") };
     let script = format!(
         "const post = (url, body) => fetch(url, {{ method: 'POST', body: JSON.stringify(body) \
@@ -218,18 +218,19 @@ fn node_and_python_need_only_their_standard_library() {
 /// others.
 #[test]
 fn repeatedly_failing_job_does_not_starve_others() {
-    let queue = Queue::start("--no-workers", &[]);
+    let queue = QueueCluster::start("--no-workers", &[]);
     let mut client = TcpStream::connect(format!("127.0.0.1:{}", queue.beanstalk[0])).unwrap();
     client.write_all(b"put 0 0 10 6\r\npoison\r\n").unwrap();
     let mut answer = String::new();
     BufReader::new(client).read_line(&mut answer).unwrap();
     assert!(answer.starts_with("INSERTED"), "{answer}");
-    queue.ask("/task", Some(json!({ "type": "a", "payload": 1 })));
-    let take = || queue.ask("/dequeue", Some(json!({ "workerId": "w", "waitMs": 20_000 }))).body;
+    queue.request("/task", Some(json!({ "type": "a", "payload": 1 })));
+    let take =
+        || queue.request("/dequeue", Some(json!({ "workerId": "w", "waitMs": 20_000 }))).body;
     let poison = take();
     assert_eq!(poison["payload"], "poison");
     let path = format!("/fail/{}", poison["id"].as_str().unwrap());
-    let said = queue.ask(&path, Some(json!({ "lease": poison["lease"]["token"] }))).body;
+    let said = queue.request(&path, Some(json!({ "lease": poison["lease"]["token"] }))).body;
     assert_eq!((&said["status"], &said["retries"]), (&json!("pending"), &json!(1)));
     assert_eq!(take()["payload"], 1);
     assert_eq!(take()["payload"], "poison");
@@ -239,9 +240,9 @@ fn repeatedly_failing_job_does_not_starve_others() {
 #[test]
 #[ignore = "needs greenstalk and jackd"]
 fn beanstalkd_clients_see_the_same_tasks() {
-    let queue = Queue::start("--no-workers", &[]);
+    let queue = QueueCluster::start("--no-workers", &[]);
     let port = &queue.beanstalk[1];
-    queue.ask("/task", Some(json!({ "type": "a", "payload": { "to": "you" } })));
+    queue.request("/task", Some(json!({ "type": "a", "payload": { "to": "you" } })));
     let script = format!(
         "import greenstalk\nwith greenstalk.Client(('127.0.0.1', {port})) as client:\n    \
          job = client.reserve(timeout=20)\n    assert job.body == '{{\"to\":\"you\"}}', \
@@ -265,10 +266,10 @@ fn beanstalkd_clients_see_the_same_tasks() {
 #[test]
 fn invalid_requests_get_errors_and_lose_no_tasks() {
     let settings = [("MAX_PENDING", "2"), ("REQUIRE_LEASE", "1")];
-    let queue = Queue::start("--no-workers", &settings);
+    let queue = QueueCluster::start("--no-workers", &settings);
     let task = || Some(json!({ "type": "a", "payload": 1 }));
     let error = |path: &str, body: Option<Value>, status: u16, text: &str| {
-        let reply = queue.ask(path, body);
+        let reply = queue.request(path, body);
         assert_eq!((reply.status, reply.body["error"].as_str()), (status, Some(text)), "{path}");
     };
     error("/task", Some(json!({ "type": "a" })), 400, "type and payload required");
@@ -285,13 +286,13 @@ fn invalid_requests_get_errors_and_lose_no_tasks() {
     }
     error("/task", Some("1".repeat(2 << 20).into()), 413, "Body too large");
     let keyed = |kind: &str| Some(json!({ "type": kind, "payload": 1, "idempotencyKey": "k" }));
-    let [first, again] = [0; 2].map(|_| queue.ask("/task", keyed("a")));
+    let [first, again] = [0; 2].map(|_| queue.request("/task", keyed("a")));
     assert_eq!((first.status, &first.body["taskId"]), (202, &again.body["taskId"]));
     assert_eq!(again.body["duplicate"], true);
     error("/task", keyed("b"), 409, "Idempotency key used for another task");
-    assert_eq!(queue.ask("/task", task()).status, 202);
+    assert_eq!(queue.request("/task", task()).status, 202);
     error("/task", task(), 429, "Queue full");
-    let taken = queue.ask("/dequeue", Some(json!({ "workerId": "w" }))).body;
+    let taken = queue.request("/dequeue", Some(json!({ "workerId": "w" }))).body;
     let path = |verb: &str| format!("/{verb}/{}", taken["id"].as_str().unwrap());
     let token = taken["lease"]["token"].as_u64().unwrap();
     error(&path("complete"), Some(json!({})), 428, "Lease required");
@@ -300,9 +301,9 @@ fn invalid_requests_get_errors_and_lose_no_tasks() {
     error("/complete/task-99", Some(json!({ "lease": 1 })), 404, "Task not found");
     error("/complete/..%2Fx", Some(json!({ "lease": 1 })), 404, "Task not found");
     for _ in 0..2 {
-        assert_eq!(queue.ask(&path("complete"), Some(json!({ "lease": token }))).status, 200);
+        assert_eq!(queue.request(&path("complete"), Some(json!({ "lease": token }))).status, 200);
     }
-    assert_eq!((queue.count("pending"), queue.count("completed")), (1, 1));
+    assert_eq!((queue.counter("pending"), queue.counter("completed")), (1, 1));
 }
 
 #[test]
@@ -313,26 +314,26 @@ fn the_files_of_one_system_are_refused_by_another() {
         let all = format!("--members a=127.0.0.1:{peers} --listen 127.0.0.1:{clients}");
         format!("run {system} --me a --data files {all}")
     };
-    let member = Program(shell.command(&line("queue")).stderr(Stdio::null()).spawn().unwrap());
+    let member = ChildGuard(shell.command(&line("queue")).stderr(Stdio::null()).spawn().unwrap());
     let names = || fs::read_dir(shell.path("files/a")).into_iter().flatten().flatten();
     let has_voted = || names().any(|it| it.file_name().to_string_lossy().starts_with("vote"));
-    until("it has files", has_voted);
+    wait_until("it has files", has_voted);
     drop(member);
     let ended = shell.run(&line("raft-kv"));
     ended.assert_code(78);
-    assert!(ended.err.contains("this directory belongs to queue, not to raft-kv"), "{ended:#?}");
+    assert!(ended.stderr.contains("this directory belongs to queue, not to raft-kv"), "{ended:#?}");
 }
 
 /// A standalone member that requires TLS and a password.
-struct Guarded {
-    _member: Program,
+struct SecuredMember {
+    _member: ChildGuard,
     shell: Shell,
     port: u16,
 }
 
 const PASSWORD: &str = "correct horse battery staple";
 
-impl Guarded {
+impl SecuredMember {
     /// Starts a member of `system`.
     fn start(system: &str) -> Self {
         let shell = Shell::new();
@@ -347,12 +348,12 @@ impl Guarded {
             "run {system} --me a --members a=127.0.0.1:{peers} --listen 127.0.0.1:{port} \
              --passwords passwords --tls-cert cert.pem --tls-key key.pem"
         );
-        let member = Program(shell.command(&line).stderr(Stdio::null()).spawn().unwrap());
+        let member = ChildGuard(shell.command(&line).stderr(Stdio::null()).spawn().unwrap());
         Self { _member: member, shell, port }
     }
 
     /// Runs a shell command and returns its standard output.
-    fn says(&self, command: &str) -> String {
+    fn shell_output(&self, command: &str) -> String {
         let mut shell = Command::new("sh");
         let output = shell.args(["-c", command]).current_dir(self.shell.path("")).output().unwrap();
         String::from_utf8(output.stdout).unwrap()
@@ -362,30 +363,30 @@ impl Guarded {
 #[test]
 #[ignore = "needs curl and openssl"]
 fn queue_rejects_requests_without_the_password() {
-    let member = Guarded::start("queue");
+    let member = SecuredMember::start("queue");
     let curl = |flags: &str| {
         let url = format!("https://localhost:{}/stats", member.port);
-        member.says(&format!("curl -s --cacert cert.pem {flags} {url}"))
+        member.shell_output(&format!("curl -s --cacert cert.pem {flags} {url}"))
     };
     let known = format!("-H 'Authorization: Bearer {PASSWORD}'");
-    until("it answers", || curl(&known).contains("\"pending\":0"));
+    wait_until("it answers", || curl(&known).contains("\"pending\":0"));
     assert_eq!(curl(""), "{\"error\":\"Password required\"}");
     assert_eq!(curl("-H 'Authorization: Bearer x'"), "{\"error\":\"Wrong password\"}");
-    assert_eq!(member.says(&format!("curl -s http://localhost:{}/stats", member.port)), "");
+    assert_eq!(member.shell_output(&format!("curl -s http://localhost:{}/stats", member.port)), "");
 }
 
 #[test]
 #[ignore = "needs openssl"]
 fn redis_clients_authenticate_over_tls() {
-    let member = Guarded::start("raft-kv");
+    let member = SecuredMember::start("raft-kv");
     let talk = |words: &str| {
         let port = member.port;
         let tls = format!("openssl s_client -quiet -CAfile cert.pem -connect localhost:{port}");
         // The command exits when the member closes the connection.
-        member.says(&format!("printf '{words}QUIT\\r\\n' | timeout 20 {tls} 2>/dev/null"))
+        member.shell_output(&format!("printf '{words}QUIT\\r\\n' | timeout 20 {tls} 2>/dev/null"))
     };
     let auth = format!("*2\\r\\n$4\\r\\nAUTH\\r\\n${}\\r\\n{PASSWORD}\\r\\n", PASSWORD.len());
-    until("it answers", || talk(&format!("{auth}SET x 7\\r\\n")) == "+OK\r\n".repeat(3));
+    wait_until("it answers", || talk(&format!("{auth}SET x 7\\r\\n")) == "+OK\r\n".repeat(3));
     assert_eq!(talk("GET x\\r\\n"), "-NOAUTH Authentication required.\r\n+OK\r\n");
     assert!(talk("HELLO 3\\r\\nGET x\\r\\n").starts_with("-NOAUTH HELLO"));
     assert!(talk("AUTH default wrong\\r\\nGET x\\r\\n").starts_with("-WRONGPASS"));
@@ -404,29 +405,29 @@ fn publicly_reachable_member_requires_authentication() {
     };
     let (here, everywhere) = ("127.0.0.1", "0.0.0.0");
     let door = run(here, everywhere, "");
-    assert!(door.assert_code(78).err.contains("pass --passwords, --tls-cert"), "{door:#?}");
+    assert!(door.assert_code(78).stderr.contains("pass --passwords, --tls-cert"), "{door:#?}");
     let own = run(everywhere, here, "");
-    assert!(own.assert_code(78).err.contains("pass --members-ca"), "{own:#?}");
+    assert!(own.assert_code(78).stderr.contains("pass --members-ca"), "{own:#?}");
     fs::write(shell.path("short"), "secret\n").unwrap();
     let short = run(here, everywhere, "--passwords short");
-    assert!(short.assert_code(78).err.contains("16 characters"), "{short:#?}");
+    assert!(short.assert_code(78).stderr.contains("16 characters"), "{short:#?}");
 }
 
 /// Creates a CA and signed certificates with the commands from the manual, adapted to loopback
 /// addresses.
-pub(crate) fn sign(folder: &Path) {
+pub(crate) fn create_certificates(dir: &Path) {
     let manual = include_str!("../../../docs/queue.md");
-    let lines = piece(manual, "sh", "openssl").replace("=10.0.0.", "=127.0.0.");
-    fs::create_dir(folder).unwrap();
-    assert!(succeeds(&format!("set -e\n{lines}"), folder));
+    let lines = find_code_block(manual, "sh", "openssl").replace("=10.0.0.", "=127.0.0.");
+    fs::create_dir(dir).unwrap();
+    assert!(succeeds(&format!("set -e\n{lines}"), dir));
 }
 
 #[test]
 #[ignore = "needs curl and openssl"]
 fn members_accept_only_peers_with_a_trusted_certificate() {
     let shell = Shell::new();
-    sign(&shell.path("own"));
-    sign(&shell.path("foreign"));
+    create_certificates(&shell.path("own"));
+    create_certificates(&shell.path("foreign"));
     let members = [1, 2, 3].map(|n| format!("n{n}=127.0.0.{n}:{}", free_port())).join(",");
     let ports = [1, 2, 3].map(|_| free_port());
     let start = |at: usize, signed: &str| {
@@ -435,7 +436,7 @@ fn members_accept_only_peers_with_a_trusted_certificate() {
             "run queue --me n{n} --members {members} --listen 127.0.0.{n}:{port} \
              --tls-cert {signed}/n{n}.pem --tls-key {signed}/n{n}.key --members-ca {signed}/ca.pem"
         );
-        Program(shell.command(&line).stderr(Stdio::null()).spawn().unwrap())
+        ChildGuard(shell.command(&line).stderr(Stdio::null()).spawn().unwrap())
     };
     let (_first, second, third) = (start(0, "own"), start(1, "own"), start(2, "own"));
     let adds = || {
@@ -443,14 +444,14 @@ fn members_accept_only_peers_with_a_trusted_certificate() {
         let url = format!("https://127.0.0.1:{}/task", ports[0]);
         succeeds(&format!("curl -sf --cacert own/ca.pem {task} {url}"), &shell.path(""))
     };
-    until("they know each other", adds);
+    wait_until("they know each other", adds);
     // The third member restarts with a certificate from another CA, and is rejected.
     drop(third);
     let third = start(2, "foreign");
     drop(second);
-    until("the first one is alone", || !adds());
+    wait_until("the first one is alone", || !adds());
     assert!(!adds());
     drop(third);
     let _third = start(2, "own");
-    until("two are a majority", adds);
+    wait_until("two are a majority", adds);
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::running::run;
+use crate::process::run;
 use crate::shell::Shell;
 use crate::starters::succeeds;
 

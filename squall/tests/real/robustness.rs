@@ -9,10 +9,10 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use squall_raft_kv::client::{Answer, Client};
+use squall_raft_kv::client::{Client, RedisReply};
 
-use crate::members::{Cluster, until};
-use crate::shell::Ended;
+use crate::members::{Cluster, wait_until};
+use crate::shell::CommandOutput;
 
 const PATIENCE: Duration = Duration::from_secs(20);
 /// A timeout that is shorter than a member's wait for a leader.
@@ -79,23 +79,25 @@ print("done")
 #[test]
 #[ignore = "needs redis-py and redis-cli"]
 fn unmodified_redis_clients_work() {
-    let cluster = Cluster::started(3);
-    cluster.ask(0, &[b"SET", b"warm", b"up"]);
+    let cluster = Cluster::new_started(3);
+    cluster.call(0, &[b"SET", b"warm", b"up"]);
     let ports: Vec<_> = cluster.addresses().iter().map(|it| it.port().to_string()).collect();
     let output = Command::new("python3").args(["-c", REDIS_PY, &ports[0], &ports[1]]).output();
-    Ended::of("redis-py", output.unwrap()).assert_code(0).assert_says("done");
+    CommandOutput::from_output("redis-py", output.unwrap())
+        .assert_code(0)
+        .assert_stdout_contains("done");
     let cli = |port: &str, line: &str| {
         Command::new("redis-cli").args(["-p", port]).args(line.split(' ')).output()
     };
     let output = cli(&ports[2], "SET greeting hello").expect("redis-cli is installed");
-    Ended::of("SET", output).assert_code(0).assert_says("OK");
+    CommandOutput::from_output("SET", output).assert_code(0).assert_stdout_contains("OK");
     let output = cli(&ports[0], "GET greeting").unwrap();
-    Ended::of("GET", output).assert_code(0).assert_says("hello");
+    CommandOutput::from_output("GET", output).assert_code(0).assert_stdout_contains("hello");
 }
 
 /// Sends `requests` in one write, and returns everything received until the member closes the
 /// connection.
-pub(crate) fn talk(address: SocketAddr, requests: &[u8], ends: bool) -> Vec<u8> {
+pub(crate) fn exchange_bytes(address: SocketAddr, requests: &[u8], ends: bool) -> Vec<u8> {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
     let mut half = stream.try_clone().unwrap();
@@ -114,27 +116,33 @@ pub(crate) fn talk(address: SocketAddr, requests: &[u8], ends: bool) -> Vec<u8> 
 
 #[test]
 fn pipelined_requests_get_complete_responses() {
-    let cluster = Cluster::started(3);
+    let cluster = Cluster::new_started(3);
     let big = vec![b'x'; 1 << 20];
-    cluster.ask(0, &[b"SET", b"big", &big]);
+    cluster.call(0, &[b"SET", b"big", &big]);
     for member in &cluster.members {
         let address = member.clients;
         // The client pipelines its requests, and the responses exceed every buffer.
-        let heard = talk(address, &b"GET big\r\n".repeat(150), true);
+        let heard = exchange_bytes(address, &b"GET big\r\n".repeat(150), true);
         assert_eq!(heard.len(), 150 * (big.len() + "$1048576\r\n\r\n".len()));
         // More requests than a member accepts at once.
-        let heard = talk(address, &b"SET k v\r\nPING\r\n".repeat(15_000), true);
+        let heard = exchange_bytes(address, &b"SET k v\r\nPING\r\n".repeat(15_000), true);
         assert_eq!(heard, b"+OK\r\n+PONG\r\n".repeat(15_000));
         // The member closes the connection after `QUIT`.
-        assert_eq!(talk(address, b"PING\r\nQUIT\r\nPING\r\n", false), b"+PONG\r\n+OK\r\n");
+        assert_eq!(
+            exchange_bytes(address, b"PING\r\nQUIT\r\nPING\r\n", false),
+            b"+PONG\r\n+OK\r\n"
+        );
         // Requests take effect in the order in which they were sent.
-        let heard =
-            talk(address, &b"SET p old\r\nGET p\r\nSET p new\r\nDEL p\r\n".repeat(200), true);
+        let heard = exchange_bytes(
+            address,
+            &b"SET p old\r\nGET p\r\nSET p new\r\nDEL p\r\n".repeat(200),
+            true,
+        );
         let heard = String::from_utf8(heard).unwrap();
         assert_eq!(heard, "+OK\r\n$3\r\nold\r\n+OK\r\n:1\r\n".repeat(200));
         let long =
             [b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$9000000\r\n", &vec![b'x'; 9_000_000][..]].concat();
-        let heard = talk(address, &long, false);
+        let heard = exchange_bytes(address, &long, false);
         let says = "-ERR Protocol error: a value of 9000000 bytes exceeds the limit of 8388608\r\n";
         assert_eq!(String::from_utf8_lossy(&heard), says);
     }
@@ -142,15 +150,15 @@ fn pipelined_requests_get_complete_responses() {
 
 #[test]
 fn transaction_is_applied_and_http_post_is_ignored() {
-    let cluster = Cluster::started(1);
-    cluster.ask(0, &[b"SET", b"k", b"before"]);
+    let cluster = Cluster::new_started(1);
+    cluster.call(0, &[b"SET", b"k", b"before"]);
     let address = cluster.members[0].clients;
-    let heard = talk(address, b"MULTI\r\nSET k after\r\nEXEC\r\nGET k\r\n", true);
+    let heard = exchange_bytes(address, b"MULTI\r\nSET k after\r\nEXEC\r\nGET k\r\n", true);
     let heard = String::from_utf8_lossy(&heard).into_owned();
     assert_eq!(heard, "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n$5\r\nafter\r\n");
     let page = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 12\r\n\r\nSET k page\n";
-    assert_eq!(talk(address, page, false), b"");
-    assert_eq!(cluster.ask(0, &[b"GET", b"k"]), Answer::Value(Some(b"after".to_vec())));
+    assert_eq!(exchange_bytes(address, page, false), b"");
+    assert_eq!(cluster.call(0, &[b"GET", b"k"]), RedisReply::Value(Some(b"after".to_vec())));
 }
 
 /// Invalid input for both ports: an HTTP request, an oversized request, a truncated request and
@@ -165,8 +173,8 @@ const GARBAGE: [&[u8]; 5] = [
 
 #[test]
 fn garbage_on_either_port_is_harmless() {
-    let mut cluster = Cluster::started(3);
-    cluster.ask(0, &[b"SET", b"k", b"before"]);
+    let mut cluster = Cluster::new_started(3);
+    cluster.call(0, &[b"SET", b"k", b"before"]);
     let ports: Vec<SocketAddr> =
         cluster.members.iter().flat_map(|member| [member.clients, member.peers]).collect();
     for address in ports {
@@ -179,7 +187,7 @@ fn garbage_on_either_port_is_harmless() {
         }
     }
     for at in 0..3 {
-        assert_eq!(cluster.ask(at, &[b"GET", b"k"]), Answer::Value(Some(b"before".to_vec())));
+        assert_eq!(cluster.call(at, &[b"GET", b"k"]), RedisReply::Value(Some(b"before".to_vec())));
         let child = cluster.members[at].child.as_mut().unwrap();
         assert_eq!(child.try_wait().unwrap(), None, "it lives");
     }
@@ -187,23 +195,23 @@ fn garbage_on_either_port_is_harmless() {
 
 #[test]
 fn idle_connections_do_not_lock_out_a_member() {
-    let mut cluster = Cluster::started(3);
-    cluster.ask(0, &[b"SET", b"k", b"before"]);
+    let mut cluster = Cluster::new_started(3);
+    cluster.call(0, &[b"SET", b"k", b"before"]);
     cluster.kill(2);
     let peers = [0, 1].map(|at: usize| cluster.members[at].peers);
     let silent: Vec<_> = peers.iter().cycle().take(160).map(TcpStream::connect).collect();
     cluster.start(2, "");
-    assert_eq!(cluster.ask(2, &[b"GET", b"k"]), Answer::Value(Some(b"before".to_vec())));
+    assert_eq!(cluster.call(2, &[b"GET", b"k"]), RedisReply::Value(Some(b"before".to_vec())));
     assert!(silent.iter().all(Result::is_ok));
 }
 
 impl Cluster {
     /// Runs a member that is expected to fail at startup.
-    fn refused(&self, at: usize, flags: &str) -> Ended {
-        self.refused_as(&self.line(at, flags))
+    fn start_expecting_failure(&self, at: usize, flags: &str) -> CommandOutput {
+        self.run_expecting_failure(&self.command_line(at, flags))
     }
 
-    fn refused_as(&self, line: &str) -> Ended {
+    fn run_expecting_failure(&self, line: &str) -> CommandOutput {
         let mut command = self.shell.command(line);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let begin = Instant::now();
@@ -211,20 +219,20 @@ impl Cluster {
             thread::sleep(Duration::from_millis(2));
         }
         child.kill().ok();
-        Ended::of(line, child.wait_with_output().unwrap())
+        CommandOutput::from_output(line, child.wait_with_output().unwrap())
     }
 
     /// Returns the path and contents of each of a member's files, except the lock file.
-    fn files(&self, at: usize) -> Vec<(PathBuf, Vec<u8>)> {
-        let files = fs::read_dir(self.data(at)).unwrap().map(|file| file.unwrap().path());
+    fn read_files(&self, at: usize) -> Vec<(PathBuf, Vec<u8>)> {
+        let files = fs::read_dir(self.data_dir(at)).unwrap().map(|file| file.unwrap().path());
         let mut files: Vec<_> = files.filter(|path| !path.ends_with("LOCK")).collect();
         files.sort();
         files.into_iter().map(|path| (path.clone(), fs::read(&path).unwrap())).collect()
     }
 
     /// Returns the path of the newest Raft log segment.
-    fn log(&self, at: usize) -> PathBuf {
-        let files = self.files(at).into_iter().map(|(path, _)| path);
+    fn newest_log_segment(&self, at: usize) -> PathBuf {
+        let files = self.read_files(at).into_iter().map(|(path, _)| path);
         let is_log = |path: &PathBuf| {
             path.to_string_lossy().contains("raft")
                 && path.extension().is_some_and(|it| it == "log")
@@ -235,72 +243,72 @@ impl Cluster {
 
 /// Asserts that the command exited with `code` and a one-line error that contains `says`.
 #[track_caller]
-fn assert_refused(ended: &Ended, code: i32, says: &str) {
+fn assert_refused(ended: &CommandOutput, code: i32, says: &str) {
     ended.assert_code(code);
-    assert!(ended.err.contains(says), "{says:?} is not in {ended:#?}");
-    assert_eq!(ended.err.lines().count(), 1, "{ended:#?}");
+    assert!(ended.stderr.contains(says), "{says:?} is not in {ended:#?}");
+    assert_eq!(ended.stderr.lines().count(), 1, "{ended:#?}");
 }
 
 #[test]
 fn data_directory_has_one_owner() {
-    let mut cluster = Cluster::started(1);
-    cluster.ask(0, &[b"SET", b"k", b"v"]);
-    assert_refused(&cluster.refused(0, ""), 69, "is in use by process");
+    let mut cluster = Cluster::new_started(1);
+    cluster.call(0, &[b"SET", b"k", b"v"]);
+    assert_refused(&cluster.start_expecting_failure(0, ""), 69, "is in use by process");
     cluster.kill(0);
-    let before = cluster.files(0);
-    let line = cluster.line(0, "").replace("--me n0", "--me n9").replace("n0=", "n9=");
-    fs::rename(cluster.data(0), cluster.shell.path("raft-kv/n9")).unwrap();
+    let before = cluster.read_files(0);
+    let line = cluster.command_line(0, "").replace("--me n0", "--me n9").replace("n0=", "n9=");
+    fs::rename(cluster.data_dir(0), cluster.shell.path("raft-kv/n9")).unwrap();
     assert_refused(
-        &cluster.refused_as(&line),
+        &cluster.run_expecting_failure(&line),
         78,
         "this directory belongs to n0 of n0, not to n9 of n9",
     );
-    fs::rename(cluster.shell.path("raft-kv/n9"), cluster.data(0)).unwrap();
-    assert_eq!(cluster.files(0), before);
+    fs::rename(cluster.shell.path("raft-kv/n9"), cluster.data_dir(0)).unwrap();
+    assert_eq!(cluster.read_files(0), before);
 }
 
 #[test]
 fn corrupt_files_are_reported_and_left_untouched() {
-    let mut cluster = Cluster::started(1);
+    let mut cluster = Cluster::new_started(1);
     for n in 0..40_u8 {
-        cluster.ask(0, &[b"SET", b"k", &[b'0' + n; 500]]);
+        cluster.call(0, &[b"SET", b"k", &[b'0' + n; 500]]);
     }
     cluster.kill(0);
-    let log = cluster.log(0);
+    let log = cluster.newest_log_segment(0);
     let whole = fs::read(&log).unwrap();
     let refuse = |change: &dyn Fn(&mut Vec<u8>), says: &str| {
         let mut bytes = whole.clone();
         change(&mut bytes);
         fs::write(&log, bytes).unwrap();
-        let before = cluster.files(0);
-        assert_refused(&cluster.refused(0, ""), 65, says);
+        let before = cluster.read_files(0);
+        assert_refused(&cluster.start_expecting_failure(0, ""), 65, says);
         let logs = |files: Vec<(PathBuf, Vec<u8>)>| -> Vec<_> {
             files
                 .into_iter()
                 .filter(|(path, _)| path.extension().is_some_and(|it| it == "log"))
                 .collect()
         };
-        assert_eq!(logs(cluster.files(0)), logs(before), "nothing was overwritten");
+        assert_eq!(logs(cluster.read_files(0)), logs(before), "nothing was overwritten");
     };
     refuse(&|bytes| bytes[5_000] ^= 1, "damaged");
     refuse(&|bytes| bytes[8] = 9, "damaged header");
     refuse(&|bytes| bytes[..8].copy_from_slice(b"SQLite f"), "raft.00000001.log");
     fs::write(&log, &whole).unwrap();
     cluster.start(0, "");
-    assert_eq!(cluster.ask(0, &[b"GET", b"k"]), Answer::Value(Some(vec![b'0' + 39; 500])));
+    assert_eq!(cluster.call(0, &[b"GET", b"k"]), RedisReply::Value(Some(vec![b'0' + 39; 500])));
 }
 
 #[test]
 fn directory_with_unrelated_files_is_left_untouched() {
     let cluster = Cluster::new(1);
-    fs::create_dir_all(cluster.data(0)).unwrap();
+    fs::create_dir_all(cluster.data_dir(0)).unwrap();
     for name in ["LOCK", "thesis.txt", "raft.00000001.log"] {
-        let path = cluster.data(0).join(name);
+        let path = cluster.data_dir(0).join(name);
         fs::write(&path, "mine").unwrap();
-        assert_refused(&cluster.refused(0, ""), 78, &format!("found {name},"));
+        assert_refused(&cluster.start_expecting_failure(0, ""), 78, &format!("found {name},"));
         assert_eq!(fs::read(&path).unwrap(), b"mine");
         fs::remove_file(&path).unwrap();
-        assert_eq!(fs::read_dir(cluster.data(0)).unwrap().count(), 0, "nothing was put there");
+        assert_eq!(fs::read_dir(cluster.data_dir(0)).unwrap().count(), 0, "nothing was put there");
     }
 }
 
@@ -318,10 +326,10 @@ fn invalid_member_lists_are_rejected() {
         ("a=x:7", "--recover c", "--recover c: unknown member; the members are a"),
     ] {
         let line = format!("run raft-kv --me a --members {members} {flags}");
-        assert_refused(&cluster.refused_as(&line), 64, says);
+        assert_refused(&cluster.run_expecting_failure(&line), 64, says);
     }
     assert_refused(
-        &cluster.refused_as("run raft-kv --recover n7"),
+        &cluster.run_expecting_failure("run raft-kv --recover n7"),
         64,
         "the members are n1, n2, n3",
     );
@@ -330,7 +338,11 @@ fn invalid_member_lists_are_rejected() {
 #[test]
 fn unwritable_data_directory_is_reported() {
     let cluster = Cluster::new(1);
-    assert_refused(&cluster.refused(0, "--data /proc/nowhere"), 74, "/proc/nowhere/n0");
+    assert_refused(
+        &cluster.start_expecting_failure(0, "--data /proc/nowhere"),
+        74,
+        "/proc/nowhere/n0",
+    );
 }
 
 /// A member that loses its files also loses its votes and acknowledgements. It must not rejoin as
@@ -338,47 +350,49 @@ fn unwritable_data_directory_is_reported() {
 /// entries.
 #[test]
 fn member_recovers_after_losing_its_files() {
-    let mut cluster = Cluster::started(3);
-    (0..3).for_each(|at| drop(cluster.ask(at, &[b"SET", b"k", b"before"])));
+    let mut cluster = Cluster::new_started(3);
+    (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"k", b"before"])));
     cluster.kill(2);
-    cluster.ask(0, &[b"SET", b"k", b"precious"]);
+    cluster.call(0, &[b"SET", b"k", b"precious"]);
     (0..2).for_each(|at| cluster.kill(at));
-    fs::remove_dir_all(cluster.data(1)).unwrap();
+    fs::remove_dir_all(cluster.data_dir(1)).unwrap();
     cluster.start(2, "");
-    let refused = cluster.refused(1, "");
+    let refused = cluster.start_expecting_failure(1, "");
     assert_refused(&refused, 78, "n1 has lost its data");
     // The first attempt fails early, but later starts remember that recovery is needed.
     let taken = TcpListener::bind(cluster.members[1].clients).unwrap();
-    assert_refused(&cluster.refused(1, "--recover n1"), 69, "cannot listen on");
+    assert_refused(&cluster.start_expecting_failure(1, "--recover n1"), 69, "cannot listen on");
     drop(taken);
     cluster.start(1, "");
     cluster.start(0, "");
-    assert_eq!(cluster.ask(1, &[b"GET", b"k"]), Answer::Value(Some(b"precious".to_vec())));
+    assert_eq!(cluster.call(1, &[b"GET", b"k"]), RedisReply::Value(Some(b"precious".to_vec())));
     // The member may serve requests before it counts toward a quorum again. Once it does, either of
     // the other two can be down.
-    until("its recovery to end", || match cluster.ask(1, &[b"INFO"]) {
-        Answer::Value(Some(info)) => !String::from_utf8(info).unwrap().contains("recovering"),
+    wait_until("its recovery to end", || match cluster.call(1, &[b"INFO"]) {
+        RedisReply::Value(Some(info)) => !String::from_utf8(info).unwrap().contains("recovering"),
         other => panic!("{other:?}"),
     });
     for (away, value) in [(0, b"one"), (2, b"two")] {
         cluster.kill(away);
-        cluster.ask(1, &[b"SET", b"k", value]);
+        cluster.call(1, &[b"SET", b"k", value]);
         cluster.start(away, "");
-        assert_eq!(cluster.ask(away, &[b"GET", b"k"]), Answer::Value(Some(value.to_vec())));
+        assert_eq!(cluster.call(away, &[b"GET", b"k"]), RedisReply::Value(Some(value.to_vec())));
     }
 }
 
 #[test]
 fn two_of_five_members_recover_at_once() {
-    let mut cluster = Cluster::started(5);
-    cluster.ask(0, &[b"SET", b"k", b"before"]);
+    let mut cluster = Cluster::new_started(5);
+    cluster.call(0, &[b"SET", b"k", b"before"]);
     (3..5).for_each(|at| cluster.kill(at));
-    (3..5).for_each(|at| fs::remove_dir_all(cluster.data(at)).unwrap());
+    (3..5).for_each(|at| fs::remove_dir_all(cluster.data_dir(at)).unwrap());
     (3..5).for_each(|at| cluster.start(at, &format!("--recover n{at}")));
     for at in 3..5 {
-        assert_eq!(cluster.ask(at, &[b"GET", b"k"]), Answer::Value(Some(b"before".to_vec())));
-        until("its recovery to end", || match cluster.ask(at, &[b"INFO"]) {
-            Answer::Value(Some(info)) => !String::from_utf8(info).unwrap().contains("recovering"),
+        assert_eq!(cluster.call(at, &[b"GET", b"k"]), RedisReply::Value(Some(b"before".to_vec())));
+        wait_until("its recovery to end", || match cluster.call(at, &[b"INFO"]) {
+            RedisReply::Value(Some(info)) => {
+                !String::from_utf8(info).unwrap().contains("recovering")
+            }
             other => panic!("{other:?}"),
         });
     }
@@ -388,68 +402,70 @@ fn two_of_five_members_recover_at_once() {
 /// must not bring down the others, or cause advice to discard valid files.
 #[test]
 fn member_with_files_from_another_group_stays_isolated() {
-    let mut cluster = Cluster::started(3);
-    let folder = |name: &str| cluster.shell.path(name);
-    let (current, first, own) = (folder("raft-kv"), folder("first"), folder("own"));
-    let get = |cluster: &Cluster, at: usize| cluster.ask(at, &[b"GET", b"k"]);
+    let mut cluster = Cluster::new_started(3);
+    let dir = |name: &str| cluster.shell.path(name);
+    let (current, first, own) = (dir("raft-kv"), dir("first"), dir("own"));
+    let get = |cluster: &Cluster, at: usize| cluster.call(at, &[b"GET", b"k"]);
     // Make sure that all members have connected to each other.
-    (0..3).for_each(|at| drop(cluster.ask(at, &[b"SET", b"k", b"first"])));
+    (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"k", b"first"])));
     (0..3).for_each(|at| cluster.kill(at));
     fs::rename(&current, &first).unwrap();
     (0..3).for_each(|at| cluster.start(at, ""));
-    (0..3).for_each(|at| drop(cluster.ask(at, &[b"SET", b"k", b"second"])));
+    (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"k", b"second"])));
     (0..3).for_each(|at| cluster.kill(at));
     fs::rename(first.join("n0"), &own).unwrap();
     fs::rename(current.join("n0"), first.join("n0")).unwrap();
     fs::remove_dir_all(&current).unwrap();
     fs::rename(&first, &current).unwrap();
     (0..3).for_each(|at| cluster.start(at, ""));
-    let value = Answer::Value(Some(b"first".to_vec()));
+    let value = RedisReply::Value(Some(b"first".to_vec()));
     assert_eq!((get(&cluster, 1), get(&cluster, 2)), (value.clone(), value.clone()));
     cluster.kill(0);
     fs::remove_dir_all(current.join("n0")).unwrap();
     fs::rename(&own, current.join("n0")).unwrap();
     cluster.start(0, "");
-    until("the right files to be taken", || get(&cluster, 0) == value);
+    wait_until("the right files to be taken", || get(&cluster, 0) == value);
 }
 
 /// A member whose list swaps two addresses connects to the wrong peers. The handshake names the
 /// intended peer, so no member concludes that its files are invalid.
 #[test]
 fn swapped_peer_addresses_are_harmless() {
-    let mut cluster = Cluster::started(3);
-    (0..3).for_each(|at| drop(cluster.ask(at, &[b"SET", b"k", b"v"])));
+    let mut cluster = Cluster::new_started(3);
+    (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"k", b"v"])));
     cluster.kill(0);
-    let line = cluster.line(0, "");
+    let line = cluster.command_line(0, "");
     let [one, two] = [1, 2].map(|at: usize| cluster.members[at].peers.to_string());
     let mixed = line.replace(&one, "?").replace(&two, &one).replace('?', &two);
-    cluster.start_as(0, cluster.shell.command(&mixed));
-    until("it hears the others", || match cluster.ask(0, &[b"INFO"]) {
-        Answer::Value(Some(info)) => !String::from_utf8(info).unwrap().contains("raft_commit:0\r"),
+    cluster.start_with_command(0, cluster.shell.command(&mixed));
+    wait_until("it hears the others", || match cluster.call(0, &[b"INFO"]) {
+        RedisReply::Value(Some(info)) => {
+            !String::from_utf8(info).unwrap().contains("raft_commit:0\r")
+        }
         other => panic!("{other:?}"),
     });
-    cluster.ask(1, &[b"SET", b"k", b"w"]);
-    cluster.ask(2, &[b"SET", b"k", b"x"]);
+    cluster.call(1, &[b"SET", b"k", b"w"]);
+    cluster.call(2, &[b"SET", b"k", b"x"]);
     cluster.kill(0);
     // The order of the member list does not matter.
     let (head, tail) = line.split_once("n0=").unwrap();
     let (first, rest) = tail.split_once(',').unwrap();
     let (rest, flags) = rest.split_once(' ').unwrap();
     let turned = cluster.shell.command(&format!("{head}{rest},n0={first} {flags}"));
-    cluster.start_as(0, turned);
-    assert_eq!(cluster.ask(0, &[b"GET", b"k"]), Answer::Value(Some(b"x".to_vec())));
+    cluster.start_with_command(0, turned);
+    assert_eq!(cluster.call(0, &[b"GET", b"k"]), RedisReply::Value(Some(b"x".to_vec())));
 }
 
 /// The files of two members are deleted, but not those of the third. Its data may be valuable, so
 /// the other two must not start a new group without it.
 #[test]
 fn new_group_does_not_start_next_to_an_old_member() {
-    let mut cluster = Cluster::started(3);
-    (0..3).for_each(|at| drop(cluster.ask(at, &[b"SET", b"k", b"precious"])));
+    let mut cluster = Cluster::new_started(3);
+    (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"k", b"precious"])));
     (0..3).for_each(|at| cluster.kill(at));
-    (0..2).for_each(|at| fs::remove_dir_all(cluster.data(at)).unwrap());
+    (0..2).for_each(|at| fs::remove_dir_all(cluster.data_dir(at)).unwrap());
     cluster.start(0, "");
-    let mut command = cluster.shell.command(&cluster.line(1, ""));
+    let mut command = cluster.shell.command(&cluster.command_line(1, ""));
     let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
     let mut said = String::new();
     BufReader::new(child.stderr.take().unwrap()).read_line(&mut said).unwrap();
@@ -457,44 +473,51 @@ fn new_group_does_not_start_next_to_an_old_member() {
     cluster.members[1].child = Some(child);
     cluster.start(2, "");
     let mut child = cluster.members[1].child.take().unwrap();
-    until("it ends", || child.try_wait().unwrap().is_some());
+    wait_until("it ends", || child.try_wait().unwrap().is_some());
     assert_eq!(child.wait().unwrap().code(), Some(78));
-    let ended = cluster.refused(1, "");
+    let ended = cluster.start_expecting_failure(1, "");
     ended.assert_code(78);
-    assert!(ended.err.contains("n1 has lost its data: n2 has a different directory"), "{ended:#?}");
+    assert!(
+        ended.stderr.contains("n1 has lost its data: n2 has a different directory"),
+        "{ended:#?}"
+    );
 }
 
 /// A clean shutdown records the state of the files, so later truncation or deletion is detected.
 #[test]
 fn truncated_or_missing_files_are_reported() {
-    let mut cluster = Cluster::started(1);
+    let mut cluster = Cluster::new_started(1);
     for n in 0..40_u8 {
-        cluster.ask(0, &[b"SET", b"k", &[b'0' + n; 500]]);
+        cluster.call(0, &[b"SET", b"k", &[b'0' + n; 500]]);
     }
     let mut child = cluster.members[0].child.take().unwrap();
-    crate::running::signal(&child, "INT");
+    crate::process::signal(&child, "INT");
     assert_eq!(child.wait().unwrap().code(), Some(0));
-    let before = cluster.files(0);
+    let before = cluster.read_files(0);
     let restore = |(path, bytes): &(PathBuf, Vec<u8>)| fs::write(path, bytes).unwrap();
-    let log = cluster.log(0);
-    for cut in [0, 100, 5_000, written(&fs::read(&log).unwrap()) as u64 - 200] {
+    let log = cluster.newest_log_segment(0);
+    for cut in [0, 100, 5_000, records_end_offset(&fs::read(&log).unwrap()) as u64 - 200] {
         fs::OpenOptions::new().write(true).open(&log).unwrap().set_len(cut).unwrap();
-        assert_refused(&cluster.refused(0, ""), 65, "damaged data: log raft");
+        assert_refused(&cluster.start_expecting_failure(0, ""), 65, "damaged data: log raft");
         before.iter().for_each(restore);
     }
     for name in ["vote", "member", "incarnation"] {
         let is_it = |path: &PathBuf| path.file_name().unwrap().to_string_lossy().starts_with(name);
         let (path, _) = before.iter().find(|(path, _)| is_it(path)).unwrap();
         fs::remove_file(path).unwrap();
-        assert_refused(&cluster.refused(0, ""), 65, &format!("damaged data: cell {name}"));
+        assert_refused(
+            &cluster.start_expecting_failure(0, ""),
+            65,
+            &format!("damaged data: cell {name}"),
+        );
         before.iter().for_each(restore);
     }
     cluster.start(0, "");
-    assert_eq!(cluster.ask(0, &[b"GET", b"k"]), Answer::Value(Some(vec![b'0' + 39; 500])));
+    assert_eq!(cluster.call(0, &[b"GET", b"k"]), RedisReply::Value(Some(vec![b'0' + 39; 500])));
 }
 
 /// Returns the offset at which a log's records end and its zero padding begins.
-fn written(log: &[u8]) -> usize {
+fn records_end_offset(log: &[u8]) -> usize {
     log.iter().rposition(|byte| *byte != 0).unwrap() + 1
 }
 
@@ -502,44 +525,48 @@ fn written(log: &[u8]) -> usize {
 /// power.
 #[test]
 fn log_truncated_after_a_kill_is_reported() {
-    let mut cluster = Cluster::started(1);
+    let mut cluster = Cluster::new_started(1);
     for n in 0..40_u8 {
-        cluster.ask(0, &[b"SET", b"k", &[b'0' + n; 500]]);
+        cluster.call(0, &[b"SET", b"k", &[b'0' + n; 500]]);
     }
     // The length is recorded after the write is acknowledged, but before the next request is
     // served.
-    cluster.ask(0, &[b"GET", b"k"]);
+    cluster.call(0, &[b"GET", b"k"]);
     cluster.kill(0);
-    let log = cluster.log(0);
+    let log = cluster.newest_log_segment(0);
     let bytes = fs::read(&log).unwrap();
-    let end = written(&bytes);
+    let end = records_end_offset(&bytes);
     for cut in [1, 200, end / 2] {
         fs::write(&log, &bytes[..end - cut]).unwrap();
-        assert_refused(&cluster.refused(0, ""), 65, "damaged data: log raft");
+        assert_refused(&cluster.start_expecting_failure(0, ""), 65, "damaged data: log raft");
     }
     fs::write(&log, bytes).unwrap();
     cluster.start(0, "");
-    assert_eq!(cluster.ask(0, &[b"GET", b"k"]), Answer::Value(Some(vec![b'0' + 39; 500])));
+    assert_eq!(cluster.call(0, &[b"GET", b"k"]), RedisReply::Value(Some(vec![b'0' + 39; 500])));
 }
 
 #[test]
 fn new_group_rejects_recover_and_starts_without_it() {
     let mut cluster = Cluster::new(3);
     (0..2).for_each(|at| cluster.start(at, ""));
-    assert_refused(&cluster.refused(2, "--recover n2"), 78, "n2 has nothing to recover");
+    assert_refused(
+        &cluster.start_expecting_failure(2, "--recover n2"),
+        78,
+        "n2 has nothing to recover",
+    );
     cluster.start(2, "");
-    cluster.ask(2, &[b"SET", b"k", b"v"]);
+    cluster.call(2, &[b"SET", b"k", b"v"]);
 }
 
 /// A read sent while there is no leader is served by the next leader. It fails only if the election
 /// takes too long.
 #[test]
 fn reads_survive_a_leader_crash() {
-    let mut cluster = Cluster::started(3);
-    let value = Answer::Value(Some(b"v".to_vec()));
-    (0..3).for_each(|at| drop(cluster.ask(at, &[b"SET", b"k", b"v"])));
-    let leads = |at: &usize| match cluster.ask(*at, &[b"INFO"]) {
-        Answer::Value(Some(info)) => String::from_utf8(info).unwrap().contains("role:leader"),
+    let mut cluster = Cluster::new_started(3);
+    let value = RedisReply::Value(Some(b"v".to_vec()));
+    (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"k", b"v"])));
+    let leads = |at: &usize| match cluster.call(*at, &[b"INFO"]) {
+        RedisReply::Value(Some(info)) => String::from_utf8(info).unwrap().contains("role:leader"),
         _ => false,
     };
     let leader = (0..3).find(leads).unwrap();
@@ -551,12 +578,12 @@ fn reads_survive_a_leader_crash() {
             let begun = Instant::now();
             while begun.elapsed() < Duration::from_secs(1) {
                 let asked = Instant::now();
-                let answer = client.ask(&[b"GET", b"k"]).unwrap();
+                let answer = client.call(&[b"GET", b"k"]).unwrap();
                 assert!(answer == value || asked.elapsed() > SHORT, "{answer:?}");
                 reads.fetch_add(1, Ordering::Relaxed);
             }
         });
-        until("somebody reads", || reads.load(Ordering::Relaxed) > 100);
+        wait_until("somebody reads", || reads.load(Ordering::Relaxed) > 100);
         cluster.kill(leader);
         reading.join().unwrap();
     });
@@ -565,15 +592,15 @@ fn reads_survive_a_leader_crash() {
 /// Writes beyond the group's capacity are delayed by backpressure instead of being rejected.
 #[test]
 fn concurrent_large_writes_are_all_accepted() {
-    let cluster = Cluster::started(3);
-    cluster.ask(0, &[b"SET", b"k", b"v"]);
+    let cluster = Cluster::new_started(3);
+    cluster.call(0, &[b"SET", b"k", b"v"]);
     let value = [b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$262144\r\n", &[b'x'; 262_144][..], b"\r\n"];
     let requests = value.concat().repeat(16);
     thread::scope(|scope| {
         for client in 0..21 {
             let (address, requests) = (cluster.members[client % 3].clients, &requests);
             scope.spawn(move || {
-                let heard = talk(address, requests, true);
+                let heard = exchange_bytes(address, requests, true);
                 assert_eq!(String::from_utf8_lossy(&heard), "+OK\r\n".repeat(16));
             });
         }
@@ -584,7 +611,7 @@ fn concurrent_large_writes_are_all_accepted() {
 #[test]
 fn full_disk_affects_only_its_own_member() {
     let mut cluster = Cluster::new(3);
-    let line = cluster.line(2, "");
+    let line = cluster.command_line(2, "");
     let mut command = Command::new("bash");
     command.args([
         "-c",
@@ -593,14 +620,14 @@ fn full_disk_affects_only_its_own_member() {
         &line,
     ]);
     command.current_dir(cluster.shell.path(""));
-    cluster.start_as(2, command);
+    cluster.start_with_command(2, command);
     (0..2).for_each(|at| cluster.start(at, ""));
     let mut child = cluster.members[2].child.take().unwrap();
     let big = vec![b'x'; 1 << 20];
-    until("the third ends", || {
-        cluster.ask(0, &[b"SET", b"k", &big]);
+    wait_until("the third ends", || {
+        cluster.call(0, &[b"SET", b"k", &big]);
         child.try_wait().unwrap().is_some()
     });
     assert_eq!(child.wait().unwrap().code(), Some(74));
-    assert_eq!(cluster.ask(1, &[b"SET", b"k", b"v"]), Answer::Text("OK".to_owned()));
+    assert_eq!(cluster.call(1, &[b"SET", b"k", b"v"]), RedisReply::Text("OK".to_owned()));
 }

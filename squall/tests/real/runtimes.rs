@@ -11,23 +11,23 @@ use std::sync::mpsc::channel;
 use std::thread;
 
 use serde_json::{Value, json};
-use squall_node::{Form, Refusal, View, Wire, error_body};
-use squall_tcp::{Door, Member, Options, Peer, Step};
+use squall_node::{Form, Refusal, View, Wire, write_error_body};
+use squall_tcp::{DecodeStep, Member, Options, Peer, Protocol};
 use squall_workbench::nodes::raft;
 
-use crate::members::{free_port, until};
+use crate::members::{free_port, wait_until};
 use crate::shell::Shell;
 
 /// A client's request to a node, and the response.
 #[derive(Debug, PartialEq)]
 struct Exchange {
     node: usize,
-    asked: Value,
-    answered: Value,
+    request: Value,
+    response: Value,
 }
 
 /// Returns a message body without the message ids, which the runtime assigns.
-fn words(body: &Value) -> Value {
+fn strip_message_ids(body: &Value) -> Value {
     let mut body = body.clone();
     let is_word = |key: &str| !["msg_id", "in_reply_to"].contains(&key);
     body.as_object_mut().unwrap().retain(|key, _| is_word(key));
@@ -35,7 +35,7 @@ fn words(body: &Value) -> Value {
 }
 
 /// Extracts the client requests and their responses from a trace, in request order.
-fn exchanges(trace: &str) -> Vec<Exchange> {
+fn extract_exchanges(trace: &str) -> Vec<Exchange> {
     let mut open = BTreeMap::new();
     let mut all = Vec::new();
     for line in trace.lines() {
@@ -46,10 +46,11 @@ fn exchanges(trace: &str) -> Vec<Exchange> {
         }
         if ["read", "write", "cas"].contains(&&*name("name")) && name("a").starts_with('c') {
             open.insert(name("a"), all.len());
-            let (node, asked) = (name("to")[1..].parse().unwrap(), words(&line["body"]));
-            all.push(Exchange { node, asked, answered: Value::Null });
+            let (node, request) =
+                (name("to")[1..].parse().unwrap(), strip_message_ids(&line["body"]));
+            all.push(Exchange { node, request, response: Value::Null });
         } else if let Some(place) = open.remove(&name("to")) {
-            all[place].answered = words(&line["body"]);
+            all[place].response = strip_message_ids(&line["body"]);
         }
     }
     all
@@ -57,7 +58,7 @@ fn exchanges(trace: &str) -> Vec<Exchange> {
 
 /// Sends the requests one at a time to three node processes and returns the responses. Also relays
 /// the messages between the nodes.
-fn on_lines(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
+fn replay_over_stdio(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
     let (said, heard) = channel::<Value>();
     let start = |_| {
         let mut command = shell.command("node raft");
@@ -82,7 +83,7 @@ fn on_lines(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
                 let input = nodes[node.parse::<usize>().unwrap()].stdin.as_mut().unwrap();
                 input.write_all(format!("{message}\n").as_bytes()).unwrap();
             } else if message["body"]["in_reply_to"] == count {
-                return words(&message["body"]);
+                return strip_message_ids(&message["body"]);
             }
             message = heard.recv().unwrap();
         }
@@ -91,10 +92,10 @@ fn on_lines(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
         let init = json!({ "type": "init", "node_id": format!("n{node}"), "node_ids": NAMES });
         assert_eq!(ask(node, &init)["type"], "init_ok");
     }
-    until("there is a leader", || ask(0, &nothing())["type"] == "read_ok");
+    wait_until("there is a leader", || ask(0, &missing_key_read())["type"] == "read_ok");
     let answer = |it: &Exchange| {
-        let answered = ask(it.node, &it.asked);
-        Exchange { node: it.node, asked: it.asked.clone(), answered }
+        let response = ask(it.node, &it.request);
+        Exchange { node: it.node, request: it.request.clone(), response }
     };
     let answers = script.iter().map(answer).collect();
     for mut node in nodes {
@@ -106,28 +107,30 @@ fn on_lines(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
 
 const NAMES: [&str; 3] = ["n0", "n1", "n2"];
 
-fn nothing() -> Value {
+fn missing_key_read() -> Value {
     json!({ "type": "read", "key": "a key of nobody" })
 }
 
 /// A client protocol with one JSON body per line.
-struct Lines;
+struct JsonLinesProtocol;
 
-impl Door for Lines {
+impl Protocol for JsonLinesProtocol {
     type Message = <raft::Node as squall_node::Node>::Message;
     type Client = ();
 
-    fn decode(&self, _client: &mut (), bytes: &[u8]) -> Step<Self::Message> {
-        let Some(end) = bytes.iter().position(|&byte| byte == b'\n') else { return Step::More };
+    fn decode(&self, _client: &mut (), bytes: &[u8]) -> DecodeStep<Self::Message> {
+        let Some(end) = bytes.iter().position(|&byte| byte == b'\n') else {
+            return DecodeStep::More;
+        };
         let body: Value = serde_json::from_slice(&bytes[..end]).unwrap();
         let request = Wire::decode(body["type"].as_str().unwrap(), Form::Json, &bytes[..end]);
-        Step::Ask { used: end + 1, request: request.unwrap() }
+        DecodeStep::Ask { used: end + 1, request: request.unwrap() }
     }
 
     fn encode(&self, _client: &(), answer: Result<Self::Message, Refusal>, out: &mut Vec<u8>) {
         match answer {
             Ok(answer) => answer.encode(out),
-            Err(refusal) => error_body(&refusal, out),
+            Err(refusal) => write_error_body(&refusal, out),
         }
         out.push(b'\n');
     }
@@ -140,7 +143,7 @@ impl Door for Lines {
 }
 
 /// Sends the requests one at a time to three TCP members and returns the responses.
-fn on_sockets(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
+fn replay_over_tcp(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
     let local = |port| SocketAddr::from(([127, 0, 0, 1], port));
     let peer = |at: usize| Peer { name: format!("n{at}"), address: local(free_port()).to_string() };
     let members: Vec<_> = (0..3).map(peer).collect();
@@ -152,7 +155,8 @@ fn on_sockets(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
             let (recovers, trace, fail_sync, remark) = (false, None, None, (|_| ()) as fn(&str));
             let options =
                 Options { members, me, clients, data, recovers, trace, fail_sync, remark };
-            let member = Member::open(options, |_| raft::new(&[]).unwrap(), Lines).unwrap();
+            let member =
+                Member::open(options, |_| raft::new(&[]).unwrap(), JsonLinesProtocol).unwrap();
             let stream = TcpStream::connect(member.clients_address().unwrap()).unwrap();
             let stop = &stop;
             scope.spawn(|| member.run(stop).unwrap());
@@ -165,16 +169,16 @@ fn on_sockets(shell: &Shell, script: &[Exchange]) -> Vec<Exchange> {
             nodes[node].read_line(&mut line).unwrap();
             serde_json::from_str(&line).unwrap()
         };
-        until("there is a leader", || ask(0, &nothing())["type"] == "read_ok");
+        wait_until("there is a leader", || ask(0, &missing_key_read())["type"] == "read_ok");
         let answer = |it: &Exchange| {
-            let answered = ask(it.node, &it.asked);
-            Exchange { node: it.node, asked: it.asked.clone(), answered }
+            let response = ask(it.node, &it.request);
+            Exchange { node: it.node, request: it.request.clone(), response }
         };
         let answers = script.iter().map(answer).collect();
         stop.store(true, Ordering::Relaxed);
         // Members check the stop flag only on an event, so wake them up.
         nodes.iter_mut().for_each(|node| {
-            node.get_mut().write_all(format!("{}\n", nothing()).as_bytes()).unwrap();
+            node.get_mut().write_all(format!("{}\n", missing_key_read()).as_bytes()).unwrap();
         });
         answers
     })
@@ -185,20 +189,21 @@ fn node_responds_identically_in_all_runtimes() {
     let shell = Shell::new();
     let line = "test -w lin-kv --impl raft --node-count 3 --rate 20 --time-limit 20 --seed 3";
     shell.run(line).assert_code(0);
-    let mut world = exchanges(&shell.read("store/latest/trace.jsonl"));
+    let mut world = extract_exchanges(&shell.read("store/latest/trace.jsonl"));
     // Drop the requests that were rejected during the first election. Its duration differs between
     // runtimes, so the others could not reproduce them.
-    let is_early = |it: &Exchange| it.answered["code"] == 11;
+    let is_early = |it: &Exchange| it.response["code"] == 11;
     assert!(world.iter().skip(40).all(|it| !is_early(it)));
     world.retain(|it| !is_early(it));
-    let errors = world.iter().filter(|it| it.answered["type"] == "error").count();
+    let errors = world.iter().filter(|it| it.response["type"] == "error").count();
     assert!(world.len() > 200 && errors > 20, "{errors} of {}", world.len());
-    for (life, answers) in
-        [("group of processes", on_lines(&shell, &world)), ("member", on_sockets(&shell, &world))]
-    {
+    for (incarnation, answers) in [
+        ("group of processes", replay_over_stdio(&shell, &world)),
+        ("member", replay_over_tcp(&shell, &world)),
+    ] {
         assert_eq!(answers.len(), world.len());
         for (at, (a, b)) in world.iter().zip(&answers).enumerate() {
-            assert_eq!(a, b, "line {at}: the World, and a {life}");
+            assert_eq!(a, b, "line {at}: the World, and a {incarnation}");
         }
     }
 }

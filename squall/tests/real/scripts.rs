@@ -2,24 +2,26 @@
 
 use std::time::Duration;
 
-use squall_raft_kv::client::{Answer, Client};
+use squall_raft_kv::client::{Client, RedisReply};
 
-use crate::members::{Cluster, until};
+use crate::members::{Cluster, wait_until};
 
 /// Runs a script until the answer is neither a timeout nor a request to retry.
-fn eval(cluster: &Cluster, at: usize, source: &str) -> Answer {
+fn eval(cluster: &Cluster, at: usize, source: &str) -> RedisReply {
     let mut answer = None;
-    until(source, || {
+    wait_until(source, || {
         let client = Client::connect(cluster.members[at].clients, Duration::from_secs(30));
-        answer = client.and_then(|mut it| it.ask(&[b"EVAL", source.as_bytes(), b"0"])).ok();
-        answer.as_ref().is_some_and(|it| !matches!(it, Answer::Error(it) if !it.starts_with("ERR")))
+        answer = client.and_then(|mut it| it.call(&[b"EVAL", source.as_bytes(), b"0"])).ok();
+        answer
+            .as_ref()
+            .is_some_and(|it| !matches!(it, RedisReply::Error(it) if !it.starts_with("ERR")))
     });
     answer.unwrap()
 }
 
 #[test]
 fn runaway_scripts_are_stopped_and_write_nothing() {
-    let cluster = Cluster::started(3);
+    let cluster = Cluster::new_started(3);
     for runaway in [
         "while true do end",
         "while true do pcall(function() while true do end end) end",
@@ -33,15 +35,15 @@ fn runaway_scripts_are_stopped_and_write_nothing() {
         // The last script fails with an ordinary error, after which earlier writes would stay.
         let write = if runaway.contains("cjson") { "" } else { "redis.call('set', 'k', 1) " };
         let answer = eval(&cluster, 1, &format!("{write}{runaway}"));
-        assert!(matches!(answer, Answer::Error(_)), "{runaway}: {answer:?}");
-        assert_eq!(cluster.ask(2, &[b"DBSIZE"]), Answer::Number(0), "{runaway}");
+        assert!(matches!(answer, RedisReply::Error(_)), "{runaway}: {answer:?}");
+        assert_eq!(cluster.call(2, &[b"DBSIZE"]), RedisReply::Number(0), "{runaway}");
     }
-    assert_eq!(eval(&cluster, 0, "return 7"), Answer::Number(7));
+    assert_eq!(eval(&cluster, 0, "return 7"), RedisReply::Number(7));
 }
 
 #[test]
 fn scripts_cannot_reach_the_host_or_each_other() {
-    let cluster = Cluster::started(1);
+    let cluster = Cluster::new_started(1);
     for escape in [
         "return io",
         "return os",
@@ -56,21 +58,21 @@ fn scripts_cannot_reach_the_host_or_each_other() {
         "setmetatable(_G, {})",
         "\x1bLua",
     ] {
-        assert!(matches!(eval(&cluster, 0, escape), Answer::Error(_)), "{escape}");
+        assert!(matches!(eval(&cluster, 0, escape), RedisReply::Error(_)), "{escape}");
     }
 }
 
 /// Members that ran the script themselves would disagree.
 #[test]
 fn a_script_runs_once_for_all_members() {
-    let mut cluster = Cluster::started(3);
+    let mut cluster = Cluster::new_started(3);
     let source = "local it = tostring({}) .. redis.call('time')[2] redis.call('set', 'k', it) \
                   return it";
     let value = eval(&cluster, 0, source);
-    assert!(!matches!(value, Answer::Error(_)), "{value:?}");
+    assert!(!matches!(value, RedisReply::Error(_)), "{value:?}");
     for at in 0..3 {
         cluster.kill(at);
-        assert_eq!(cluster.ask((at + 1) % 3, &[b"GET", b"k"]), value);
+        assert_eq!(cluster.call((at + 1) % 3, &[b"GET", b"k"]), value);
         cluster.start(at, "");
     }
 }

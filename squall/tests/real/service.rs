@@ -34,9 +34,9 @@ impl Service {
     }
 
     /// Sends a request to the last address, and returns the response's body.
-    pub(crate) fn ask(&self, path: &str, body: Option<Value>) -> Value {
+    pub(crate) fn request(&self, path: &str, body: Option<Value>) -> Value {
         let mut client = Client::new(vec![format!("http://{}", self.addresses.last().unwrap())]);
-        client.ask(path, body.as_ref(), Duration::from_secs(10)).unwrap().body
+        client.request(path, body.as_ref(), Duration::from_secs(10)).unwrap().body
     }
 
     pub(crate) fn log(&self) -> String {
@@ -44,7 +44,7 @@ impl Service {
     }
 
     pub(crate) fn terminate(&self) {
-        crate::running::signal(&self.child, "TERM");
+        crate::process::signal(&self.child, "TERM");
     }
 
     pub(crate) fn exit_code(&mut self) -> Option<i32> {

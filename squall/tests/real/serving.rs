@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use crate::shell::{Ended, Shell};
+use crate::shell::{CommandOutput, Shell};
 
 /// A server process that is killed on drop.
 struct Server {
@@ -25,7 +25,7 @@ impl Server {
     }
 
     /// Sends `request` verbatim and returns the entire response.
-    fn raw(&self, request: &str) -> Vec<u8> {
+    fn send_raw(&self, request: &str) -> Vec<u8> {
         let mut stream = TcpStream::connect(self.address).unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
         stream.write_all(request.as_bytes()).unwrap();
@@ -34,13 +34,13 @@ impl Server {
         answer
     }
 
-    fn with_host(&self, host: &str, path: &str) -> String {
+    fn get_with_host(&self, host: &str, path: &str) -> String {
         let request = format!("GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n");
-        String::from_utf8_lossy(&self.raw(&request)).into_owned()
+        String::from_utf8_lossy(&self.send_raw(&request)).into_owned()
     }
 
     fn get(&self, path: &str) -> String {
-        self.with_host(&self.address.to_string(), path)
+        self.get_with_host(&self.address.to_string(), path)
     }
 }
 
@@ -52,7 +52,7 @@ impl Drop for Server {
 }
 
 /// Returns the status code of an HTTP response.
-fn code(answer: &str) -> &str {
+fn status_code(answer: &str) -> &str {
     answer.split(' ').nth(1).unwrap_or(answer)
 }
 
@@ -67,15 +67,15 @@ fn runs_directories_and_files_are_served() {
     let (broken, held) = (page.find("</span>broken"), page.find("</span>held"));
     assert!(broken.is_some() && broken < held, "the newest is first: {page}");
     assert!(page.contains("built-in, virtual time, seed 0x1"), "{page}");
-    let folder = server.get("/files/latest/");
-    assert!(folder.contains("unique-ids") && folder.contains("&quot;verdict&quot;"), "{folder}");
-    assert_eq!(code(&server.get("/files/latest")), "308");
+    let dir = server.get("/files/latest/");
+    assert!(dir.contains("unique-ids") && dir.contains("&quot;verdict&quot;"), "{dir}");
+    assert_eq!(status_code(&server.get("/files/latest")), "308");
     let plan = server.get("/files/latest/plan.json");
     assert!(plan.ends_with(&shell.read("store/latest/plan.json")), "{plan}");
     assert!(plan.contains("content-type: text/plain"), "{plan}");
     let zip = server.get("/files/latest.zip");
     assert!(zip.contains("application/zip") && zip.contains("latest/plan.json"), "{zip}");
-    assert_eq!(code(&server.get("/files/none.zip")), "404");
+    assert_eq!(status_code(&server.get("/files/none.zip")), "404");
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn paths_cannot_escape_the_run_directory() {
         "//secret",
     ] {
         let answer = server.get(path);
-        assert!(["404", "400"].contains(&code(&answer)), "{path}: {answer}");
+        assert!(["404", "400"].contains(&status_code(&answer)), "{path}: {answer}");
         assert!(!answer.contains("nobody may"), "{path}: {answer}");
     }
     let root = server.get("/files/");
@@ -129,7 +129,7 @@ fn paths_cannot_escape_the_run_directory() {
     assert!(!server.get("/files/.zip").contains("nobody may"));
     let put =
         format!("PUT /files/x HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n", server.address);
-    assert!(String::from_utf8_lossy(&server.raw(&put)).starts_with("HTTP/1.1 405"));
+    assert!(String::from_utf8_lossy(&server.send_raw(&put)).starts_with("HTTP/1.1 405"));
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn unknown_host_headers_are_rejected() {
         ("127.0.0.1.evil.example", "421"),
         ("", "421"),
     ] {
-        assert_eq!(code(&server.with_host(host, "/")), expected, "{host:?}");
+        assert_eq!(status_code(&server.get_with_host(host, "/")), expected, "{host:?}");
     }
 }
 
@@ -172,8 +172,8 @@ fn port_in_use_is_reported() {
     let shell = Shell::new();
     let server = Server::start(&shell, "serve -p 0");
     let line = format!("serve -p {}", server.address.port());
-    let ended = Ended::of(&line, shell.command(&line).output().unwrap());
+    let ended = CommandOutput::from_output(&line, shell.command(&line).output().unwrap());
     ended.assert_code(69);
-    assert!(ended.err.contains("is in use; choose another with -p"), "{ended:#?}");
-    assert_eq!(ended.err.lines().count(), 1);
+    assert!(ended.stderr.contains("is in use; choose another with -p"), "{ended:#?}");
+    assert_eq!(ended.stderr.lines().count(), 1);
 }

@@ -3,17 +3,17 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use crate::running::Running;
-use crate::shell::{Ended, Shell, repository};
+use crate::process::RunningCommand;
+use crate::shell::{CommandOutput, Shell, repo_path};
 
 /// Leaves time for several tests to compile Go's standard library at once.
-fn run(shell: &Shell, line: &str) -> Ended {
-    Running::start(shell, line).finish(300).ended
+fn run(shell: &Shell, line: &str) -> CommandOutput {
+    RunningCommand::start(shell, line).finish(300).output
 }
 
 /// Runs `line` with a program from `tests/shims`, in one of its modes.
-fn run_mode(shell: &Shell, line: &str, program: &str, mode: &str) -> Ended {
-    let path = repository("tests/shims").join(program);
+fn run_mode(shell: &Shell, line: &str, program: &str, mode: &str) -> CommandOutput {
+    let path = repo_path("tests/shims").join(program);
     run(shell, &format!("{line} --bin {} -- {mode}", path.display()))
 }
 
@@ -24,18 +24,18 @@ fn seeds_repeat(program: &str) {
     let line = "test broadcast --node-count 3 --time-limit 4 --nemesis partition --clock virtual";
     run_mode(&shell, &format!("{line} --seeds 0..4 --double"), program, "correct")
         .assert_code(0)
-        .assert_says("0 of 4 seeds differed");
+        .assert_stdout_contains("0 of 4 seeds differed");
     run_mode(&shell, &format!("{line} --seed 1"), program, "correct").assert_code(0);
-    run(&shell, "replay latest").assert_code(0).assert_says("✓ identical run");
-    run(&shell, "replay latest --node n1").assert_code(0).assert_says("n1 → n0");
+    run(&shell, "replay latest").assert_code(0).assert_stdout_contains("✓ identical run");
+    run(&shell, "replay latest --node n1").assert_code(0).assert_stdout_contains("n1 → n0");
 }
 
 fn hunts_find_the_bugs(program: &str) {
     let shell = Shell::new();
     for (workload, bug) in [("unique-ids", "race"), ("broadcast", "no-retry")] {
         let hunt = format!("hunt {workload} --runs 40 --seed 1 --no-shrink");
-        run_mode(&shell, &hunt, program, bug).assert_code(1).assert_says("virtual time");
-        run(&shell, "replay latest").assert_code(1).assert_says("✓ identical run");
+        run_mode(&shell, &hunt, program, bug).assert_code(1).assert_stdout_contains("virtual time");
+        run(&shell, "replay latest").assert_code(1).assert_stdout_contains("✓ identical run");
     }
     run_mode(&shell, "hunt unique-ids --runs 6 --seed 1", program, "correct").assert_code(0);
 }
@@ -75,12 +75,15 @@ fn escapes_are_named(program: &str) {
     }
     let hunt = "hunt echo --budget 1 --time-limit 1 --recovery 0";
     let ended = run_mode(&shell, hunt, program, "subprocess");
-    assert!(ended.assert_says("real time").err.contains("it starts a subprocess"), "{ended:?}");
+    assert!(
+        ended.assert_stdout_contains("real time").stderr.contains("it starts a subprocess"),
+        "{ended:?}"
+    );
 }
 
 #[track_caller]
-fn assert_refused(ended: &Ended, cause: &str) {
-    let text = &ended.assert_code(64).err;
+fn assert_refused(ended: &CommandOutput, cause: &str) {
+    let text = &ended.assert_code(64).stderr;
     assert!(text.contains("--clock virtual is not possible") && text.contains(cause), "{text}");
 }
 
@@ -113,13 +116,13 @@ fn python_asyncio_repeats_and_its_bugs_are_found() {
     hunts_find_the_bugs("tasks.py");
 }
 
-fn install(shell: &Shell, name: &str, text: &str) {
+fn install_program(shell: &Shell, name: &str, text: &str) {
     fs::write(shell.path(name), text).unwrap();
     fs::set_permissions(shell.path(name), fs::Permissions::from_mode(0o755)).unwrap();
 }
 
 /// Writes a Python echo node without a library, which runs `statement` for each request.
-fn plain_echo(statement: &str) -> Shell {
+fn install_plain_echo(statement: &str) -> Shell {
     let shell = Shell::new();
     let program = format!(
         "#!/usr/bin/env python3\nimport json, sys, time\nfor line in sys.stdin:\n    \
@@ -127,7 +130,7 @@ fn plain_echo(statement: &str) -> Shell {
          b.update(type=b['type'] + '_ok', in_reply_to=b.pop('msg_id'))\n    \
          print(json.dumps(dict(src=m['dest'], dest=m['src'], body=b)), flush=True)\n"
     );
-    install(&shell, "node.py", &program);
+    install_program(&shell, "node.py", &program);
     shell
 }
 
@@ -135,25 +138,28 @@ const SHORT: &str = "test echo --node-count 1 --time-limit 0.5 --rate 20 --recov
 
 #[test]
 fn a_plain_test_stays_in_real_time_and_mentions_the_faster_way() {
-    let shell = plain_echo("pass");
+    let shell = install_plain_echo("pass");
     let ended = run(&shell, &format!("{SHORT} --bin ./node.py"));
-    ended.assert_code(0).assert_says("real time  seed").assert_says("add --clock virtual");
-    install(&shell, "run.sh", &format!("#!/bin/sh\n{}\n", shell.path("node.py").display()));
+    ended
+        .assert_code(0)
+        .assert_stdout_contains("real time  seed")
+        .assert_stdout_contains("add --clock virtual");
+    install_program(&shell, "run.sh", &format!("#!/bin/sh\n{}\n", shell.path("node.py").display()));
     let ended = run(&shell, &format!("{SHORT} --bin ./run.sh --clock virtual"));
-    ended.assert_code(0).assert_says("virtual time  seed");
+    ended.assert_code(0).assert_stdout_contains("virtual time  seed");
 }
 
 #[test]
 fn a_plan_from_a_built_in_node_replays_on_a_plain_program() {
-    let shell = plain_echo("time.sleep(0.01)");
+    let shell = install_plain_echo("time.sleep(0.01)");
     run(&shell, "test echo --node-count 1 --time-limit 600 --rate 1 --seed 1").assert_code(0);
     let ended = run(&shell, "replay store/latest/plan.json --bin ./node.py");
-    ended.assert_code(0).assert_says("node.py, virtual time");
+    ended.assert_code(0).assert_stdout_contains("node.py, virtual time");
 }
 
 #[test]
 fn a_program_that_differs_between_runs_is_not_called_deterministic() {
-    let shell = plain_echo("b['uptime'] = __import__('os').stat('.').st_mtime_ns");
+    let shell = install_plain_echo("b['uptime'] = __import__('os').stat('.').st_mtime_ns");
     let ended = run(&shell, &format!("{SHORT} --bin ./node.py --clock virtual"));
     assert_refused(&ended, "two runs of one seed differed");
 }
@@ -161,39 +167,43 @@ fn a_program_that_differs_between_runs_is_not_called_deterministic() {
 #[test]
 fn a_library_program_with_a_thread_gets_a_shim_in_a_hunt() {
     let shell = Shell::new();
-    fs::copy(repository("nodes/python/squall.py"), shell.path("squall.py")).unwrap();
+    fs::copy(repo_path("nodes/python/squall.py"), shell.path("squall.py")).unwrap();
     let program = "#!/usr/bin/env python3\nimport threading, time\nfrom squall import Node\n\
         node = Node()\nthreading.Thread(target=time.sleep, args=[999], daemon=True).start()\n\
         node.on('echo')(lambda m: node.reply(m, {'type': 'echo_ok', 'echo': m['echo']}))\n\
         node.run()\n";
-    install(&shell, "node.py", program);
-    run(&shell, "hunt echo --bin ./node.py --runs 5").assert_code(0).assert_says("virtual time");
+    install_program(&shell, "node.py", program);
+    run(&shell, "hunt echo --bin ./node.py --runs 5")
+        .assert_code(0)
+        .assert_stdout_contains("virtual time");
 }
 
 #[test]
 fn ctrl_c_ends_a_turn_that_never_does() {
-    let shell = plain_echo("open(sys.argv[1], 'w').close()\n    while 'echo' in b: pass");
+    let shell = install_plain_echo("open(sys.argv[1], 'w').close()\n    while 'echo' in b: pass");
     fs::create_dir(shell.path("marks")).unwrap();
     let mark = shell.path("marks/started");
     let line = format!("{SHORT} --clock virtual --bin ./node.py -- {}", mark.display());
-    let running = Running::start(&shell, &line);
-    crate::running::wait_for("the program", || mark.exists());
+    let running = RunningCommand::start(&shell, &line);
+    crate::process::wait_for("the program", || mark.exists());
     running.signal("INT");
-    running.finish(60).ended.assert_code(130);
+    running.finish(60).output.assert_code(130);
 }
 
 #[test]
 #[ignore = "needs Go 1.22"]
 fn go_data_races_are_found_in_real_time() {
     let ended = run_mode(&Shell::new(), "hunt unique-ids --budget 3", "go", "data-race");
-    ended.assert_says("SQ20").assert_says("at main.go:").assert_code(76);
+    ended.assert_stdout_contains("SQ20").assert_stdout_contains("at main.go:").assert_code(76);
 }
 
 #[test]
 #[ignore = "needs Go 1.22"]
 fn go_collects_garbage_without_changing_the_run() {
     let line = "test echo --node-count 2 --time-limit 10 --rate 20 --seeds 0..3 --double";
-    run_mode(&Shell::new(), line, "go", "garbage").assert_code(0).assert_says("0 of 3 seeds");
+    run_mode(&Shell::new(), line, "go", "garbage")
+        .assert_code(0)
+        .assert_stdout_contains("0 of 3 seeds");
 }
 
 #[test]
@@ -203,19 +213,19 @@ fn go_source_is_rebuilt_after_a_change_and_its_problems_are_named() {
     fs::create_dir(shell.path("my-node")).unwrap();
     for file in ["main.go", "node.go"] {
         let target = shell.path("my-node").join(file);
-        fs::copy(repository("tests/shims/go").join(file), target).unwrap();
+        fs::copy(repo_path("tests/shims/go").join(file), target).unwrap();
     }
     // There is no go.mod, and the file needs the rest of its package.
     let test = || run(&shell, &format!("{ECHO} --bin my-node/main.go"));
-    test().assert_code(0).assert_says("virtual time");
+    test().assert_code(0).assert_stdout_contains("virtual time");
     assert_eq!(fs::read_dir(shell.path("my-node")).unwrap().count(), 2);
     let source = shell.read("my-node/main.go");
     let edit = |old, new| fs::write(shell.path("my-node/main.go"), source.replace(old, new));
     edit(r#"msg.Body["echo"]}"#, "7}").unwrap();
-    run(&shell, "replay latest").assert_code(1).assert_says("the program has changed");
+    run(&shell, "replay latest").assert_code(1).assert_stdout_contains("the program has changed");
     edit("import (", "import \"C\"\nimport (").unwrap();
     assert_refused(&test(), "uses cgo");
     edit("misbehave()\n", "misspelled()\n").unwrap();
     let ended = test();
-    assert!(ended.assert_code(69).err.contains("undefined: misspelled"), "{ended:?}");
+    assert!(ended.assert_code(69).stderr.contains("undefined: misspelled"), "{ended:?}");
 }

@@ -8,7 +8,7 @@ use std::process::Command;
 use squall_workbench::workloads::{DESCRIPTORS, Workload};
 
 use crate::languages::{Language, test_each_language};
-use crate::running::{each, run};
+use crate::process::{for_each_parallel, run};
 use crate::shell::{HELD, SQUALL, Shell};
 
 /// A shortened version of the load that the starters are designed for.
@@ -22,11 +22,11 @@ fn load(workload: &str) -> &'static str {
 }
 
 /// Runs a shell command and returns whether it succeeded. Prints its output on failure.
-pub(crate) fn succeeds(command: &str, folder: &Path) -> bool {
+pub(crate) fn succeeds(command: &str, dir: &Path) -> bool {
     let output = Command::new("sh")
         .args(["-c", command])
         .env("PATH", &*crate::shell::PATH)
-        .current_dir(folder)
+        .current_dir(dir)
         .output()
         .unwrap();
     if !output.status.success() {
@@ -41,7 +41,7 @@ fn with_starters() -> Vec<&'static Workload> {
 }
 
 fn every_starter_passes_unmodified(language: &Language) {
-    each(&with_starters(), |Workload { name: workload, .. }| {
+    for_each_parallel(&with_starters(), |Workload { name: workload, .. }| {
         let Language { name, build, program } = language;
         let shell = Shell::new();
         shell.run(&format!("new {name} {workload} --dir mine")).assert_code(0);
@@ -49,7 +49,7 @@ fn every_starter_passes_unmodified(language: &Language) {
         let load = load(workload);
         let ended =
             run(&shell, &format!("test -w {workload} --bin mine/{program} {load} --seed 1"));
-        ended.assert_code(0).assert_closing(HELD);
+        ended.assert_code(0).assert_last_line(HELD);
     });
 }
 test_each_language!(every_starter_passes_unmodified);
@@ -82,7 +82,7 @@ fn in_memory_starters_fail_under_kills() {
         ("lin-kv", " does not exist, but the value was "),
         ("lock", " acquired the lock while client "),
     ];
-    each(&cases, |(workload, says)| {
+    for_each_parallel(&cases, |(workload, says)| {
         let shell = Shell::new();
         shell.run(&format!("new python {workload} --dir mine")).assert_code(0);
         let load = "--node-count 1 --concurrency 4 --rate 100 --time-limit 12 --recovery 1";
@@ -93,7 +93,7 @@ fn in_memory_starters_fail_under_kills() {
             run(&shell, &format!("test -w {workload} --bin mine/node.py {load} {faults}"))
         });
         let broken = { ended }.find(|ended| ended.code != Some(0));
-        broken.expect("one of five runs shows it").assert_code(1).assert_says(says);
+        broken.expect("one of five runs shows it").assert_code(1).assert_stdout_contains(says);
     });
 }
 
@@ -115,7 +115,7 @@ fn every_typescript_starter_compiles_and_runs() {
     assert!(succeeds(install, &shell.path("kafka")));
     assert!(succeeds("npm run build", &shell.path("kafka")));
     let ended = run(&shell, &format!("test -w kafka --bin kafka/node.js {LOAD}"));
-    ended.assert_code(0).assert_closing(HELD);
+    ended.assert_code(0).assert_last_line(HELD);
     let flags = "--noEmit --strict --noImplicitAny false --target es2022 --module nodenext";
     let types = "--types node --typeRoots kafka/node_modules/@types";
     let all = format!("kafka/node_modules/.bin/tsc {flags} {types} */node.ts");
@@ -133,13 +133,13 @@ fn typescript_runs_directly_or_suggests_compiling() {
         let (program, args) = program.split_once(" -- ").unwrap_or((program, ""));
         let ended = run(&shell, &format!("test -w echo {program} {LOAD} -- {args}"));
         if ended.code == Some(0) {
-            ended.assert_closing(HELD);
+            ended.assert_last_line(HELD);
             continue;
         }
         ended.assert_code(69);
         let says = "cannot run TypeScript (22.18 or newer can); compile echo/node.ts, then use \
                     --bin echo/node.js; try: cd echo && npm install && npm run build\n";
-        assert!(ended.err.ends_with(says), "{ended:#?}");
+        assert!(ended.stderr.ends_with(says), "{ended:#?}");
     }
 }
 
@@ -148,10 +148,10 @@ fn typescript_runs_directly_or_suggests_compiling() {
 fn every_rust_starter_passes_unmodified() {
     let program = Path::new(SQUALL).with_file_name("examples/starter");
     assert!(program.exists(), "build the starters first: cargo build --example starter");
-    each(&with_starters(), |workload| {
+    for_each_parallel(&with_starters(), |workload| {
         let (name, program) = (workload.name, program.display());
         let line = format!("test -w {name} --bin {program} {} -- {name}", load(name));
-        run(&Shell::new(), &line).assert_code(0).assert_closing(HELD);
+        run(&Shell::new(), &line).assert_code(0).assert_last_line(HELD);
     });
 }
 

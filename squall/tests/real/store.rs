@@ -5,11 +5,11 @@ use std::io;
 use std::process::Command;
 use std::time::Duration;
 
-use squall_raft_kv::client::{Answer, Client};
+use squall_raft_kv::client::{Client, RedisReply};
 use squall_raft_kv::workload::Load;
 
-use crate::members::{Cluster, assert_held, until};
-use crate::shell::Ended;
+use crate::members::{Cluster, assert_held, wait_until};
+use crate::shell::CommandOutput;
 
 /// Timeout for a request to a member.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -82,13 +82,13 @@ const numbers = [...Array(50).keys()];
 })();
 "#;
 
-pub(crate) fn try_ask(cluster: &Cluster, at: usize, parts: &[&[u8]]) -> io::Result<Answer> {
-    Client::connect(cluster.members[at].clients, Duration::from_secs(5))?.ask(parts)
+pub(crate) fn try_call(cluster: &Cluster, at: usize, parts: &[&[u8]]) -> io::Result<RedisReply> {
+    Client::connect(cluster.members[at].clients, Duration::from_secs(5))?.call(parts)
 }
 
 /// Returns the number of groups that each leader leads, as seen by the member `at`.
-pub(crate) fn leaders(cluster: &Cluster, at: usize) -> Vec<u32> {
-    let Ok(Answer::Value(Some(nodes))) = try_ask(cluster, at, &[b"CLUSTER", b"NODES"]) else {
+pub(crate) fn groups_per_leader(cluster: &Cluster, at: usize) -> Vec<u32> {
+    let Ok(RedisReply::Value(Some(nodes))) = try_call(cluster, at, &[b"CLUSTER", b"NODES"]) else {
         return Vec::new();
     };
     let nodes = String::from_utf8(nodes).unwrap();
@@ -102,7 +102,7 @@ pub(crate) fn leaders(cluster: &Cluster, at: usize) -> Vec<u32> {
 
 /// Returns whether the member `at` sees leadership spread evenly over five members.
 fn is_balanced(cluster: &Cluster, at: usize) -> bool {
-    let mut led = leaders(cluster, at);
+    let mut led = groups_per_leader(cluster, at);
     led.sort_unstable();
     led == [2, 2, 2, 3, 3]
 }
@@ -110,57 +110,64 @@ fn is_balanced(cluster: &Cluster, at: usize) -> bool {
 /// Three members found the cluster. While clients write, two more join and the first one leaves.
 #[test]
 fn members_join_and_leave_while_clients_write() {
-    let mut cluster = Cluster::of("store", 5);
+    let mut cluster = Cluster::for_system("store", 5);
     (0..3).for_each(|at| cluster.start(at, "--founders 3"));
-    until("three members lead", || leaders(&cluster, 1).len() == 3);
-    let Answer::Value(Some(first)) = cluster.ask(0, &[b"CLUSTER", b"MYID"]) else {
+    wait_until("three members lead", || groups_per_leader(&cluster, 1).len() == 3);
+    let RedisReply::Value(Some(first)) = cluster.call(0, &[b"CLUSTER", b"MYID"]) else {
         panic!("a member has a name")
     };
     // Clients use only the founders that stay in the cluster.
-    let (members, patience) = (cluster.addresses()[1..3].to_vec(), Duration::from_secs(2));
-    let load = Load { members, clients: 6, keys: 8, seed: 1, patience }.start();
+    let (members, timeout) = (cluster.addresses()[1..3].to_vec(), Duration::from_secs(2));
+    let load = Load { members, clients: 6, keys: 8, seed: 1, patience: timeout }.start();
     for (at, count) in [(3, 4), (4, 5)] {
         cluster.start(at, "--founders 3");
-        until("a newcomer leads", || leaders(&cluster, 1).len() == count);
+        wait_until("a newcomer leads", || groups_per_leader(&cluster, 1).len() == count);
     }
-    let Answer::Text(_) = cluster.ask(1, &[b"CLUSTER", b"FORGET", &first]) else {
+    let RedisReply::Text(_) = cluster.call(1, &[b"CLUSTER", b"FORGET", &first]) else {
         panic!("the others have its groups now")
     };
     let first = String::from_utf8(first).unwrap();
-    until("the first one has nothing left to do", || {
-        let Ok(Answer::Value(Some(nodes))) = try_ask(&cluster, 1, &[b"CLUSTER", b"NODES"]) else {
+    wait_until("the first one has nothing left to do", || {
+        let Ok(RedisReply::Value(Some(nodes))) = try_call(&cluster, 1, &[b"CLUSTER", b"NODES"])
+        else {
             return false;
         };
         !String::from_utf8(nodes).unwrap().contains(&first)
     });
     cluster.kill(0);
     let before = load.writes();
-    until("writes go on", || load.writes() > before + 100);
+    wait_until("writes go on", || load.writes() > before + 100);
     assert_held(&load.stop());
 }
 
 #[test]
 #[ignore = "needs redis-py, ioredis and node-redis"]
 fn cluster_clients_find_their_keys() {
-    let mut cluster = Cluster::of("store", 5);
+    let mut cluster = Cluster::for_system("store", 5);
     (0..5).for_each(|at| cluster.start(at, ""));
     let ports: Vec<_> = cluster.addresses().iter().map(|it| it.port().to_string()).collect();
     // Key counts and keyspace events come from leaders, so wait until leadership is balanced.
-    until("all members lead about as many groups", || (0..5).all(|at| is_balanced(&cluster, at)));
+    wait_until("all members lead about as many groups", || {
+        (0..5).all(|at| is_balanced(&cluster, at))
+    });
     let output = Command::new("python3").args(["-c", REDIS_PY, &ports[0]]).output();
-    Ended::of("redis-py", output.unwrap()).assert_code(0).assert_says("done");
+    CommandOutput::from_output("redis-py", output.unwrap())
+        .assert_code(0)
+        .assert_stdout_contains("done");
     let output = Command::new("node").args(["-e", JAVASCRIPT, &ports[0]]).output();
-    Ended::of("ioredis and node-redis", output.unwrap()).assert_code(0).assert_says("done");
+    CommandOutput::from_output("ioredis and node-redis", output.unwrap())
+        .assert_code(0)
+        .assert_stdout_contains("done");
     // Each key has three replicas, so losing one member loses no data.
     for key in 0..30_u8 {
-        cluster.ask(usize::from(key % 5), &[b"SET", &[b'a', key], &[key]]);
+        cluster.call(usize::from(key % 5), &[b"SET", &[b'a', key], &[key]]);
     }
     cluster.kill(1);
     for key in 0..30_u8 {
         let asked = [0, 2, 3, 4][usize::from(key % 4)];
-        let value = Answer::Value(Some(vec![key]));
-        until("the others answer", || {
-            try_ask(&cluster, asked, &[b"GET", &[b'a', key]]).is_ok_and(|answer| answer == value)
+        let value = RedisReply::Value(Some(vec![key]));
+        wait_until("the others answer", || {
+            try_call(&cluster, asked, &[b"GET", &[b'a', key]]).is_ok_and(|answer| answer == value)
         });
     }
 }
@@ -168,45 +175,49 @@ fn cluster_clients_find_their_keys() {
 #[test]
 #[ignore = "needs redis-py"]
 fn subscribers_on_all_members_get_each_message_once_and_in_order() {
-    let mut cluster = Cluster::of("store", 5);
+    let mut cluster = Cluster::for_system("store", 5);
     (0..5).for_each(|at| cluster.start(at, ""));
     // Delivery is at most once, so wait until leadership has stopped moving.
-    until("all members lead about as many groups", || (0..5).all(|at| is_balanced(&cluster, at)));
+    wait_until("all members lead about as many groups", || {
+        (0..5).all(|at| is_balanced(&cluster, at))
+    });
     let program = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/clients/store_pubsub.py");
     let ports = cluster.addresses().into_iter().map(|it| it.port().to_string());
     let output = Command::new("python3").arg(program).args(ports).output();
-    Ended::of("redis-py", output.unwrap()).assert_code(0).assert_says("done");
+    CommandOutput::from_output("redis-py", output.unwrap())
+        .assert_code(0)
+        .assert_stdout_contains("done");
 }
 
 /// With two of three members down, the survivor refuses reads unless the client accepts stale ones.
 #[test]
 fn member_without_a_quorum_serves_only_stale_reads() {
     for system in ["raft-kv", "store"] {
-        let mut cluster = Cluster::of(system, 3);
+        let mut cluster = Cluster::for_system(system, 3);
         (0..3).for_each(|at| cluster.start(at, ""));
-        cluster.ask(1, &[b"SET", b"x", b"1"]);
-        let value = Answer::Value(Some(b"1".to_vec()));
+        cluster.call(1, &[b"SET", b"x", b"1"]);
+        let value = RedisReply::Value(Some(b"1".to_vec()));
         let peek = |cluster: &Cluster, question: &[&[u8]]| {
             let mut client =
                 Client::connect(cluster.members[0].clients, Duration::from_secs(20)).unwrap();
-            assert_eq!(client.ask(&[b"READONLY"]).unwrap(), Answer::Text("OK".into()));
-            client.ask(question).unwrap()
+            assert_eq!(client.call(&[b"READONLY"]).unwrap(), RedisReply::Text("OK".into()));
+            client.call(question).unwrap()
         };
-        until("it is there", || peek(&cluster, &[b"GET", b"x"]) == value);
+        wait_until("it is there", || peek(&cluster, &[b"GET", b"x"]) == value);
         (1..3).for_each(|at| cluster.kill(at));
         let mut client =
             Client::connect(cluster.members[0].clients, Duration::from_secs(20)).unwrap();
-        let answer = client.ask(&[b"GET", b"x"]).unwrap();
-        assert!(matches!(answer, Answer::Error(_)), "{system}: {answer:?}");
-        until("a stale read", || peek(&cluster, &[b"GET", b"x"]) == value);
+        let answer = client.call(&[b"GET", b"x"]).unwrap();
+        assert!(matches!(answer, RedisReply::Error(_)), "{system}: {answer:?}");
+        wait_until("a stale read", || peek(&cluster, &[b"GET", b"x"]) == value);
         // Writes still fail, even with `READONLY`.
         let answer = peek(&cluster, &[b"SET", b"x", b"2"]);
-        assert!(matches!(answer, Answer::Error(_)), "{system}: {answer:?}");
+        assert!(matches!(answer, RedisReply::Error(_)), "{system}: {answer:?}");
         // `READWRITE` switches back to linearizable reads.
-        assert_eq!(client.ask(&[b"READONLY"]).unwrap(), Answer::Text("OK".into()));
-        assert_eq!(client.ask(&[b"GET", b"x"]).unwrap(), value);
-        assert_eq!(client.ask(&[b"READWRITE"]).unwrap(), Answer::Text("OK".into()));
-        assert!(matches!(client.ask(&[b"GET", b"x"]).unwrap(), Answer::Error(_)));
+        assert_eq!(client.call(&[b"READONLY"]).unwrap(), RedisReply::Text("OK".into()));
+        assert_eq!(client.call(&[b"GET", b"x"]).unwrap(), value);
+        assert_eq!(client.call(&[b"READWRITE"]).unwrap(), RedisReply::Text("OK".into()));
+        assert!(matches!(client.call(&[b"GET", b"x"]).unwrap(), RedisReply::Error(_)));
     }
 }
 
@@ -214,23 +225,23 @@ fn member_without_a_quorum_serves_only_stale_reads() {
 #[test]
 fn readonly_never_reads_from_a_member_that_is_starting() {
     for system in ["raft-kv", "store"] {
-        let mut cluster = Cluster::of(system, 3);
+        let mut cluster = Cluster::for_system(system, 3);
         (0..3).for_each(|at| cluster.start(at, ""));
         // A new group starts only once all its members are up.
-        (0..3).for_each(|at| drop(cluster.ask(at, &[b"SET", b"x", b"0"])));
+        (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"x", b"0"])));
         for value in [b"1", b"2", b"3"] {
             cluster.kill(0);
-            cluster.ask(1, &[b"SET", b"x", value]);
+            cluster.call(1, &[b"SET", b"x", value]);
             cluster.start(0, "");
             let mut read = None;
-            until("a read", || {
+            wait_until("a read", || {
                 let requests: [&[&[u8]]; 2] = [&[b"READONLY"], &[b"GET", b"x"]];
                 let client = Client::connect(cluster.members[0].clients, PATIENCE);
-                let answers = client.and_then(|mut client| client.ask_all(requests.into_iter()));
+                let answers = client.and_then(|mut client| client.pipeline(requests.into_iter()));
                 read = answers.ok().and_then(|mut answers| answers.pop());
-                matches!(read, Some(Answer::Value(_)))
+                matches!(read, Some(RedisReply::Value(_)))
             });
-            assert_eq!(read, Some(Answer::Value(Some(value.to_vec()))), "{system}");
+            assert_eq!(read, Some(RedisReply::Value(Some(value.to_vec()))), "{system}");
         }
     }
 }
@@ -240,97 +251,103 @@ fn readonly_never_reads_from_a_member_that_is_starting() {
 #[test]
 fn write_without_a_majority_survives_a_restart_and_replicates() {
     const FLAGS: &str = "--level cart:=r1w1 --level pair:=r2w2";
-    let mut cluster = Cluster::of("store", 3);
+    let mut cluster = Cluster::for_system("store", 3);
     (0..3).for_each(|at| cluster.start(at, FLAGS));
     for key in ["cart:ada", "cart:bob", "pair:1", "plain"] {
-        cluster.ask(1, &[b"SET", key.as_bytes(), b"old"]);
+        cluster.call(1, &[b"SET", key.as_bytes(), b"old"]);
     }
     (1..3).for_each(|at| cluster.kill(at));
     let mut client = Client::connect(cluster.members[0].clients, Duration::from_secs(20)).unwrap();
     let mut ask = |line: &str| {
         let parts: Vec<_> = line.split(' ').map(str::as_bytes).collect();
-        client.ask(&parts).unwrap()
+        client.call(&parts).unwrap()
     };
-    let (ok, new) = (Answer::Text("OK".into()), Answer::Value(Some(b"new".to_vec())));
+    let (ok, new) = (RedisReply::Text("OK".into()), RedisReply::Value(Some(b"new".to_vec())));
     assert_eq!([ask("SET cart:ada new"), ask("GET cart:ada")], [ok.clone(), new.clone()]);
-    assert!(matches!(ask("DEL cart:bob"), Answer::Number(_)));
-    assert!(matches!(ask("GET pair:1"), Answer::Error(_)));
-    assert!(matches!(ask("SQ.LEVEL often"), Answer::Error(text) if text.contains("r1w1")));
+    assert!(matches!(ask("DEL cart:bob"), RedisReply::Number(_)));
+    assert!(matches!(ask("GET pair:1"), RedisReply::Error(_)));
+    assert!(matches!(ask("SQ.LEVEL often"), RedisReply::Error(text) if text.contains("r1w1")));
     assert_eq!([ask("SQ.LEVEL eventual"), ask("SET plain new")], [ok.clone(), ok]);
     cluster.kill(0);
     (0..3).for_each(|at| cluster.start(at, ""));
-    let gone = Answer::Value(None);
-    for (key, value) in [("cart:ada", &new), ("plain", &new), ("cart:bob", &gone)] {
-        until("its leader has it", || cluster.ask(2, &[b"GET", key.as_bytes()]) == *value);
+    let (gone, old) = (RedisReply::Value(None), RedisReply::Value(Some(b"old".to_vec())));
+    // A backup omits leaderless writes that have not reached their group.
+    let expected = [("cart:ada", &new), ("plain", &new), ("pair:1", &old), ("cart:bob", &gone)];
+    for (key, value) in expected {
+        wait_until("its leader has it", || cluster.call(2, &[b"GET", key.as_bytes()]) == *value);
     }
     // A backup reads from the leaders, regardless of a key's consistency level.
     cluster.kill(0);
     cluster.start(0, FLAGS);
-    until("all members lead", || leaders(&cluster, 0).len() == 3);
+    wait_until("all members lead", || groups_per_leader(&cluster, 0).len() == 3);
     let backup = format!("backup keys.resp --at {}", cluster.members[0].clients);
-    until("a backup", || cluster.shell.run(&backup).out.contains("3 keys"));
+    let output = cluster.shell.run(&backup);
+    assert!(output.stdout.contains("3 keys"), "{}{}", output.stdout, output.stderr);
 }
 
 /// A backup taken from one store under load can be restored into another.
 #[test]
 fn backup_restores_all_keys_into_another_store() {
     let [mut old, mut new] =
-        [("store", 3), ("raft-kv", 1)].map(|(it, count)| Cluster::of(it, count));
+        [("store", 3), ("raft-kv", 1)].map(|(it, count)| Cluster::for_system(it, count));
     for cluster in [&mut old, &mut new] {
         (0..cluster.members.len()).for_each(|at| cluster.start(at, ""));
     }
     for number in 0..40_u8 {
-        old.ask(0, &[b"SET", &[b'k', number], &[number, b'\r', b'\n']]);
-        old.ask(1, &[b"RPUSH", &[b'l', number], b"b", b"a", b"b"]);
-        old.ask(2, &[b"ZADD", &[b'z', number], b"1.5", b"one", b"-inf", b"two"]);
+        old.call(0, &[b"SET", &[b'k', number], &[number, b'\r', b'\n']]);
+        old.call(1, &[b"RPUSH", &[b'l', number], b"b", b"a", b"b"]);
+        old.call(2, &[b"ZADD", &[b'z', number], b"1.5", b"one", b"-inf", b"two"]);
     }
-    old.ask(0, &[b"HSET", b"h", b"field", b""]);
-    old.ask(0, &[b"PEXPIREAT", b"h", b"33000000000000"]);
+    old.call(0, &[b"HSET", b"h", b"field", b""]);
+    old.call(0, &[b"PEXPIREAT", b"h", b"33000000000000"]);
     let load = Load { members: old.addresses(), clients: 3, keys: 8, seed: 1, patience: PATIENCE };
     let load = load.start();
-    until("writes", || load.writes() > 10);
+    wait_until("writes", || load.writes() > 10);
     let (from, to) = (old.members[0].clients, new.members[0].clients);
-    old.shell.run(&format!("backup keys.resp --at {from}")).assert_code(0).assert_says("keys.");
+    old.shell
+        .run(&format!("backup keys.resp --at {from}"))
+        .assert_code(0)
+        .assert_stdout_contains("keys.");
     assert_held(&load.stop());
     let file = old.shell.path("keys.resp");
     let restore = format!("restore {} --at {to}", file.display());
-    old.shell.run(&restore).assert_code(0).assert_says("keys were restored");
+    old.shell.run(&restore).assert_code(0).assert_stdout_contains("keys were restored");
     for number in 0..40_u8 {
-        let ask = |parts: &[&[u8]]| assert_eq!(new.ask(0, parts), old.ask(0, parts), "{number}");
+        let ask = |parts: &[&[u8]]| assert_eq!(new.call(0, parts), old.call(0, parts), "{number}");
         ask(&[b"GET", &[b'k', number]]);
         ask(&[b"LRANGE", &[b'l', number], b"0", b"-1"]);
         ask(&[b"ZRANGE", &[b'z', number], b"0", b"-1", b"WITHSCORES"]);
     }
-    assert_eq!(new.ask(0, &[b"PEXPIRETIME", b"h"]), Answer::Number(33_000_000_000_000));
+    assert_eq!(new.call(0, &[b"PEXPIRETIME", b"h"]), RedisReply::Number(33_000_000_000_000));
     // A restore never overwrites keys without `--merge`, and rejects a truncated backup.
-    assert!(old.shell.run(&restore).assert_code(64).err.contains("--merge"));
+    assert!(old.shell.run(&restore).assert_code(64).stderr.contains("--merge"));
     let whole = fs::read(&file).unwrap();
     fs::write(&file, &whole[..whole.len() - 20]).unwrap();
     let ended = old.shell.run(&format!("{restore} --merge"));
-    assert!(ended.assert_code(65).err.contains("incomplete"));
+    assert!(ended.assert_code(65).stderr.contains("incomplete"));
 }
 
 /// The member's groups have changed since the cluster was founded, so it must learn them from the
 /// other members.
 #[test]
 fn member_recovers_its_groups_after_losing_its_files() {
-    let mut cluster = Cluster::of("store", 4);
+    let mut cluster = Cluster::for_system("store", 4);
     (0..4).for_each(|at| cluster.start(at, "--founders 3"));
-    until("all members lead", || leaders(&cluster, 0).len() == 4);
+    wait_until("all members lead", || groups_per_leader(&cluster, 0).len() == 4);
     for key in 0..30_u8 {
-        cluster.ask(0, &[b"SET", &[b'a', key], &[key]]);
+        cluster.call(0, &[b"SET", &[b'a', key], &[key]]);
     }
     cluster.kill(1);
     fs::remove_dir_all(cluster.shell.path("store-data/n1")).unwrap();
     cluster.start(1, "--founders 3 --recover n1");
-    until("it leads again", || leaders(&cluster, 0).len() == 4);
-    until("it counts in all groups", || {
-        let info = try_ask(&cluster, 1, &[b"CLUSTER", b"INFO"]);
-        let Ok(Answer::Value(Some(info))) = info else { return false };
+    wait_until("it leads again", || groups_per_leader(&cluster, 0).len() == 4);
+    wait_until("it counts in all groups", || {
+        let info = try_call(&cluster, 1, &[b"CLUSTER", b"INFO"]);
+        let Ok(RedisReply::Value(Some(info))) = info else { return false };
         String::from_utf8(info).unwrap().contains("recovering:0")
     });
     cluster.kill(0);
     for key in 0..30_u8 {
-        assert_eq!(cluster.ask(1, &[b"GET", &[b'a', key]]), Answer::Value(Some(vec![key])));
+        assert_eq!(cluster.call(1, &[b"GET", &[b'a', key]]), RedisReply::Value(Some(vec![key])));
     }
 }

@@ -8,42 +8,42 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 
 use crate::languages::{Language, test_each_language};
-use crate::running::{python, results, run};
-use crate::shell::{HELD, SQUALL, Shell, repository};
+use crate::process::{latest_results, python_bin_flag, run};
+use crate::shell::{HELD, SQUALL, Shell, repo_path};
 use crate::starters::succeeds;
 
 const NODE: &str = "tests/nodes/sleeper.py";
 /// The message id of the node's 1.5 s `sleep` request.
 const LONG: u64 = 14;
 
-fn trace(shell: &Shell) -> Vec<Value> {
+fn read_trace(shell: &Shell) -> Vec<Value> {
     let trace = shell.read("store/latest/trace.jsonl");
     trace.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 /// Returns the messages that the timer service sent to `node`, in order.
-fn told<'t>(trace: &'t [Value], node: &'t str) -> impl Iterator<Item = &'t Value> {
+fn timer_messages<'t>(trace: &'t [Value], node: &'t str) -> impl Iterator<Item = &'t Value> {
     trace.iter().filter(move |it| it["k"] == "send" && it["a"] == "timer" && it["to"] == node)
 }
 
-fn ms(line: &Value) -> u64 {
+fn time_ms(line: &Value) -> u64 {
     line["t"].as_u64().unwrap() / 1_000_000
 }
 
 #[test]
 fn program_can_sleep_using_only_the_timer_service() {
-    let node = python(NODE);
+    let node = python_bin_flag(NODE);
     let shell = Shell::new();
     // Timer messages have no latency and are excluded from the message counts.
     let load = "-w echo --node-count 1 --rate 20 --time-limit 1 --recovery 0 --latency 300";
     run(&shell, &format!("test {load} {node}"));
-    let results = results(&shell);
+    let results = latest_results(&shell);
     assert_eq!(results["net"]["servers"]["send-count"], 0, "{results}");
     assert_eq!(results["stats"]["fail-count"], 0, "{results}");
 
-    let trace = trace(&shell);
+    let trace = read_trace(&shell);
     let answers: BTreeMap<u64, Vec<Value>> =
-        told(&trace, "n0").fold(BTreeMap::new(), |mut all, line| {
+        timer_messages(&trace, "n0").fold(BTreeMap::new(), |mut all, line| {
             let body = &line["body"];
             let id = body["in_reply_to"].as_u64().unwrap_or(u64::MAX);
             all.entry(id).or_default().push(body.clone());
@@ -70,7 +70,7 @@ fn program_can_sleep_using_only_the_timer_service() {
 /// `n0` is killed and `n1` is paused while each is in a 1.5 s sleep.
 #[test]
 fn kill_cancels_timers_and_pause_delays_them() {
-    let node = python(NODE);
+    let node = python_bin_flag(NODE);
     let shell = Shell::new();
     run(&shell, &format!("test -w echo --node-count 2 --rate 5 --time-limit 0.1 {node}"));
     let mut plan: Value = serde_json::from_str(&shell.read("store/latest/plan.json")).unwrap();
@@ -87,26 +87,28 @@ fn kill_cancels_timers_and_pause_delays_them() {
     fs::write(shell.path("plan.json"), plan.to_string()).unwrap();
     run(&shell, "replay plan.json");
 
-    let trace = trace(&shell);
+    let trace = read_trace(&shell);
     let turn = |node: &str, what: &str| {
         let mut turns = trace.iter().filter(|it| it["a"] == node && it["do"] == what);
-        ms(turns.next_back().unwrap_or_else(|| panic!("{node} has no {what}")))
+        time_ms(turns.next_back().unwrap_or_else(|| panic!("{node} has no {what}")))
     };
     let is_long = |line: &&Value| line["re"] == LONG;
     let restart = turn("n0", "start");
-    let answers: Vec<u64> = told(&trace, "n0").filter(is_long).map(ms).collect();
+    let answers: Vec<u64> = timer_messages(&trace, "n0").filter(is_long).map(time_ms).collect();
     assert!(answers.iter().all(|at| restart + 1_500 <= *at), "{restart}: {answers:?}");
 
     let pause = turn("n1", "pause")..turn("n1", "resume");
-    let mut heard = trace.iter().filter(|it| it["k"] == "recv" && it["a"] == "n1").map(ms);
-    assert!(told(&trace, "n1").filter(is_long).map(ms).any(|at| pause.contains(&at)));
+    let mut heard = trace.iter().filter(|it| it["k"] == "recv" && it["a"] == "n1").map(time_ms);
+    assert!(
+        timer_messages(&trace, "n1").filter(is_long).map(time_ms).any(|at| pause.contains(&at))
+    );
     assert!(!heard.any(|at| pause.start < at && at < pause.end), "{pause:?}");
 }
 
 /// The clock of `n0` runs 50% fast.
 #[test]
 fn clock_skew_applies_to_the_timer_service() {
-    let node = python(NODE);
+    let node = python_bin_flag(NODE);
     let shell = Shell::new();
     run(&shell, &format!("test -w echo --node-count 2 --rate 20 --time-limit 0.1 {node}"));
     let mut plan: Value = serde_json::from_str(&shell.read("store/latest/plan.json")).unwrap();
@@ -118,8 +120,8 @@ fn clock_skew_applies_to_the_timer_service() {
         "rate_ppm": 500_000,
     }]);
     fs::write(shell.path("plan.json"), plan.to_string()).unwrap();
-    run(&shell, "replay plan.json").assert_says("clock-skew 1");
-    let trace = trace(&shell);
+    run(&shell, "replay plan.json").assert_stdout_contains("clock-skew 1");
+    let trace = read_trace(&shell);
     let slept = |node: &'static str| {
         let asked = trace.iter().filter(move |it| {
             it["k"] == "send" && it["a"] == node && it["body"]["msg_id"].as_u64() >= Some(100)
@@ -133,7 +135,7 @@ fn clock_skew_applies_to_the_timer_service() {
 
 /// Returns the path of the `patience` program in a language, after building it if necessary.
 fn timer_program(shell: &Shell, language: &Language) -> String {
-    let nodes = repository("tests/nodes").canonicalize().unwrap();
+    let nodes = repo_path("tests/nodes").canonicalize().unwrap();
     let nodes = nodes.display();
     if let Some((_, extension)) = language.program.split_once('.') {
         return format!("{nodes}/patience.{extension}");
@@ -149,8 +151,8 @@ fn every_library_uses_the_timer_service(language: &Language) {
     let shell = &Shell::new();
     let program = &timer_program(shell, language);
     let load = "-w echo --node-count 1 --rate 20 --time-limit 1 --recovery 0";
-    run(shell, &format!("test {load} --bin {program}")).assert_code(0).assert_closing(HELD);
-    let slept = trace(shell).iter().filter(|it| it["name"] == "sleep_ok").count();
+    run(shell, &format!("test {load} --bin {program}")).assert_code(0).assert_last_line(HELD);
+    let slept = read_trace(shell).iter().filter(|it| it["name"] == "sleep_ok").count();
     assert!(slept >= 10, "{program} slept {slept} times");
 }
 test_each_language!(every_library_uses_the_timer_service);
@@ -185,6 +187,6 @@ fn built_in_node_uses_the_timer_service_as_a_process() {
     let shell = Shell::new();
     let load = "-w broadcast --node-count 3 --rate 20 --time-limit 1 --recovery 1";
     let ended = run(&shell, &format!("test {load} --bin {SQUALL} -- node broadcast"));
-    ended.assert_code(0).assert_closing(HELD);
-    assert!(trace(&shell).iter().any(|it| it["name"] == "sleep_ok"));
+    ended.assert_code(0).assert_last_line(HELD);
+    assert!(read_trace(&shell).iter().any(|it| it["name"] == "sleep_ok"));
 }

@@ -7,9 +7,9 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use squall_history::trace::{Header, Kind, Line};
-use squall_raft_kv::client::{Answer, Client};
+use squall_raft_kv::client::{Client, RedisReply};
 
-use crate::members::until;
+use crate::members::wait_until;
 use crate::shell::Shell;
 
 const WRITES: usize = 20;
@@ -28,26 +28,26 @@ fn every_cause_comes_before_its_effect() {
     let members = [(); 3].map(|()| SocketAddr::from(([127, 0, 0, 1], ports.next().unwrap())));
     let ask = |at: usize, parts: &[&[u8]]| {
         let client = Client::connect(members[at], Duration::from_secs(5));
-        client.and_then(|mut client| client.ask(parts)).ok()
+        client.and_then(|mut client| client.call(parts)).ok()
     };
     let mut written = 0;
-    until("writes", || {
+    wait_until("writes", || {
         let answer = ask(0, &[b"SET", b"key", b"value"]);
-        written += usize::from(matches!(answer, Some(Answer::Text(_))));
+        written += usize::from(matches!(answer, Some(RedisReply::Text(_))));
         written >= WRITES
     });
-    let value = Some(Answer::Value(Some(b"value".to_vec())));
+    let value = Some(RedisReply::Value(Some(b"value".to_vec())));
     for _ in 0..READS {
         (0..3).for_each(|at| assert_eq!(ask(at, &[b"GET", b"key"]), value));
     }
-    crate::running::signal(&child, "INT");
+    crate::process::signal(&child, "INT");
     let last = said.last();
     assert_eq!(child.wait().unwrap().code(), Some(0));
     assert_eq!(last.as_deref(), Some("The merged trace is in seen/trace.jsonl"));
-    look_at(&shell.read("seen/trace.jsonl"));
+    assert_valid_trace(&shell.read("seen/trace.jsonl"));
 }
 
-fn look_at(trace: &str) {
+fn assert_valid_trace(trace: &str) {
     let (header, lines) = trace.split_once('\n').unwrap();
     let header: Header = serde_json::from_str(header).unwrap();
     assert_eq!(header.actors.len(), 3, "{header:?}");

@@ -7,12 +7,12 @@ use std::os::unix::fs::PermissionsExt;
 use serde_json::json;
 
 use crate::languages::{GO, JAVASCRIPT, Language, PYTHON, test_each_language};
-use crate::running::{each, python, results, run};
-use crate::shell::{Ended, HELD, Shell};
+use crate::process::{for_each_parallel, latest_results, python_bin_flag, run};
+use crate::shell::{CommandOutput, HELD, Shell};
 use crate::starters::succeeds;
 
 /// Generates and builds a starter in the given language.
-fn started(language: &Language, workload: &str) -> Shell {
+fn build_starter(language: &Language, workload: &str) -> Shell {
     let Language { name, build, .. } = language;
     let shell = Shell::new();
     shell.run(&format!("new {name} {workload} --dir mine")).assert_code(0);
@@ -21,25 +21,25 @@ fn started(language: &Language, workload: &str) -> Shell {
 }
 
 fn runs_are_deterministic_in_every_language(language: &Language) {
-    let shell = started(language, "broadcast");
+    let shell = build_starter(language, "broadcast");
     let flags = "--node-count 3 --rate 20 --time-limit 20 --nemesis partition,kill,pause";
     let line = format!("test -w broadcast --bin mine/{} {flags} --seed 5", language.program);
     // The starter nodes never communicate, so the run fails.
-    run(&shell, &line).assert_code(1).assert_says("virtual time");
+    run(&shell, &line).assert_code(1).assert_stdout_contains("virtual time");
     let ended = run(&shell, "replay latest");
-    ended.assert_code(1).assert_says("✓ identical run: hash ");
+    ended.assert_code(1).assert_stdout_contains("✓ identical run: hash ");
     let ended = run(&shell, &format!("{line} --seeds 0..4 --double").replace(" --seed 5", ""));
-    ended.assert_code(0).assert_says("0 of 4 seeds differed when run twice");
+    ended.assert_code(0).assert_stdout_contains("0 of 4 seeds differed when run twice");
 }
 test_each_language!(runs_are_deterministic_in_every_language);
 
 #[test]
 fn sweep_finds_a_missing_retry_and_saves_the_minimal_plan() {
-    let node = python("nodes/python/broadcast.py");
+    let node = python_bin_flag("nodes/python/broadcast.py");
     let shell = Shell::new();
     let load = "--node-count 3 --rate 10 --time-limit 5 --recovery 5 --nemesis partition";
     let ended = run(&shell, &format!("test -w broadcast {node} {load} --seeds 0..6"));
-    ended.assert_code(0).assert_closing(HELD).assert_says("6 seeds: held 6");
+    ended.assert_code(0).assert_last_line(HELD).assert_stdout_contains("6 seeds: held 6");
     let file = node.trim_start_matches("--bin ");
     // Disable retries.
     let broken = fs::read_to_string(file)
@@ -49,12 +49,14 @@ fn sweep_finds_a_missing_retry_and_saves_the_minimal_plan() {
     fs::copy(file.replace("broadcast.py", "squall.py"), shell.path("squall.py")).unwrap();
     fs::set_permissions(shell.path("node.py"), fs::Permissions::from_mode(0o755)).unwrap();
     let ended = run(&shell, &format!("test -w broadcast --bin ./node.py {load} --seeds 0..6"));
-    ended.assert_code(1).assert_says("lacks").assert_says("  needed ");
-    let (_, smallest) = ended.out.split_once("  reproduce        squall ").expect("a command");
+    ended.assert_code(1).assert_stdout_contains("lacks").assert_stdout_contains("  needed ");
+    let (_, smallest) = ended.stdout.split_once("  reproduce        squall ").expect("a command");
     let replay = smallest.lines().next().expect("its line");
-    run(&shell, replay).assert_code(1).assert_says("✓ the plan expects broken");
+    run(&shell, replay).assert_code(1).assert_stdout_contains("✓ the plan expects broken");
     fs::write(shell.path("node.py"), fs::read(file).unwrap()).unwrap();
-    run(&shell, replay).assert_code(0).assert_says("✓ this plan failed before and now passes");
+    run(&shell, replay)
+        .assert_code(0)
+        .assert_stdout_contains("✓ this plan failed before and now passes");
 }
 
 /// Each case is an addition to a correct Python echo node, and the expected notice about its clock.
@@ -84,15 +86,15 @@ const OWN: &[(&str, &str)] = &[
 
 #[test]
 fn program_with_its_own_timers_falls_back_to_real_time() {
-    each(OWN, |(change, says)| {
+    for_each_parallel(OWN, |(change, says)| {
         let shell = Shell::new();
         shell.run("new python echo --dir .").assert_code(0);
         let node = shell.read("node.py").replace("node.run()", &format!("{change}node.run()"));
         fs::write(shell.path("node.py"), node).unwrap();
         let load = "--node-count 1 --rate 10 --time-limit 1 --recovery 0";
         let ended = run(&shell, &format!("test -w echo --bin ./node.py {load} --seed 1"));
-        ended.assert_code(0).assert_closing(HELD).assert_says(says);
-        assert_eq!(results(&shell)["findings"], json!([]), "{ended:#?}");
+        ended.assert_code(0).assert_last_line(HELD).assert_stdout_contains(says);
+        assert_eq!(latest_results(&shell)["findings"], json!([]), "{ended:#?}");
     });
 }
 
@@ -126,25 +128,25 @@ node.run();
 
 /// Runs a program that builds ids from its start time and a counter. The ids are unique only if
 /// each incarnation starts at a different time.
-fn sees_virtual_time(language: &Language, program: &str) {
+fn assert_uses_virtual_time(language: &Language, program: &str) {
     let file = language.program;
-    let shell = started(language, "unique-ids");
+    let shell = build_starter(language, "unique-ids");
     fs::write(shell.path(&format!("mine/{file}")), program).unwrap();
     let flags = "--node-count 2 --rate 20 --time-limit 10 --nemesis kill --seed 1";
     let ended = run(&shell, &format!("test -w unique-ids --bin mine/{file} {flags}"));
-    ended.assert_code(0).assert_closing(HELD).assert_says("virtual time");
-    run(&shell, "replay latest").assert_code(0).assert_says("✓ identical run: hash ");
+    ended.assert_code(0).assert_last_line(HELD).assert_stdout_contains("virtual time");
+    run(&shell, "replay latest").assert_code(0).assert_stdout_contains("✓ identical run: hash ");
 }
 
 #[test]
 fn python_sees_virtual_time_from_its_first_line() {
-    sees_virtual_time(&PYTHON, PYTHON_IDS);
+    assert_uses_virtual_time(&PYTHON, PYTHON_IDS);
 }
 
 #[test]
 #[ignore = "needs Node.js"]
 fn javascript_sees_virtual_time_from_its_first_line() {
-    sees_virtual_time(&JAVASCRIPT, JAVASCRIPT_IDS);
+    assert_uses_virtual_time(&JAVASCRIPT, JAVASCRIPT_IDS);
 }
 
 /// Timers that are hard for a library to detect. Each case is a language, a file, a line of the
@@ -173,7 +175,7 @@ const HIDDEN: &[(Language, [&str; 4])] = &[
 #[test]
 #[ignore = "needs Node.js and Go"]
 fn background_timer_is_detected() {
-    each(HIDDEN, |(language, [file, line, change, says])| {
+    for_each_parallel(HIDDEN, |(language, [file, line, change, says])| {
         let shell = Shell::new();
         shell.run(&format!("new {} echo --dir .", language.name)).assert_code(0);
         let node = shell.read(file).replace(line, &format!("{change}{line}"));
@@ -181,7 +183,7 @@ fn background_timer_is_detected() {
         assert!(language.build.is_empty() || succeeds(language.build, &shell.path(".")));
         let load = "--node-count 1 --rate 10 --time-limit 1 --recovery 0";
         let ended = run(&shell, &format!("test -w echo --bin ./{} {load}", language.program));
-        ended.assert_code(0).assert_closing(HELD).assert_says(says);
+        ended.assert_code(0).assert_last_line(HELD).assert_stdout_contains(says);
     });
 }
 
@@ -197,14 +199,14 @@ fn replay_of_a_fixed_program_is_checked_and_saved() {
     run(&shell, "test -w echo --bin echo/node.py --time-limit 2").assert_code(1);
     fs::write(shell.path("echo/node.py"), right).unwrap();
     let first = fs::canonicalize(shell.path("store/latest")).unwrap();
-    run(&shell, "replay latest").assert_code(0).assert_says("the program has changed");
-    assert_eq!(results(&shell)["verdict"], "held", "the new run is kept as well");
+    run(&shell, "replay latest").assert_code(0).assert_stdout_contains("the program has changed");
+    assert_eq!(latest_results(&shell)["verdict"], "held", "the new run is kept as well");
     assert_ne!(fs::canonicalize(shell.path("store/latest")).unwrap(), first);
 }
 
 #[test]
 fn version_manager_shim_is_resolved_once() {
-    let node = python("nodes/python/echo.py");
+    let node = python_bin_flag("nodes/python/echo.py");
     let shell = Shell::new();
     let (shim, asked) = (shell.path("shims/python3"), shell.path("asked"));
     let path = std::env::var("PATH").unwrap();
@@ -215,12 +217,14 @@ fn version_manager_shim_is_resolved_once() {
     let line = format!("test -w echo {node} --node-count 2 --time-limit 1 --seeds 0..3");
     let mut command = shell.command(&line);
     command.env("PATH", format!("{}:{path}", shell.path("shims").display()));
-    Ended::of(&line, command.output().unwrap()).assert_code(0).assert_closing(HELD);
+    CommandOutput::from_output(&line, command.output().unwrap())
+        .assert_code(0)
+        .assert_last_line(HELD);
     assert_eq!(shell.read("asked"), "\n");
 }
 
 /// Patches the echo node to start its own thread on the fourth request.
-fn with_late_thread(shell: &Shell) {
+fn add_late_thread(shell: &Shell) {
     let late = "import threading\nreply, seen = node.reply, []\n\
                 def late(*a):\n    seen.append(a)\n    \
                 if len(seen) == 4:\n        threading.Timer(0.5, list).start()\n    reply(*a)\n\
@@ -233,17 +237,19 @@ fn late_thread_does_not_change_the_verdict() {
     let shell = Shell::new();
     shell.run("new python echo --dir .").assert_code(0);
     let test = "test echo --bin ./node.py --node-count 1 --time-limit 1 --recovery 0";
-    run(&shell, &format!("{test} --rate 20 --seed 1")).assert_code(0).assert_says("virtual time");
-    with_late_thread(&shell);
+    run(&shell, &format!("{test} --rate 20 --seed 1"))
+        .assert_code(0)
+        .assert_stdout_contains("virtual time");
+    add_late_thread(&shell);
     // A replay gives the thread a shim.
-    run(&shell, "replay latest").assert_code(0).assert_says("virtual time");
+    run(&shell, "replay latest").assert_code(0).assert_stdout_contains("virtual time");
 
     // The first seed produces two requests, and the second produces five.
-    run(&shell, &format!("{test} --rate 4 --seed 1")).assert_says("virtual time");
+    run(&shell, &format!("{test} --rate 4 --seed 1")).assert_stdout_contains("virtual time");
     let ended = run(&shell, &format!("{test} --rate 4 --seeds 1..3"));
-    ended.assert_code(0).assert_closing(HELD);
-    assert!(ended.err.contains("using real time: n0 keeps its own time"), "{ended:#?}");
+    ended.assert_code(0).assert_last_line(HELD);
+    assert!(ended.stderr.contains("using real time: n0 keeps its own time"), "{ended:#?}");
 
     let ended = run(&shell, "play echo --bin ./node.py --node-count 1 --rate 0 --no-page");
-    assert!(ended.err.contains("using real time"), "{ended:#?}");
+    assert!(ended.stderr.contains("using real time"), "{ended:#?}");
 }

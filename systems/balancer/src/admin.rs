@@ -10,7 +10,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use serde_json::{Value, json};
-use squall_web::{Entry, Error, Json, Limits, Running};
+use squall_web::{AccessControl, Error, Json, Limits, ServerHandle};
 
 use crate::backend::{Backend, Endpoint};
 use crate::proxy::Proxy;
@@ -19,16 +19,16 @@ pub(crate) const LIMITS: Limits = Limits { body_bytes: 64 << 10 };
 
 type Shared = State<Arc<Proxy>>;
 
-pub(crate) fn start(listener: TcpListener, proxy: Arc<Proxy>) -> io::Result<Running> {
+pub(crate) fn start(listener: TcpListener, proxy: Arc<Proxy>) -> io::Result<ServerHandle> {
     let router = Router::new()
         .route("/status", get(async |State(proxy): Shared| Json(status(&proxy))))
         .route("/drain/{name}", post(async |proxy, name| set_draining(proxy, name, true)))
         .route("/resume/{name}", post(async |proxy, name| set_draining(proxy, name, false)))
         .route("/purge", post(purge));
-    squall_web::start_api(listener, router.with_state(proxy), LIMITS, Entry::default())
+    squall_web::start_api(listener, router.with_state(proxy), LIMITS, AccessControl::default())
 }
 
-fn describe(backend: &Backend) -> Value {
+fn backend_to_json(backend: &Backend) -> Value {
     let state = match (backend.is_draining.load(Relaxed), backend.is_healthy()) {
         (true, _) => "draining",
         (false, true) => "up",
@@ -48,7 +48,7 @@ fn describe(backend: &Backend) -> Value {
 }
 
 fn status(proxy: &Proxy) -> Value {
-    let backends: Vec<_> = proxy.pool.backends().iter().map(|it| describe(it)).collect();
+    let backends: Vec<_> = proxy.pool.backends().iter().map(|it| backend_to_json(it)).collect();
     json!({ "backends": backends, "cache": proxy.cache.as_ref().map(|cache| cache.status()) })
 }
 
@@ -60,18 +60,21 @@ fn set_draining(
     let backends = proxy.pool.set_draining(&name, is_draining);
     let backends = backends.ok_or_else(|| Error::new(StatusCode::NOT_FOUND, "No such back end"))?;
     let absent = || json!({ "name": name, "state": "down" });
-    let mut reply = backends.first().map_or_else(absent, |backend| describe(backend));
+    let mut reply = backends.first().map_or_else(absent, |backend| backend_to_json(backend));
     reply["in_flight"] = backends.iter().map(|it| it.in_flight.load(Relaxed)).sum::<u64>().into();
     Ok(Json(reply))
 }
 
 #[derive(serde::Deserialize)]
-struct Purge {
+struct PurgeRequest {
     path: Option<String>,
     prefix: Option<String>,
 }
 
-async fn purge(State(proxy): Shared, Json(purge): Json<Purge>) -> Result<Json<Value>, Error> {
+async fn purge(
+    State(proxy): Shared,
+    Json(purge): Json<PurgeRequest>,
+) -> Result<Json<Value>, Error> {
     let Some(cache) = &proxy.cache else {
         return Err(Error::new(StatusCode::CONFLICT, "There is no cache; start with --cache"));
     };

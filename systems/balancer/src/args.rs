@@ -25,12 +25,12 @@ const CACHE_BYTES_MIN: u64 = 1 << 20;
 #[command(group = clap::ArgGroup::new("backends").conflicts_with("page"))]
 pub struct BalancerArgs {
     /// Comma-separated back ends, each as HOST:PORT or NAME=HOST:PORT.
-    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = target)]
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = parse_target)]
     #[arg(group = "backends")]
     pub(crate) to: Vec<Target>,
     /// Use the live members of a gossip group that have a --service-port. ADDR is an agent's HTTP
     /// address.
-    #[arg(long, value_name = "ADDR", value_parser = target, group = "backends")]
+    #[arg(long, value_name = "ADDR", value_parser = parse_target, group = "backends")]
     pub(crate) members_from: Option<Target>,
     /// Port for clients, on 127.0.0.1; 0 picks any free port.
     #[arg(long, default_value_t = 8080, conflicts_with = "listen")]
@@ -49,19 +49,19 @@ pub struct BalancerArgs {
     pub(crate) policy: PolicyName,
     /// The key for --policy hash: path, client (its IP address) or the name of a header [default:
     /// path].
-    #[arg(long, value_name = "KEY", value_parser = hash_key)]
+    #[arg(long, value_name = "KEY", value_parser = parse_hash_key)]
     hash_on: Option<HashKey>,
     /// Check each back end with GET PATH, which must return a status below 400 [default: only
     /// connect].
-    #[arg(long, value_name = "PATH", value_parser = path, requires = "backends")]
+    #[arg(long, value_name = "PATH", value_parser = parse_path, requires = "backends")]
     pub(crate) health: Option<PathAndQuery>,
     /// How long a back end may take to respond, or a body may stall, in seconds.
-    #[arg(long, value_name = "S", default_value = "60", value_parser = seconds)]
+    #[arg(long, value_name = "S", default_value = "60", value_parser = parse_seconds)]
     #[arg(requires = "backends")]
     pub(crate) timeout: Duration,
     /// Cache responses in this much memory [default: no cache; 256MiB if no size is given].
     #[arg(long, value_name = "SIZE", num_args = 0..=1, default_missing_value = "256MiB")]
-    #[arg(value_parser = size)]
+    #[arg(value_parser = parse_size)]
     pub(crate) cache: Option<u64>,
     /// Address (HOST:PORT) of the API for status, draining and purging [default: 127.0.0.1, with
     /// the port for clients plus 10000].
@@ -149,7 +149,7 @@ pub(crate) struct Target {
     pub(crate) address: String,
 }
 
-fn target(text: &str) -> Result<Target, String> {
+fn parse_target(text: &str) -> Result<Target, String> {
     let (name, url) = text.split_once('=').map_or((None, text), |(name, url)| (Some(name), url));
     let (url, expected) = (url.trim(), "expected HOST:PORT, such as 127.0.0.1:3000");
     if url.starts_with("https://") {
@@ -168,7 +168,7 @@ fn target(text: &str) -> Result<Target, String> {
     Ok(Target { name: name.unwrap_or(&address).trim().to_owned(), address })
 }
 
-fn hash_key(text: &str) -> Result<HashKey, String> {
+fn parse_hash_key(text: &str) -> Result<HashKey, String> {
     match text {
         "path" => Ok(HashKey::Path),
         "client" => Ok(HashKey::Client),
@@ -176,12 +176,12 @@ fn hash_key(text: &str) -> Result<HashKey, String> {
     }
 }
 
-fn path(text: &str) -> Result<PathAndQuery, String> {
+fn parse_path(text: &str) -> Result<PathAndQuery, String> {
     let path = text.parse().ok().filter(|_| text.starts_with('/'));
     path.ok_or_else(|| "expected a path such as /healthz".to_owned())
 }
 
-fn seconds(text: &str) -> Result<Duration, String> {
+fn parse_seconds(text: &str) -> Result<Duration, String> {
     let (number, unit) = match text.strip_suffix("ms") {
         Some(number) => (number, 0.001),
         None => (text.strip_suffix('s').unwrap_or(text), 1.0),
@@ -191,7 +191,7 @@ fn seconds(text: &str) -> Result<Duration, String> {
     seconds.map(Duration::from_secs_f64).ok_or_else(|| "expected 1ms to 86400s".to_owned())
 }
 
-fn size(text: &str) -> Result<u64, String> {
+fn parse_size(text: &str) -> Result<u64, String> {
     let bytes = parse_size::parse_size(text).ok().filter(|bytes| *bytes >= CACHE_BYTES_MIN);
     bytes.ok_or_else(|| "expected a size of at least 1MiB, such as 512MiB or 2GB".to_owned())
 }

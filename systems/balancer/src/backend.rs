@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use squall_cluster::lock;
-use squall_cluster::out::remark;
+use squall_cluster::out::print_stderr;
 
 use crate::args::Target;
 use crate::upstream::Upstream;
@@ -41,7 +41,7 @@ pub(crate) struct Backend {
     pub(crate) in_flight: AtomicU64,
     pub(crate) requests: AtomicU64,
     pub(crate) failures: AtomicU64,
-    failures_in_a_row: AtomicU32,
+    consecutive_failures: AtomicU32,
     /// When the latest ejection began, and its length.
     ejection: Mutex<Option<(Instant, Duration)>>,
     log: ErrorLog,
@@ -52,7 +52,7 @@ pub(crate) struct Backend {
 impl Backend {
     pub(crate) fn new(endpoint: Endpoint) -> Self {
         let (is_draining, is_ejected, in_flight, requests, failures) = Default::default();
-        let (failures_in_a_row, ejection, log, idle) = Default::default();
+        let (consecutive_failures, ejection, log, idle) = Default::default();
         Self {
             id: squall_node::hash_text(&endpoint.label),
             endpoint,
@@ -62,7 +62,7 @@ impl Backend {
             in_flight,
             requests,
             failures,
-            failures_in_a_row,
+            consecutive_failures,
             ejection,
             log,
             idle,
@@ -70,7 +70,7 @@ impl Backend {
     }
 
     /// Returns whether a name or address from an operator refers to this back end.
-    pub(crate) fn is_called(&self, name: &str) -> bool {
+    pub(crate) fn matches_name(&self, name: &str) -> bool {
         let Endpoint { target, label, addresses } = &self.endpoint;
         [&target.name, &target.address, label].into_iter().any(|own| own == name)
             || name.parse().is_ok_and(|address| addresses.contains(&address))
@@ -82,18 +82,18 @@ impl Backend {
 
     pub(crate) fn mark_down(&self, why: &str) {
         if self.is_up.swap(false, Relaxed) {
-            remark(&format!("Back end {} is down: {why}.", self.endpoint.label));
+            print_stderr(&format!("Back end {} is down: {why}.", self.endpoint.label));
         }
     }
 
     pub(crate) fn mark_up(&self) {
         if !self.is_up.swap(true, Relaxed) {
-            remark(&format!("Back end {} is up.", self.endpoint.label));
+            print_stderr(&format!("Back end {} is up.", self.endpoint.label));
         }
     }
 
     pub(crate) fn is_failing(&self) -> bool {
-        self.failures_in_a_row.load(Relaxed) >= FAILURES_BEFORE_EJECTION
+        self.consecutive_failures.load(Relaxed) >= FAILURES_BEFORE_EJECTION
     }
 
     pub(crate) fn eject(&self) {
@@ -102,28 +102,30 @@ impl Backend {
         *ejection = Some((Instant::now(), time));
         self.is_ejected.store(true, Relaxed);
         let (label, seconds) = (&self.endpoint.label, time.as_secs());
-        remark(&format!("Back end {label} is ejected for {seconds} s: its requests keep failing."));
+        print_stderr(&format!(
+            "Back end {label} is ejected for {seconds} s: its requests keep failing."
+        ));
     }
 
     /// Ends an ejection whose time is up. One more failure ejects the back end again.
     pub(crate) fn readmit_if_due(&self) {
         let is_due = lock(&self.ejection).is_none_or(|(began, time)| began.elapsed() >= time);
         if is_due && self.is_ejected.load(Relaxed) {
-            self.failures_in_a_row.fetch_min(FAILURES_BEFORE_EJECTION - 1, Relaxed);
+            self.consecutive_failures.fetch_min(FAILURES_BEFORE_EJECTION - 1, Relaxed);
             self.is_ejected.store(false, Relaxed);
-            remark(&format!("Back end {} gets requests again.", self.endpoint.label));
+            print_stderr(&format!("Back end {} gets requests again.", self.endpoint.label));
         }
     }
 
     /// Records a failure that counts toward an ejection.
     pub(crate) fn record_failure(&self, request: &str, why: &str) {
-        self.failures_in_a_row.fetch_add(1, Relaxed);
+        self.consecutive_failures.fetch_add(1, Relaxed);
         self.log.write(|| format!("{request} failed at back end {}: {why}", self.endpoint.label));
     }
 
     pub(crate) fn record_success(&self) {
-        if self.failures_in_a_row.load(Relaxed) > 0 && !self.is_ejected.load(Relaxed) {
-            self.failures_in_a_row.store(0, Relaxed);
+        if self.consecutive_failures.load(Relaxed) > 0 && !self.is_ejected.load(Relaxed) {
+            self.consecutive_failures.store(0, Relaxed);
             *lock(&self.ejection) = None;
         }
     }
@@ -169,8 +171,8 @@ impl ErrorLog {
         let (_, omitted) = std::mem::replace(&mut *state, (Some(Instant::now()), 0));
         drop(state);
         match omitted {
-            0 => remark(&format!("{}.", message())),
-            _ => remark(&format!("{} ({omitted} more since the last message).", message())),
+            0 => print_stderr(&format!("{}.", message())),
+            _ => print_stderr(&format!("{} ({omitted} more since the last message).", message())),
         }
     }
 }

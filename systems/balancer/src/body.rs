@@ -20,11 +20,11 @@ pub(crate) struct Body {
 }
 
 impl Body {
-    pub(crate) const fn whole(received: Bytes) -> Self {
+    pub(crate) const fn from_bytes(received: Bytes) -> Self {
         Self { received, rest: None }
     }
 
-    pub(crate) fn stream(
+    pub(crate) fn from_stream(
         rest: impl HttpBody<Data = Bytes, Error = BoxError> + Send + 'static,
     ) -> Self {
         Self { received: Bytes::new(), rest: Some(rest.boxed_unsync()) }
@@ -55,12 +55,12 @@ impl HttpBody for Body {
 
 /// Returns one of the proxy's own errors, in the format of squall's other systems. `is_unknown`
 /// states that the request may have taken effect.
-pub(crate) fn error(status: StatusCode, text: &str, is_unknown: bool) -> Response<Body> {
+pub(crate) fn error_response(status: StatusCode, text: &str, is_unknown: bool) -> Response<Body> {
     let mut json = serde_json::json!({ "error": text });
     if is_unknown {
         json["outcome"] = "unknown".into();
     }
-    let mut response = Response::new(Body::whole(format!("{json}\n").into()));
+    let mut response = Response::new(Body::from_bytes(format!("{json}\n").into()));
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     response

@@ -24,7 +24,7 @@ fn is_hop_by_hop(name: &HeaderName) -> bool {
 }
 
 /// Returns the elements of a comma-separated header.
-pub(crate) fn elements<'h>(
+pub(crate) fn list_elements<'h>(
     headers: &'h HeaderMap,
     name: &HeaderName,
 ) -> impl Iterator<Item = &'h str> + use<'h> {
@@ -41,7 +41,7 @@ pub(crate) fn is_event_stream(headers: &HeaderMap) -> bool {
 
 /// Returns how long a back end says that it keeps an idle connection open.
 pub(crate) fn keep_alive_timeout(headers: &HeaderMap) -> Option<Duration> {
-    let mut parameters = elements(headers, &KEEP_ALIVE).filter_map(|it| it.split_once('='));
+    let mut parameters = list_elements(headers, &KEEP_ALIVE).filter_map(|it| it.split_once('='));
     let (_, seconds) = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("timeout"))?;
     seconds.trim_matches([' ', '"']).parse().ok().map(Duration::from_secs)
 }
@@ -51,7 +51,7 @@ pub(crate) fn remove_hop_by_hop(headers: &mut HeaderMap) {
     if !headers.keys().any(is_hop_by_hop) {
         return;
     }
-    let named = elements(headers, &CONNECTION).filter(|name| headers.contains_key(*name));
+    let named = list_elements(headers, &CONNECTION).filter(|name| headers.contains_key(*name));
     let named = named.filter_map(|name| name.parse().ok()).filter(|name| name != HOST);
     let mut names: Vec<HeaderName> = named.collect();
     names.extend(headers.keys().filter(|name| is_hop_by_hop(name)).cloned());
@@ -70,7 +70,7 @@ pub(crate) fn add_upgrade(headers: &mut HeaderMap) {
 
 /// Validates a client's request, and rewrites it for a back end. Returns whether it asks for a
 /// WebSocket. No other protocol is tunneled, since its requests would bypass the proxy.
-pub(crate) fn prepare(
+pub(crate) fn prepare_request(
     head: &mut Parts,
     client: &Client,
 ) -> Result<bool, (StatusCode, &'static str)> {
@@ -80,7 +80,9 @@ pub(crate) fn prepare(
         return Err((StatusCode::NOT_IMPLEMENTED, "CONNECT is not supported"));
     } else if hosts > 1 || hosts == 0 && head.version == Version::HTTP_11 {
         return Err((StatusCode::BAD_REQUEST, "A request needs exactly one Host header"));
-    } else if elements(headers, &TRANSFER_ENCODING).any(|it| !it.eq_ignore_ascii_case("chunked")) {
+    } else if list_elements(headers, &TRANSFER_ENCODING)
+        .any(|it| !it.eq_ignore_ascii_case("chunked"))
+    {
         return Err((StatusCode::NOT_IMPLEMENTED, "The only supported transfer coding is chunked"));
     }
     if let Some(authority) = head.uri.authority() {
@@ -88,7 +90,8 @@ pub(crate) fn prepare(
         headers.insert(HOST, host.map_err(|_| (StatusCode::BAD_REQUEST, "The host is invalid"))?);
         head.uri = head.uri.path_and_query().cloned().map_or_else(Uri::default, Uri::from);
     }
-    let is_websocket = elements(headers, &UPGRADE).any(|it| it.eq_ignore_ascii_case("websocket"));
+    let is_websocket =
+        list_elements(headers, &UPGRADE).any(|it| it.eq_ignore_ascii_case("websocket"));
     remove_hop_by_hop(headers);
     if is_websocket {
         add_upgrade(headers);

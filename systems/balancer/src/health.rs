@@ -20,7 +20,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// A back end is down after this many failed checks in a row, and up after one success.
 const FAILURES_MAX: u32 = 2;
 
-pub(crate) async fn check_forever(proxy: Arc<Proxy>, path: Option<PathAndQuery>) {
+pub(crate) async fn run_health_checks(proxy: Arc<Proxy>, path: Option<PathAndQuery>) {
     loop {
         // Back ends that start together with the balancer get a moment, too.
         sleep(INTERVAL).await;
@@ -28,13 +28,13 @@ pub(crate) async fn check_forever(proxy: Arc<Proxy>, path: Option<PathAndQuery>)
         for backend in proxy.pool.backends() {
             backend.readmit_if_due();
             lock(&backend.idle).retain_mut(Upstream::is_idle);
-            checks.spawn(update(backend, path.clone()));
+            checks.spawn(update_health(backend, path.clone()));
         }
         checks.join_all().await;
     }
 }
 
-async fn update(backend: Arc<Backend>, path: Option<PathAndQuery>) {
+async fn update_health(backend: Arc<Backend>, path: Option<PathAndQuery>) {
     let mut why = String::new();
     for _ in 0..FAILURES_MAX {
         why = match timeout(CHECK_TIMEOUT, check(&backend.endpoint, path.as_ref())).await {

@@ -27,8 +27,8 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use squall_cluster::out::say;
-use squall_cluster::{Failure, address, stop};
+use squall_cluster::out::print_stdout;
+use squall_cluster::{Failure, resolve_address, stop};
 use tokio::runtime::Builder;
 
 pub use self::args::{BalancerArgs, EXAMPLES};
@@ -46,7 +46,7 @@ const ADMIN_OFFSET: u16 = 10_000;
 /// Fails if the flags are invalid or a port is in use.
 pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
     let listen = match &args.listen {
-        Some(text) => address(text)?,
+        Some(text) => resolve_address(text)?,
         None => (Ipv4Addr::LOCALHOST, args.port).into(),
     };
     if let Some(name) = &args.demo_backend {
@@ -57,7 +57,7 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
     let tls = args.tls()?;
     let (clients, admin) = (bind(listen)?, bind(admin_address(args, listen)?)?);
     let (listen, admin_at) = (clients.local_addr()?, admin.local_addr()?);
-    if args.to.iter().any(|target| address(&target.address).is_ok_and(|to| to == listen)) {
+    if args.to.iter().any(|target| resolve_address(&target.address).is_ok_and(|to| to == listen)) {
         return Err(Failure::usage(format!("--to {listen} is this balancer's own address")));
     }
     // Every client can need two descriptors. If the limit stays low, connections wait.
@@ -78,14 +78,16 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
         }
         None => Builder::new_multi_thread().enable_all().build()?,
     };
-    stop::listen();
+    stop::install_handler();
     discovery::start(Arc::clone(&proxy), args);
     let _admin = admin::start(admin, Arc::clone(&proxy))?;
-    runtime.spawn(health::check_forever(Arc::clone(&proxy), args.health.clone()));
+    runtime.spawn(health::run_health_checks(Arc::clone(&proxy), args.health.clone()));
     args.child.attach(Box::new(demo::Child(Arc::clone(&proxy))));
     if !args.child.with_parent {
         let scheme = if tls.is_some() { "https" } else { "http" };
-        say(&format!("Balancing {scheme}://{listen}; the status is at http://{admin_at}/status"))?;
+        print_stdout(&format!(
+            "Balancing {scheme}://{listen}; the status is at http://{admin_at}/status"
+        ))?;
     }
     runtime.block_on(server::serve(clients, tls, proxy))?;
     runtime.shutdown_background();
@@ -102,7 +104,7 @@ fn admin_address(args: &BalancerArgs, listen: SocketAddr) -> Result<SocketAddr, 
         let port = listen.port().checked_add(ADMIN_OFFSET).filter(|_| listen.port() > 0);
         return Ok((Ipv4Addr::LOCALHOST, port.unwrap_or(0)).into());
     };
-    let admin = address(text)?;
+    let admin = resolve_address(text)?;
     if !admin.ip().is_loopback() && !args.insecure {
         return Err(Failure::configuration(format!(
             "--admin {admin} would let other machines drain the back ends; pass --insecure to \

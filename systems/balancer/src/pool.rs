@@ -37,7 +37,7 @@ impl Pool {
 
     /// Replaces the list of back ends. Those that remain keep their state, and those that go finish
     /// their requests.
-    pub(crate) fn set(&self, endpoints: Vec<Endpoint>) {
+    pub(crate) fn set_endpoints(&self, endpoints: Vec<Endpoint>) {
         let old = self.backends();
         let backend = |endpoint: Endpoint| {
             let kept = old.iter().find(|backend| backend.endpoint == endpoint).cloned();
@@ -58,7 +58,7 @@ impl Pool {
     pub(crate) fn set_draining(&self, name: &str, is_draining: bool) -> Option<Vec<Arc<Backend>>> {
         let mut state = lock(&self.0);
         let named: Vec<_> =
-            state.backends.iter().filter(|backend| backend.is_called(name)).cloned().collect();
+            state.backends.iter().filter(|backend| backend.matches_name(name)).cloned().collect();
         let was_drained = !is_draining && state.drained.remove(name);
         for Endpoint { target, label, .. } in named.iter().map(|backend| &backend.endpoint) {
             let covers_all_addresses = name == target.name || name == target.address;
@@ -107,7 +107,7 @@ impl Pool {
     }
 
     /// Pays for one retry. Returns false if the budget is used up.
-    pub(crate) fn may_retry(&self) -> bool {
+    pub(crate) fn try_acquire_retry(&self) -> bool {
         lock(&self.0).budget.withdraw()
     }
 }

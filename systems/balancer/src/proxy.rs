@@ -23,7 +23,7 @@ use tokio::time::timeout;
 
 use crate::args::HashKey;
 use crate::backend::{Backend, ErrorLog, Lease};
-use crate::body::{Body, BoxError, error};
+use crate::body::{Body, BoxError, error_response};
 use crate::cache::Cache;
 use crate::headers;
 use crate::pool::Pool;
@@ -50,7 +50,7 @@ pub(crate) struct Proxy {
 }
 
 /// A request that is ready for a back end.
-pub(crate) struct Outbound<'c> {
+pub(crate) struct OutboundRequest<'c> {
     pub(crate) head: Parts,
     /// The body, if it is buffered.
     body: Bytes,
@@ -86,25 +86,39 @@ impl Proxy {
         client: &Client,
     ) -> Response<Body> {
         let (mut head, body) = request.into_parts();
-        let is_websocket = match headers::prepare(&mut head, client) {
+        let is_websocket = match headers::prepare_request(&mut head, client) {
             Ok(is_websocket) => is_websocket,
-            Err((status, text)) => return error(status, text, false),
+            Err((status, text)) => return error_response(status, text, false),
         };
         let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| is_websocket);
-        let mut request =
-            Outbound { head, body: Bytes::new(), upload: None, client, upgrade, progress: None };
+        let mut request = OutboundRequest {
+            head,
+            body: Bytes::new(),
+            upload: None,
+            client,
+            upgrade,
+            progress: None,
+        };
         if body.is_end_stream() {
             request.head.headers.remove(EXPECT);
         } else if !is_small(&body) || request.head.headers.contains_key(EXPECT) {
-            request.stream(body);
+            request.set_streamed_body(body);
         } else {
             request.body = match timeout(self.timeout, body.collect()).await {
                 Ok(Ok(body)) => body.to_bytes(),
                 Ok(Err(_)) => {
-                    return error(StatusCode::BAD_REQUEST, "The body is incomplete", false);
+                    return error_response(
+                        StatusCode::BAD_REQUEST,
+                        "The body is incomplete",
+                        false,
+                    );
                 }
                 Err(_) => {
-                    return error(StatusCode::REQUEST_TIMEOUT, "The body is incomplete", false);
+                    return error_response(
+                        StatusCode::REQUEST_TIMEOUT,
+                        "The body is incomplete",
+                        false,
+                    );
                 }
             };
         }
@@ -115,7 +129,7 @@ impl Proxy {
         }
     }
 
-    pub(crate) async fn forward(&self, request: &mut Outbound<'_>) -> Response<Body> {
+    pub(crate) async fn forward(&self, request: &mut OutboundRequest<'_>) -> Response<Body> {
         let key = self.hash_on.as_ref().map_or(0, |key| request.hash(key));
         let (mut tried, mut was_sent) = (Vec::new(), false);
         for _ in 0..ATTEMPTS_MAX {
@@ -124,23 +138,23 @@ impl Proxy {
             match self.attempt(request, lease).await {
                 Ok(response) => return response,
                 Err(Failure::Client(status)) => {
-                    return error(status, "The body is incomplete", true);
+                    return error_response(status, "The body is incomplete", true);
                 }
                 Err(Failure::NotSent) => {
                     backend.failures.fetch_add(1, Relaxed);
                     tried.push(backend);
                 }
                 Err(Failure::TimedOut) => {
-                    request.blame(&backend, "no response within --timeout");
+                    request.record_backend_failure(&backend, "no response within --timeout");
                     let text = "The back end did not respond in time";
-                    return error(StatusCode::GATEWAY_TIMEOUT, text, true);
+                    return error_response(StatusCode::GATEWAY_TIMEOUT, text, true);
                 }
                 Err(Failure::Broken { was_idle, why }) => {
-                    request.blame(&backend, &why);
+                    request.record_backend_failure(&backend, &why);
                     was_sent = true;
                     // Its other idle connections are probably broken too.
                     squall_cluster::lock(&backend.idle).clear();
-                    if !request.is_repeatable() || !self.pool.may_retry() {
+                    if !request.is_retryable() || !self.pool.try_acquire_retry() {
                         break;
                     }
                     tried.extend((!was_idle).then_some(backend));
@@ -148,15 +162,19 @@ impl Proxy {
             }
         }
         if was_sent {
-            return error(StatusCode::BAD_GATEWAY, "The back end sent no valid response", true);
+            return error_response(
+                StatusCode::BAD_GATEWAY,
+                "The back end sent no valid response",
+                true,
+            );
         }
         self.log.write(|| format!("{} failed: no back end is available", request.summary()));
-        error(StatusCode::SERVICE_UNAVAILABLE, "No back end is available", false)
+        error_response(StatusCode::SERVICE_UNAVAILABLE, "No back end is available", false)
     }
 
     async fn attempt(
         &self,
-        request: &mut Outbound<'_>,
+        request: &mut OutboundRequest<'_>,
         lease: Lease,
     ) -> Result<Response<Body>, Failure> {
         let endpoint = &lease.backend.endpoint;
@@ -170,7 +188,7 @@ impl Proxy {
                 }
             },
         };
-        let message = request.message(&endpoint.target.address);
+        let message = request.build_request(&endpoint.target.address);
         let progress = request.progress.clone();
         let mut exchange = pin!(self.exchange(request, message, (upstream, lease)));
         loop {
@@ -193,7 +211,7 @@ impl Proxy {
     /// Sends a request, and returns the response for the client unless the connection breaks.
     async fn exchange(
         &self,
-        request: &mut Outbound<'_>,
+        request: &mut OutboundRequest<'_>,
         message: Request<Body>,
         (mut upstream, mut lease): (Upstream, Lease),
     ) -> Result<Response<Body>, BoxError> {
@@ -209,7 +227,8 @@ impl Proxy {
         let body = if head.status == StatusCode::SWITCHING_PROTOCOLS {
             let sides = head.extensions.remove::<OnUpgrade>().zip(request.upgrade.take());
             let (server, client) = sides.ok_or("an upgrade that the client did not ask for")?;
-            let (server, slot) = (upstream.drive(server).await?, Arc::clone(&request.client.slot));
+            let (server, slot) =
+                (upstream.drive(server).await?, Arc::clone(&request.client.permit));
             lease.backend.record_success();
             tokio::spawn(async move {
                 let (mut client, mut server) =
@@ -224,20 +243,20 @@ impl Proxy {
             let body = upstream.drive(body.collect()).await?.to_bytes();
             upstream.release(&lease.backend);
             lease.is_successful = is_successful;
-            Body::whole(body)
+            Body::from_bytes(body)
         } else {
             lease.is_successful = is_successful;
             let has_timeout = !headers::is_event_stream(&head.headers);
             let stall = has_timeout.then(|| StallTimer::new(self.timeout));
             let source = Some((upstream, lease));
-            Body::stream(Download { body, source, stall, request: request.summary() })
+            Body::from_stream(Download { body, source, stall, request: request.summary() })
         };
         Ok(Response::from_parts(head, body))
     }
 }
 
-impl Outbound<'_> {
-    fn stream(&mut self, body: Incoming) {
+impl OutboundRequest<'_> {
+    fn set_streamed_body(&mut self, body: Incoming) {
         if body.size_hint().exact().is_none() {
             self.head.headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
         }
@@ -255,7 +274,7 @@ impl Outbound<'_> {
         format!("{} {}", self.head.method, path.collect::<String>())
     }
 
-    fn blame(&self, backend: &Backend, why: &str) {
+    fn record_backend_failure(&self, backend: &Backend, why: &str) {
         backend.failures.fetch_add(1, Relaxed);
         backend.record_failure(&self.summary(), why);
     }
@@ -264,7 +283,7 @@ impl Outbound<'_> {
         self.progress.is_none()
     }
 
-    fn is_repeatable(&self) -> bool {
+    fn is_retryable(&self) -> bool {
         self.head.method.is_idempotent() && self.is_buffered()
     }
 
@@ -281,8 +300,9 @@ impl Outbound<'_> {
 
     /// Returns the message for one attempt. A streamed body is handed over, and so cannot be
     /// resent.
-    fn message(&mut self, address: &str) -> Request<Body> {
-        let mut message = Request::from_parts(self.head.clone(), Body::whole(self.body.clone()));
+    fn build_request(&mut self, address: &str) -> Request<Body> {
+        let mut message =
+            Request::from_parts(self.head.clone(), Body::from_bytes(self.body.clone()));
         if let Some(upload) = self.upload.take() {
             upload.attach(&mut message);
         }

@@ -39,7 +39,7 @@ pub(crate) struct Client {
     pub(crate) ip: HeaderValue,
     pub(crate) is_tls: bool,
     /// Its share of the connection limit, which a WebSocket keeps after the handshake.
-    pub(crate) slot: Arc<OwnedSemaphorePermit>,
+    pub(crate) permit: Arc<OwnedSemaphorePermit>,
 }
 
 /// Serves until a stop is requested and the requests in flight have finished.
@@ -51,7 +51,7 @@ pub(crate) async fn serve(
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
     let (stopping, mut stopped) = watch::channel(());
-    stop::watch(move || stopping.send_replace(()));
+    stop::set_callback(move || stopping.send_replace(()));
     let (slots, unchanged) = (Arc::new(Semaphore::new(CONNECTIONS_MAX as usize)), stopped.clone());
     loop {
         let next = async { (Arc::clone(&slots).acquire_owned().await, listener.accept().await) };
@@ -63,8 +63,8 @@ pub(crate) async fn serve(
             continue;
         };
         let ip = address.ip().to_canonical().to_string().parse().map_err(io::Error::other)?;
-        let client = Client { ip, is_tls: tls.is_some(), slot: Arc::new(slot) };
-        tokio::spawn(connection(
+        let client = Client { ip, is_tls: tls.is_some(), permit: Arc::new(slot) };
+        tokio::spawn(serve_connection(
             stream,
             tls.clone(),
             client,
@@ -77,7 +77,7 @@ pub(crate) async fn serve(
     Ok(())
 }
 
-async fn connection(
+async fn serve_connection(
     stream: TcpStream,
     tls: Option<Tls>,
     client: Client,

@@ -39,7 +39,7 @@ impl Socket {
         Self { stream, traffic, stall: StallTimer::new(timeout.max(WRITE_TIMEOUT_MIN)) }
     }
 
-    fn timed<T>(
+    fn apply_write_timeout<T>(
         &mut self,
         write: Poll<io::Result<T>>,
         cx: &mut Context<'_>,
@@ -68,7 +68,7 @@ impl AsyncWrite for Socket {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let write = self.stream.writer().poll_write(cx, bytes);
-        self.timed(write, cx)
+        self.apply_write_timeout(write, cx)
     }
 
     fn poll_write_vectored(
@@ -78,7 +78,7 @@ impl AsyncWrite for Socket {
     ) -> Poll<io::Result<usize>> {
         if parts.iter().map(|part| part.len()).sum::<usize>() > COPIED_BYTES_MAX {
             let write = self.stream.writer().poll_write_vectored(cx, parts);
-            return self.timed(write, cx);
+            return self.apply_write_timeout(write, cx);
         }
         let mut buffer = io::Cursor::new([0; COPIED_BYTES_MAX]);
         let size = io::Write::write_vectored(&mut buffer, parts)?;
@@ -98,11 +98,11 @@ impl AsyncWrite for Socket {
         }
         // TLS buffers its output, so a flush or a shutdown can stall like a write.
         let flush = self.stream.writer().poll_flush(cx);
-        self.timed(flush, cx)
+        self.apply_write_timeout(flush, cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let shutdown = self.stream.writer().poll_shutdown(cx);
-        self.timed(shutdown, cx)
+        self.apply_write_timeout(shutdown, cx)
     }
 }

@@ -30,12 +30,12 @@ pub(crate) struct Upload {
     body: Incoming,
     progress: Arc<Progress>,
     /// Reading the body makes hyper send `100 Continue`, so that must wait for the back end's.
-    invitation: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
+    continue_signal: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
 impl Upload {
     pub(crate) fn new(body: Incoming, progress: Arc<Progress>) -> Self {
-        Self { body, progress, invitation: None }
+        Self { body, progress, continue_signal: None }
     }
 
     /// Makes this the body of a request, which is held back if the request has `Expect`.
@@ -48,11 +48,11 @@ impl Upload {
                     signal.notify_one();
                 }
             });
-            self.invitation = Some(Box::pin(async move {
+            self.continue_signal = Some(Box::pin(async move {
                 timeout(CONTINUE_TIMEOUT, invited.notified()).await.ok();
             }));
         }
-        *request.body_mut() = Body::stream(self);
+        *request.body_mut() = Body::from_stream(self);
     }
 }
 
@@ -61,9 +61,9 @@ impl HttpBody for Upload {
     type Error = BoxError;
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<NextFrame> {
-        if let Some(invitation) = &mut self.invitation {
+        if let Some(invitation) = &mut self.continue_signal {
             ready!(invitation.as_mut().poll(cx));
-            self.invitation = None;
+            self.continue_signal = None;
         }
         let frame = Pin::new(&mut self.body).poll_frame(cx);
         self.progress.is_waiting_for_client.store(frame.is_pending(), Relaxed);

@@ -1,7 +1,7 @@
 //! Deletion of single messages. A deleted message keeps its sequence number and loses its content.
 //! Each deletion is also posted to a hidden room, from which the servers learn of it.
 
-use crate::words::Command;
+use crate::messages::Command;
 
 /// The first edition that can delete a message.
 pub(crate) const DELETION_EDITION: u64 = 4;
@@ -12,7 +12,7 @@ const DELETE: &str = "\0delete ";
 
 impl Command {
     /// Returns the command that deletes a message, from edition 4 on. It returns
-    /// [`Answer::Done`](crate::Answer::Done).
+    /// [`ChatResponse::Done`](crate::ChatResponse::Done).
     #[must_use]
     pub fn delete(room: &str, sequence: u64) -> Self {
         Self::Clear { room: room.to_owned(), user: format!("{DELETE}{sequence}") }
@@ -20,6 +20,6 @@ impl Command {
 }
 
 /// Returns the sequence number if `user` is that of [`Command::delete`].
-pub(crate) fn sequence_in(user: &str) -> Option<u64> {
+pub(crate) fn parse_deletion_sequence(user: &str) -> Option<u64> {
     user.strip_prefix(DELETE)?.parse().ok()
 }

@@ -14,19 +14,20 @@
 //! [`Chat`] is the state machine, and [`Command`] and [`Query`] are its requests. `squall-replica`
 //! turns it into a node.
 
-mod words;
+mod deprecated;
+mod messages;
 
 mod rules;
 
 mod deletion;
+mod memory_limit;
 mod names;
 mod room;
-mod space;
 mod state;
 
-pub mod door;
+pub mod service;
 
-pub mod lines;
+pub mod json_lines;
 
 #[cfg(feature = "doors")]
 mod cluster;
@@ -35,12 +36,20 @@ pub mod server;
 
 #[cfg(feature = "doors")]
 pub use cluster::DESCRIPTOR;
-pub use door::launcher;
+pub use memory_limit::HISTORY_BYTES_MAX;
+pub use messages::{ChatResponse, Command, Message, NewMessage, Query, RoomPage};
 pub use names::GUEST_MS;
 pub use rules::{Known, RULES, Rule};
-pub use space::HISTORY_BYTES_MAX;
+pub use service::launcher;
 pub use state::{
     Chat, EDITION, HISTORY_MAX, LISTED_MAX, PEOPLE_MAX, ROOMS_MAX, SERVERS_TOPIC, SILENT_MS,
     room_topic,
 };
-pub use words::{Answer, Command, Message, Part, Query, Say};
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    ChatResponse as Answer, NewMessage as Say, RoomPage as Part, json_lines as lines,
+    service as door,
+};

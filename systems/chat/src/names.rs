@@ -13,7 +13,7 @@ pub(crate) const PRIVATE: char = '@';
 
 /// The first edition that stores tokens as SHA-256 digests.
 pub(crate) const DIGEST_EDITION: u64 = 3;
-/// Separates a name from the digest of its token, in a claim and in [`Names::secrets`].
+/// Separates a name from the digest of its token, in a claim and in [`NameRegistry::secrets`].
 pub(crate) const DIGEST: char = '\0';
 /// Marks a name whose token is stored as a digest, in a separate entry.
 pub(crate) const HAS_DIGEST: u64 = u64::MAX;
@@ -28,16 +28,16 @@ const SCAN_INTERVAL_MS: u64 = 60 * 60 * 1_000;
 /// - Every name in `guests` is also in `secrets`.
 /// - A scan is scheduled whenever there are guests.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Names {
+pub(crate) struct NameRegistry {
     /// The hash of each name's secret, or 0 if anyone may use the name.
     pub(crate) secrets: Table<Arc<str>, u64>,
     /// When each guest was last seen, on the group's clock.
     pub(crate) guests: Table<Arc<str>, u64>,
     /// Time of the next scan.
-    pub(crate) look_ms: u64,
+    pub(crate) next_scan_ms: u64,
 }
 
-impl Names {
+impl NameRegistry {
     pub(crate) fn secret(&self, name: &str) -> Option<u64> {
         self.secrets.get(name).map(|(_, secret)| *secret)
     }
@@ -52,8 +52,8 @@ impl Names {
         known.map_or(!is_return, |known| known == secret)
     }
 
-    /// Like [`Names::claim`], but takes the digest of a token. A name with a 64-bit secret is
-    /// migrated if `legacy` equals that secret; 0 never matches.
+    /// Like [`NameRegistry::claim`], but takes the digest of a token. A name with a 64-bit secret
+    /// is migrated if `legacy` equals that secret; 0 never matches.
     pub(crate) fn claim_with_digest(
         &mut self,
         name: &str,
@@ -75,23 +75,27 @@ impl Names {
     }
 
     /// Records that a guest is present.
-    pub(crate) fn meet(&mut self, name: &Arc<str>, now_ms: u64) {
+    pub(crate) fn touch_guest(&mut self, name: &Arc<str>, now_ms: u64) {
         if self.guests.is_empty() {
-            self.look_ms = now_ms + SCAN_INTERVAL_MS;
+            self.next_scan_ms = now_ms + SCAN_INTERVAL_MS;
         }
         self.guests.insert(Arc::clone(name), now_ms);
     }
 
     pub(crate) fn deadline(&self) -> Option<u64> {
-        (!self.guests.is_empty()).then_some(self.look_ms)
+        (!self.guests.is_empty()).then_some(self.next_scan_ms)
     }
 
     /// Scans the guests if a scan is due. Returns the names that have expired.
-    pub(crate) fn look(&mut self, now_ms: u64, is_here: impl Fn(&str) -> bool) -> Vec<Arc<str>> {
+    pub(crate) fn expire_guests(
+        &mut self,
+        now_ms: u64,
+        is_here: impl Fn(&str) -> bool,
+    ) -> Vec<Arc<str>> {
         if self.deadline().is_none_or(|look_ms| now_ms < look_ms) {
             return Vec::new();
         }
-        self.look_ms = now_ms + SCAN_INTERVAL_MS;
+        self.next_scan_ms = now_ms + SCAN_INTERVAL_MS;
         let here = self.guests.iter().filter(|(name, _)| is_here(name));
         let here: Vec<_> = here.map(|(name, _)| Arc::clone(name)).collect();
         for name in here {

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use squall_replica::Table;
 
+use crate::messages::{Message, NewMessage, RoomPage};
 use crate::rules::Rule;
 use crate::state::{HISTORY_MAX, LISTED_MAX, PEOPLE_MAX};
-use crate::words::{Message, Part, Say};
 
 /// Memory overhead of a message, excluding its strings: the struct, its entries in two tables, and
 /// their unused capacity.
@@ -29,15 +29,15 @@ pub(crate) struct Room {
     ids: Table<Arc<str>, u64>,
     pub(crate) bytes: u64,
     /// The users present, each with the members it is connected through (there may be several).
-    pub(crate) people: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
+    pub(crate) users: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
     /// The users who are currently typing.
     typing: BTreeSet<Arc<str>>,
     /// When each user last joined or posted, by the clock of its member. For display only.
-    seen: Table<Arc<str>, u64>,
+    last_seen: Table<Arc<str>, u64>,
     /// Version counter, incremented whenever the names in `people` or `typing` change.
-    pub(crate) changes: u64,
+    pub(crate) presence_version: u64,
     /// The sender of the first message, who may clear the history.
-    pub(crate) founder: Option<Arc<str>>,
+    pub(crate) creator: Option<Arc<str>>,
 }
 
 /// Settings that govern how rooms behave. They are identical on all members.
@@ -46,15 +46,15 @@ pub(crate) struct Behavior {
     /// See [`EDITION`](crate::EDITION).
     pub(crate) edition: u64,
     /// The disabled rule, if any; see [`Rule`].
-    pub(crate) without: Option<Rule>,
+    pub(crate) disabled_rule: Option<Rule>,
 }
 
 impl Behavior {
     /// Returns the deduplication key of a message. Names and ids may contain any character, so the
     /// key starts with the length of the name.
-    fn key(self, user: &str, id: &str) -> String {
+    fn dedup_key(self, user: &str, id: &str) -> String {
         match self {
-            Self { without: Some(Rule::OwnIds), .. } => id.to_owned(),
+            Self { disabled_rule: Some(Rule::OwnIds), .. } => id.to_owned(),
             Self { edition: 0 | 1, .. } => format!("{user}/{id}"),
             _ => format!("{}/{user}/{id}", user.len()),
         }
@@ -62,21 +62,26 @@ impl Behavior {
 }
 
 /// Returns the approximate memory size of a message, in bytes. The id is stored twice.
-pub(crate) const fn weight(content: &str, id: &str) -> u64 {
+pub(crate) const fn message_size(content: &str, id: &str) -> u64 {
     MESSAGE_BYTES + content.len() as u64 + 2 * id.len() as u64
 }
 
 impl Room {
     /// Creates an empty room whose presence version is `changes` and whose sequence numbers start
     /// after `last`.
-    pub(crate) fn counting_from(changes: u64, last: u64) -> Self {
-        Self { changes, last, ..Self::default() }
+    pub(crate) fn starting_at(presence_version: u64, last: u64) -> Self {
+        Self { presence_version, last, ..Self::default() }
     }
 
     /// Appends a message and returns its sequence number. `others` is the message count of the
     /// other rooms if they share a counter, and 0 otherwise.
-    pub(crate) fn say(&mut self, say: &Say, others: u64, behavior: Behavior) -> u64 {
-        let (key, without) = (behavior.key(&say.user, &say.id), behavior.without);
+    pub(crate) fn append_message(
+        &mut self,
+        say: &NewMessage,
+        others: u64,
+        behavior: Behavior,
+    ) -> u64 {
+        let (key, without) = (behavior.dedup_key(&say.user, &say.id), behavior.disabled_rule);
         if !say.id.is_empty()
             && without != Some(Rule::Ids)
             && let Some((_, sequence)) = self.ids.get(&key[..])
@@ -84,9 +89,9 @@ impl Room {
             self.last += u64::from(without == Some(Rule::Count));
             return if without == Some(Rule::FirstPlace) { self.last } else { *sequence };
         }
-        self.type_in(&say.user, false);
-        if let Some((user, _)) = self.seen.get(&say.user[..]) {
-            self.seen.insert(Arc::clone(user), say.at_ms);
+        self.set_typing(&say.user, false);
+        if let Some((user, _)) = self.last_seen.get(&say.user[..]) {
+            self.last_seen.insert(Arc::clone(user), say.at_ms);
         }
         if self.oldest == 0 {
             self.oldest = self.last + 1;
@@ -105,12 +110,12 @@ impl Room {
         {
             let moved = Message { sequence, ..Message::clone(&before) };
             message.sequence = sequence - 1;
-            self.keep(sequence, Arc::new(moved));
+            self.insert_message(sequence, Arc::new(moved));
         }
         if !message.id.is_empty() {
             self.ids.insert(key.into(), message.sequence);
         }
-        self.keep(message.sequence, Arc::new(message));
+        self.insert_message(message.sequence, Arc::new(message));
         let most = if without == Some(Rule::Keep) { 5 } else { HISTORY_MAX };
         while self.last - self.oldest >= most {
             self.drop_oldest(behavior);
@@ -118,17 +123,17 @@ impl Room {
         self.last
     }
 
-    fn keep(&mut self, sequence: u64, message: Arc<Message>) {
-        self.bytes += weight(&message.content, &message.id);
+    fn insert_message(&mut self, sequence: u64, message: Arc<Message>) {
+        self.bytes += message_size(&message.content, &message.id);
         if let Some((_, before)) = self.messages.insert(sequence, message) {
-            self.bytes -= weight(&before.content, &before.id);
+            self.bytes -= message_size(&before.content, &before.id);
         }
     }
 
     fn drop_oldest(&mut self, behavior: Behavior) {
         if let Some((_, message)) = self.messages.remove(&self.oldest) {
-            self.bytes -= weight(&message.content, &message.id);
-            self.ids.remove(&behavior.key(&message.user, &message.id)[..]);
+            self.bytes -= message_size(&message.content, &message.id);
+            self.ids.remove(&behavior.dedup_key(&message.user, &message.id)[..]);
         }
         self.oldest += 1;
     }
@@ -144,12 +149,13 @@ impl Room {
     pub(crate) fn rebuild_ids(&mut self, behavior: Behavior) {
         self.ids = Table::default();
         for (_, message) in self.messages.iter().filter(|(_, message)| !message.id.is_empty()) {
-            self.ids.insert(behavior.key(&message.user, &message.id).into(), message.sequence);
+            self.ids
+                .insert(behavior.dedup_key(&message.user, &message.id).into(), message.sequence);
         }
     }
 
     /// Returns the number of messages and the timestamp of the last one.
-    pub(crate) fn worth(&self) -> (u64, u64) {
+    pub(crate) fn eviction_key(&self) -> (u64, u64) {
         let last = self.messages.get(&self.last);
         (self.messages.len() as u64, last.map_or(0, |(_, message)| message.at_ms))
     }
@@ -157,7 +163,7 @@ impl Room {
     /// Removes the content of a message.
     pub(crate) fn erase(&mut self, sequence: u64) {
         if let Some((_, message)) = self.messages.get(&sequence) {
-            self.keep(
+            self.insert_message(
                 sequence,
                 Arc::new(Message { content: String::new(), ..Message::clone(message) }),
             );
@@ -171,57 +177,57 @@ impl Room {
     }
 
     /// Returns whether the room has no users and has never had a message.
-    pub(crate) fn is_over(&self) -> bool {
-        self.people.is_empty() && self.oldest == 0
+    pub(crate) fn is_unused(&self) -> bool {
+        self.users.is_empty() && self.oldest == 0
     }
 
     /// Records that a user joined or left through `server`. Returns whether the state changed, and
     /// whether the change is visible to other users.
-    pub(crate) fn take(
+    pub(crate) fn update_presence(
         &mut self,
         user: &str,
         server: &str,
         enters: bool,
         at_ms: u64,
     ) -> (bool, bool) {
-        let before = self.people.contains_key(user);
+        let before = self.users.contains_key(user);
         let mut is_news = false;
         if enters {
-            is_news = self.people.entry(user.into()).or_default().insert(server.into());
+            is_news = self.users.entry(user.into()).or_default().insert(server.into());
             // Older versions send no timestamp.
             if at_ms > 0 {
-                self.seen.insert(user.into(), at_ms);
+                self.last_seen.insert(user.into(), at_ms);
             }
-        } else if let Some(servers) = self.people.get_mut(user) {
+        } else if let Some(servers) = self.users.get_mut(user) {
             is_news = servers.remove(server);
             if servers.is_empty() {
-                self.people.remove(user);
+                self.users.remove(user);
                 self.typing.remove(user);
-                self.seen.remove(user);
+                self.last_seen.remove(user);
             }
         }
-        let has_changed = before != self.people.contains_key(user);
-        self.changes += u64::from(has_changed);
+        let has_changed = before != self.users.contains_key(user);
+        self.presence_version += u64::from(has_changed);
         (is_news, has_changed)
     }
 
     /// Records that a user started or stopped typing. Returns whether the state changed.
-    pub(crate) fn type_in(&mut self, user: &str, begins: bool) -> bool {
+    pub(crate) fn set_typing(&mut self, user: &str, begins: bool) -> bool {
         let is_news = match begins {
-            true => self.people.contains_key(user) && self.typing.insert(user.into()),
+            true => self.users.contains_key(user) && self.typing.insert(user.into()),
             false => self.typing.remove(user),
         };
-        self.changes += u64::from(is_news);
+        self.presence_version += u64::from(is_news);
         is_news
     }
 
-    pub(crate) fn part(
+    pub(crate) fn read_page(
         &self,
         after: Option<u64>,
         most: u64,
         changes: u64,
         without: Option<Rule>,
-    ) -> Part {
+    ) -> RoomPage {
         let most = most.min(LISTED_MAX);
         let newest = self.last.saturating_sub(most);
         let after = match without {
@@ -233,19 +239,19 @@ impl Room {
         let upto = self.last.min(after.saturating_add(most));
         let messages =
             (after + 1..=upto).filter_map(|at| Some(Arc::clone(&self.messages.get(&at)?.1)));
-        let knows_names = [self.changes, u64::MAX].contains(&changes);
+        let knows_names = [self.presence_version, u64::MAX].contains(&changes);
         let names_max = if knows_names { 0 } else { PEOPLE_MAX };
-        let people: Vec<_> = self.people.keys().take(names_max).cloned().collect();
-        let seen = |user: &Arc<str>| self.seen.get(&user[..]).map_or(0, |(_, at_ms)| *at_ms);
-        Part {
+        let people: Vec<_> = self.users.keys().take(names_max).cloned().collect();
+        let seen = |user: &Arc<str>| self.last_seen.get(&user[..]).map_or(0, |(_, at_ms)| *at_ms);
+        RoomPage {
             oldest: self.oldest,
             last: self.last,
             messages: messages.collect(),
             seen_ms: people.iter().map(seen).collect(),
             people,
-            people_count: self.people.len() as u64,
+            people_count: self.users.len() as u64,
             typing: self.typing.iter().take(names_max).cloned().collect(),
-            changes: self.changes,
+            changes: self.presence_version,
             edition: 0,
         }
     }
@@ -269,8 +275,8 @@ pub(crate) struct RoomSnapshot {
 }
 
 /// Returns a (user, member) pair for each user in the room and each member it is connected through.
-pub(crate) fn seats(room: &Room) -> Vec<(Arc<str>, Arc<str>)> {
-    let seats = room.people.iter().flat_map(|(user, servers)| {
+pub(crate) fn presence_pairs(room: &Room) -> Vec<(Arc<str>, Arc<str>)> {
+    let seats = room.users.iter().flat_map(|(user, servers)| {
         servers.iter().map(|server| (Arc::clone(user), Arc::clone(server)))
     });
     seats.collect()
@@ -283,22 +289,33 @@ impl RoomSnapshot {
             oldest: room.oldest,
             last: room.last,
             messages: room.messages.iter().map(|(_, message)| Arc::clone(message)).collect(),
-            people: room.people.clone(),
+            people: room.users.clone(),
             typing: room.typing.clone(),
-            changes: room.changes,
-            seen: room.seen.iter().cloned().collect(),
-            founder: room.founder.clone(),
+            changes: room.presence_version,
+            seen: room.last_seen.iter().cloned().collect(),
+            founder: room.creator.clone(),
         }
     }
 
-    pub(crate) fn room(self, behavior: Behavior) -> (Arc<str>, Room) {
-        let Self { name, oldest, last, messages, people, typing, changes, seen, founder } = self;
-        let mut room = Room { oldest, last, people, typing, changes, founder, ..Room::default() };
+    pub(crate) fn into_room(self, behavior: Behavior) -> (Arc<str>, Room) {
+        let Self {
+            name,
+            oldest,
+            last,
+            messages,
+            people: users,
+            typing,
+            changes: presence_version,
+            seen,
+            founder: creator,
+        } = self;
+        let mut room =
+            Room { oldest, last, users, typing, presence_version, creator, ..Room::default() };
         for (user, at_ms) in seen {
-            room.seen.insert(user, at_ms);
+            room.last_seen.insert(user, at_ms);
         }
         for message in messages {
-            room.keep(message.sequence, message);
+            room.insert_message(message.sequence, message);
         }
         room.rebuild_ids(behavior);
         (name, room)

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use squall_node::binary::put_bytes;
 use squall_node::{Refusal, View, WireError, code, hash_bytes, hash_text, mix};
-use squall_replica::{Applied, Source, State, Table, not_yet};
+use squall_replica::{ApplyContext, SnapshotSource, State, Table, not_yet};
 
-use crate::deletion::{DELETION_EDITION, DELETIONS, sequence_in};
-use crate::names::{DIGEST, DIGEST_EDITION, GUEST, HAS_DIGEST, Names, PRIVATE};
-use crate::room::{Behavior, Room, RoomSnapshot, seats, weight};
+use crate::deletion::{DELETION_EDITION, DELETIONS, parse_deletion_sequence};
+use crate::memory_limit::{HISTORY_BYTES_KEPT, HISTORY_BYTES_MAX, room_size_cap};
+use crate::messages::{ChatResponse, Command, NewMessage, Query, RoomPage};
+use crate::names::{DIGEST, DIGEST_EDITION, GUEST, HAS_DIGEST, NameRegistry, PRIVATE};
+use crate::room::{Behavior, Room, RoomSnapshot, message_size, presence_pairs};
 use crate::rules::Rule;
-use crate::space::{HISTORY_BYTES_KEPT, HISTORY_BYTES_MAX, share};
-use crate::words::{Answer, Command, Part, Query, Say};
 
 /// Number of messages retained per room. Older messages are evicted.
 pub const HISTORY_MAX: u64 = 10_000;
@@ -50,26 +50,26 @@ pub(crate) const GROUP_SIZE_SHIFT: u32 = 32;
 #[derive(Clone, Debug, Default)]
 pub struct Chat {
     rooms: Table<Arc<str>, Arc<Room>>,
-    names: Names,
+    names: NameRegistry,
     /// Members that serve clients.
     servers: BTreeMap<Arc<str>, Server>,
     /// Topics that have changed since the last call to [`State::touched`].
     topics: Vec<u64>,
     behavior: Behavior,
     /// The message counter shared by all rooms when [`Rule::OwnCount`] is disabled.
-    count: u64,
+    shared_sequence: u64,
     /// Total number of messages posted.
-    said: u64,
+    posted_count: u64,
     /// The clients of each member, with the number of rooms that each client is in.
-    here: BTreeMap<Arc<str>, BTreeMap<Arc<str>, usize>>,
+    clients_by_server: BTreeMap<Arc<str>, BTreeMap<Arc<str>, usize>>,
     /// Total size of all rooms, in bytes.
     bytes: u64,
     /// The highest [`Part::changes`] of any removed room. New rooms continue from this value, so
     /// that subscribers notice when a room is recreated.
-    ended: u64,
+    removed_presence_version: u64,
     /// The highest [`Part::last`] of any evicted room. New rooms continue from this value, so that
     /// clients resuming in a recreated room miss nothing.
-    ended_last: u64,
+    evicted_last_sequence: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -90,7 +90,7 @@ pub const fn room_topic(room: &str) -> u64 {
 /// The topic that signals changes to the members' addresses.
 pub const SERVERS_TOPIC: u64 = hash_text("servers of a chat");
 
-fn refused(code: u64, text: &str) -> Refusal {
+fn refusal(code: u64, text: &str) -> Refusal {
     Refusal { code, text: text.to_owned() }
 }
 
@@ -98,32 +98,45 @@ impl Chat {
     /// Creates an empty chat at the latest edition.
     #[must_use]
     pub fn newest() -> Self {
-        let behavior = Behavior { edition: EDITION, without: None };
+        let behavior = Behavior { edition: EDITION, disabled_rule: None };
         Self { behavior, ..Self::default() }
     }
 
     /// Creates an empty chat with one rule disabled.
     pub(crate) fn without(rule: Rule) -> Self {
-        let behavior = Behavior { edition: EDITION, without: Some(rule) };
+        let behavior = Behavior { edition: EDITION, disabled_rule: Some(rule) };
         Self { behavior, ..Self::default() }
     }
 
     /// Applies `change` to a room, creating the room if necessary and removing it if it ends up
     /// unused.
-    fn with<T>(&mut self, name: &str, change: impl FnOnce(&mut Room) -> T) -> Result<T, Refusal> {
+    fn with_room<T>(
+        &mut self,
+        name: &str,
+        change: impl FnOnce(&mut Room) -> T,
+    ) -> Result<T, Refusal> {
         if self.rooms.len() >= ROOMS_MAX && self.rooms.get(name).is_none() {
-            self.end_rooms();
+            self.evict_rooms();
             if self.rooms.len() >= ROOMS_MAX {
-                return Err(refused(code::PRECONDITION_FAILED, "there are too many rooms"));
+                return Err(refusal(code::PRECONDITION_FAILED, "there are too many rooms"));
             }
         }
-        let new = || (name.into(), Arc::new(Room::counting_from(self.ended, self.ended_last)));
+        let new = || {
+            (
+                name.into(),
+                Arc::new(Room::starting_at(
+                    self.removed_presence_version,
+                    self.evicted_last_sequence,
+                )),
+            )
+        };
         let (name, mut room) = self.rooms.remove(name).unwrap_or_else(new);
         self.bytes -= room.bytes;
         let done = change(Arc::make_mut(&mut room));
         self.bytes += room.bytes;
-        if self.behavior.edition > 0 && room.is_over() {
-            self.ended = self.ended.max(room.changes);
+        if self.behavior.edition > 0 && room.is_unused() {
+            self.removed_presence_version =
+                self.removed_presence_version.max(room.presence_version);
         } else {
             self.rooms.insert(name, room);
         }
@@ -131,25 +144,26 @@ impl Chat {
     }
 
     /// Evicts unoccupied rooms to make space for new ones. Private rooms are evicted last.
-    fn end_rooms(&mut self) {
+    fn evict_rooms(&mut self) {
         if self.behavior.edition < 2 {
             return;
         }
-        let empty = self.rooms.iter().filter(|(_, room)| room.people.is_empty());
+        let empty = self.rooms.iter().filter(|(_, room)| room.users.is_empty());
         let mut empty: Vec<_> = empty
-            .map(|(name, room)| (name.starts_with(PRIVATE), room.worth(), Arc::clone(name)))
+            .map(|(name, room)| (name.starts_with(PRIVATE), room.eviction_key(), Arc::clone(name)))
             .collect();
         empty.sort_unstable();
         for (_, _, name) in empty.into_iter().take(ROOMS_ENDED) {
             let (_, room) = self.rooms.remove(&name[..]).expect("the room exists");
             self.bytes -= room.bytes;
-            self.ended = self.ended.max(room.changes);
-            self.ended_last = self.ended_last.max(room.last);
+            self.removed_presence_version =
+                self.removed_presence_version.max(room.presence_version);
+            self.evicted_last_sequence = self.evicted_last_sequence.max(room.last);
         }
     }
 
     /// Advances to a newer edition if every live member supports it.
-    fn advance(&mut self, at: Applied) {
+    fn advance_edition(&mut self, at: ApplyContext) {
         let announced = || self.servers.values().map(|server| server.edition);
         let known = announced().map(|it| it % (1 << GROUP_SIZE_SHIFT)).min().unwrap_or(0);
         let size = announced().map(|it| it >> GROUP_SIZE_SHIFT).max().unwrap_or(0);
@@ -165,19 +179,19 @@ impl Chat {
         for name in rooms {
             let adopt = |room: &mut Room| {
                 if before == 0 {
-                    room.founder = room.messages.get(&1).map(|(_, first)| Arc::clone(&first.user));
+                    room.creator = room.messages.get(&1).map(|(_, first)| Arc::clone(&first.user));
                 }
                 room.rebuild_ids(behavior);
             };
-            self.with(&name, adopt).expect("the room exists");
+            self.with_room(&name, adopt).expect("the room exists");
         }
         if before > 0 {
             return;
         }
         let is_guest = |(name, _): &&(Arc<str>, u64)| name.starts_with(GUEST);
-        let guests = self.names.secrets.iter().filter(is_guest);
-        let guests: Vec<_> = guests.map(|(name, _)| Arc::clone(name)).collect();
-        guests.iter().for_each(|name| self.names.meet(name, at.time_ms));
+        let connections = self.names.secrets.iter().filter(is_guest);
+        let connections: Vec<_> = connections.map(|(name, _)| Arc::clone(name)).collect();
+        connections.iter().for_each(|name| self.names.touch_guest(name, at.time_ms));
     }
 
     /// Evicts old messages if there is no space for a new one.
@@ -186,43 +200,44 @@ impl Chat {
             return;
         }
         let kept = HISTORY_BYTES_KEPT.saturating_sub(bytes);
-        let most = share(self.rooms.iter().map(|(_, room)| room.bytes).collect(), kept);
+        let most = room_size_cap(self.rooms.iter().map(|(_, room)| room.bytes).collect(), kept);
         let large = self.rooms.iter().filter(|(_, room)| room.bytes > most);
         let large: Vec<_> = large.map(|(name, _)| Arc::clone(name)).collect();
         let behavior = self.behavior;
         for name in large {
-            self.with(&name, |room| room.shrink(most, behavior)).expect("the room exists");
+            self.with_room(&name, |room| room.shrink(most, behavior)).expect("the room exists");
         }
     }
 
-    fn say(&mut self, say: &Say) -> Result<Answer, Refusal> {
+    fn post_message(&mut self, say: &NewMessage) -> Result<ChatResponse, Refusal> {
         let behavior = self.behavior;
         let receiver = say.room.strip_prefix(PRIVATE);
         if behavior.edition > 0 && receiver.is_some_and(|name| self.names.secret(name).is_none()) {
-            return Err(refused(code::KEY_DOES_NOT_EXIST, "no such user"));
+            return Err(refusal(code::KEY_DOES_NOT_EXIST, "no such user"));
         }
-        self.make_space(weight(&say.content, &say.id));
-        let others = if behavior.without == Some(Rule::OwnCount) { self.count } else { 0 };
-        let (sequence, is_new) = self.with(&say.room, |room| {
+        self.make_space(message_size(&say.content, &say.id));
+        let others =
+            if behavior.disabled_rule == Some(Rule::OwnCount) { self.shared_sequence } else { 0 };
+        let (sequence, is_new) = self.with_room(&say.room, |room| {
             let before = room.last;
             if behavior.edition > 0 && room.oldest == 0 {
-                room.founder = Some(say.user.as_str().into());
+                room.creator = Some(say.user.as_str().into());
             }
-            (room.say(say, others, behavior), room.last > before)
+            (room.append_message(say, others, behavior), room.last > before)
         })?;
-        self.said += u64::from(is_new);
-        self.count = self.count.max(sequence);
+        self.posted_count += u64::from(is_new);
+        self.shared_sequence = self.shared_sequence.max(sequence);
         self.topics.push(room_topic(&say.room));
-        Ok(Answer::Said { sequence })
+        Ok(ChatResponse::Said { sequence })
     }
 
     fn claim(
         &mut self,
-        at: Applied,
+        at: ApplyContext,
         user: &str,
         secret: u64,
         is_return: bool,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<ChatResponse, Refusal> {
         let digested = user.rsplit_once(DIGEST).filter(|_| self.behavior.edition >= DIGEST_EDITION);
         let is_granted = match digested {
             Some((name, digest)) => self.names.claim_with_digest(name, digest, secret, is_return),
@@ -231,43 +246,44 @@ impl Chat {
         };
         if !is_granted {
             let text = "this name belongs to somebody else";
-            return Err(refused(code::PRECONDITION_FAILED, text));
+            return Err(refusal(code::PRECONDITION_FAILED, text));
         }
         let user: Arc<str> = digested.map_or(user, |(name, _)| name).into();
         if self.behavior.edition > 0 && user.starts_with(GUEST) {
-            self.names.meet(&user, at.time_ms);
+            self.names.touch_guest(&user, at.time_ms);
         }
-        Ok(Answer::Done)
+        Ok(ChatResponse::Done)
     }
 
     /// Deletes all messages in a room. A shared name does not count as proof that the user is the
     /// founder.
-    fn clear(&mut self, name: &str, user: &str) -> Result<Answer, Refusal> {
-        let founder = self.rooms.get(name).and_then(|(_, room)| room.founder.as_deref());
+    fn clear(&mut self, name: &str, user: &str) -> Result<ChatResponse, Refusal> {
+        let founder = self.rooms.get(name).and_then(|(_, room)| room.creator.as_deref());
         if founder != Some(user) || self.names.secret(user) == Some(0) {
             let text = "only the sender of a room's first message may clear it";
-            return Err(refused(code::PRECONDITION_FAILED, text));
+            return Err(refusal(code::PRECONDITION_FAILED, text));
         }
-        self.with(name, Room::clear)?;
-        Ok(Answer::Done)
+        self.with_room(name, Room::clear)?;
+        Ok(ChatResponse::Done)
     }
 
-    fn delete(&mut self, name: &str, sequence: u64) -> Result<Answer, Refusal> {
+    fn delete(&mut self, name: &str, sequence: u64) -> Result<ChatResponse, Refusal> {
         let message = self.rooms.get(name).and_then(|(_, room)| room.messages.get(&sequence));
         let (_, message) =
-            message.ok_or_else(|| refused(code::KEY_DOES_NOT_EXIST, "no such message"))?;
+            message.ok_or_else(|| refusal(code::KEY_DOES_NOT_EXIST, "no such message"))?;
         if !message.content.is_empty() {
             let (room, content) = (DELETIONS.to_owned(), format!("{name} {sequence}"));
-            let notice = Say { room, user: String::new(), content, id: String::new(), at_ms: 0 };
+            let notice =
+                NewMessage { room, user: String::new(), content, id: String::new(), at_ms: 0 };
             let behavior = self.behavior;
-            self.with(DELETIONS, |room| room.say(&notice, 0, behavior))?;
-            self.with(name, |room| room.erase(sequence))?;
+            self.with_room(DELETIONS, |room| room.append_message(&notice, 0, behavior))?;
+            self.with_room(name, |room| room.erase(sequence))?;
             self.topics.push(room_topic(DELETIONS));
         }
-        Ok(Answer::Done)
+        Ok(ChatResponse::Done)
     }
 
-    fn move_in(
+    fn update_presence(
         &mut self,
         room: &str,
         user: &str,
@@ -275,9 +291,10 @@ impl Chat {
         enters: bool,
         at_ms: u64,
     ) -> Result<(), Refusal> {
-        let (is_news, is_seen) = self.with(room, |room| room.take(user, server, enters, at_ms))?;
+        let (is_news, is_seen) =
+            self.with_room(room, |room| room.update_presence(user, server, enters, at_ms))?;
         if is_news {
-            self.count_in(user, server, enters);
+            self.update_room_count(user, server, enters);
         }
         if is_seen {
             self.topics.push(room_topic(room));
@@ -285,8 +302,8 @@ impl Chat {
         Ok(())
     }
 
-    fn count_in(&mut self, user: &str, server: &str, enters: bool) {
-        let here = self.here.entry(server.into()).or_default();
+    fn update_room_count(&mut self, user: &str, server: &str, enters: bool) {
+        let here = self.clients_by_server.entry(server.into()).or_default();
         let rooms = here.entry(user.into()).or_default();
         *rooms = if enters { *rooms + 1 } else { rooms.saturating_sub(1) };
         if *rooms == 0 {
@@ -295,14 +312,14 @@ impl Chat {
     }
 
     /// Removes all clients of a member from their rooms.
-    fn forget(&mut self, server: &str) {
+    fn remove_server_clients(&mut self, server: &str) {
         let mut gone: Vec<(Arc<str>, Arc<str>)> = Vec::new();
         for (name, room) in self.rooms.iter() {
-            let people = room.people.iter().filter(|(_, servers)| servers.contains(server));
+            let people = room.users.iter().filter(|(_, servers)| servers.contains(server));
             gone.extend(people.map(|(user, _)| (Arc::clone(name), Arc::clone(user))));
         }
         for (room, user) in gone {
-            self.move_in(&room, &user, server, false, 0).expect("the room exists");
+            self.update_presence(&room, &user, server, false, 0).expect("the room exists");
         }
     }
 }
@@ -312,18 +329,18 @@ const ENTRY_BYTES: usize = 256;
 
 impl State for Chat {
     type Command = Command;
-    type Answer = Answer;
+    type Answer = ChatResponse;
     type Query = Query;
     type View = Self;
 
     const HAS_DEADLINES: bool = true;
     const IS_COMPARABLE: bool = true;
 
-    fn apply(&mut self, at: Applied, command: &Command) -> Result<Answer, Refusal> {
+    fn apply(&mut self, at: ApplyContext, command: &Command) -> Result<ChatResponse, Refusal> {
         match command {
             Command::Serve { server, address, is_new, edition } => {
                 if *is_new {
-                    self.forget(server);
+                    self.remove_server_clients(server);
                 }
                 let until_ms = at.time_ms + SILENT_MS;
                 let now = Server { address: address.clone(), until_ms, edition: *edition };
@@ -332,23 +349,23 @@ impl State for Chat {
                 if before.is_none_or(|before| before.address != *address) {
                     self.topics.push(SERVERS_TOPIC);
                 }
-                self.advance(at);
-                Ok(if is_known { Answer::Done } else { Answer::Forgotten })
+                self.advance_edition(at);
+                Ok(if is_known { ChatResponse::Done } else { ChatResponse::Forgotten })
             }
             Command::Claim { user, secret, is_return } => self.claim(at, user, *secret, *is_return),
-            Command::Move { room, user, server, enters, at_ms } => {
-                self.move_in(room, user, server, *enters, *at_ms).map(|()| Answer::Done)
-            }
+            Command::Move { room, user, server, enters, at_ms } => self
+                .update_presence(room, user, server, *enters, *at_ms)
+                .map(|()| ChatResponse::Done),
             Command::Type { room, user, begins } => {
                 if self.rooms.get(&room[..]).is_some()
-                    && self.with(room, |room| room.type_in(user, *begins))?
+                    && self.with_room(room, |room| room.set_typing(user, *begins))?
                 {
                     self.topics.push(room_topic(room));
                 }
-                Ok(Answer::Done)
+                Ok(ChatResponse::Done)
             }
-            Command::Say(say) => self.say(say),
-            Command::Clear { room, user } => match sequence_in(user) {
+            Command::Say(say) => self.post_message(say),
+            Command::Clear { room, user } => match parse_deletion_sequence(user) {
                 Some(sequence) if self.behavior.edition >= DELETION_EDITION => {
                     self.delete(room, sequence)
                 }
@@ -366,18 +383,18 @@ impl State for Chat {
         servers.chain(self.names.deadline()).min()
     }
 
-    fn tick(&mut self, at: Applied) {
+    fn tick(&mut self, at: ApplyContext) {
         let silent = |(_, server): &(&Arc<str>, &Server)| server.until_ms <= at.time_ms;
         let gone: Vec<_> =
             self.servers.iter().filter(silent).map(|(name, _)| Arc::clone(name)).collect();
         for name in gone {
             self.servers.remove(&name);
             self.topics.push(SERVERS_TOPIC);
-            self.forget(&name);
+            self.remove_server_clients(&name);
         }
-        let here = &self.here;
+        let here = &self.clients_by_server;
         let is_here = |name: &str| here.values().any(|clients| clients.contains_key(name));
-        for name in self.names.look(at.time_ms, is_here) {
+        for name in self.names.expire_guests(at.time_ms, is_here) {
             // The next guest with this name is a different person, so delete the private messages.
             if let Some((_, room)) = self.rooms.remove(&format!("{PRIVATE}{name}")[..]) {
                 self.bytes -= room.bytes;
@@ -390,7 +407,7 @@ impl State for Chat {
     }
 
     fn show(&self, member: &str, out: &mut View) {
-        let here = self.here.get(member);
+        let here = self.clients_by_server.get(member);
         // A long name would hide the others.
         let brief = |user: &str| match user.char_indices().nth(NAME_CHARS_SHOWN) {
             Some((end, _)) => format!("{}…", &user[..end]),
@@ -403,32 +420,34 @@ impl State for Chat {
             names.push(format!("{others} more"));
         }
         out.set("clients", names.join(", "));
-        out.set("messages", self.said);
+        out.set("messages", self.posted_count);
     }
 
     fn view(&self) -> Self {
         self.clone()
     }
 
-    fn query(view: &Self, query: &Query) -> Result<Answer, Refusal> {
+    fn query(view: &Self, query: &Query) -> Result<ChatResponse, Refusal> {
         match query {
             Query::Since { room, after, changes, most } => {
                 let mut part = match view.rooms.get(&room[..]) {
-                    Some((_, room)) => room.part(*after, *most, *changes, view.behavior.without),
-                    None => Part::default(),
+                    Some((_, room)) => {
+                        room.read_page(*after, *most, *changes, view.behavior.disabled_rule)
+                    }
+                    None => RoomPage::default(),
                 };
                 part.edition = view.behavior.edition;
                 let is_news =
                     !part.messages.is_empty() || part.changes != *changes || after.is_none();
-                if is_news { Ok(Answer::Part(part)) } else { Err(not_yet()) }
+                if is_news { Ok(ChatResponse::Part(part)) } else { Err(not_yet()) }
             }
             Query::Servers { known } => {
                 let servers = view.servers.values().map(|it| it.address.clone()).collect();
-                if servers == *known { Err(not_yet()) } else { Ok(Answer::Servers(servers)) }
+                if servers == *known { Err(not_yet()) } else { Ok(ChatResponse::Servers(servers)) }
             }
             Query::Rooms => {
                 let rooms = view.rooms.iter().map(|(name, room)| (Arc::clone(name), room.last));
-                Ok(Answer::Rooms(rooms.collect()))
+                Ok(ChatResponse::Rooms(rooms.collect()))
             }
         }
     }
@@ -440,7 +459,7 @@ impl State for Chat {
         }
     }
 
-    fn restore(from: &mut Source<'_>) -> Result<Self, WireError> {
+    fn restore(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
         let (mut chat, mut cursor) = (Self::default(), Some(0));
         while let Some(at) = cursor {
             cursor = Self::restore_from(&mut chat, at, from)?;
@@ -452,31 +471,31 @@ impl State for Chat {
     /// terminator.
     fn snapshot_from(view: &mut Self, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
         let Some(at) = cursor.checked_sub(1) else {
-            let head = Head {
+            let head = SnapshotHeader {
                 names: view.names.secrets.iter().cloned().collect(),
                 servers: view.servers.clone(),
-                said: view.said,
+                said: view.posted_count,
                 edition: view.behavior.edition,
                 guests: view.names.guests.iter().cloned().collect(),
-                look_ms: view.names.look_ms,
-                ended: view.ended,
-                ended_last: view.ended_last,
+                look_ms: view.names.next_scan_ms,
+                ended: view.removed_presence_version,
+                ended_last: view.evicted_last_sequence,
             };
-            write(&head, sink);
+            write_value(&head, sink);
             return Some(1);
         };
-        let Some(((name, room), next)) = view.rooms.at(at) else {
+        let Some(((name, room), next)) = view.rooms.entry_at(at) else {
             write_bytes(&[], sink);
             return None;
         };
         let mut kept = RoomSnapshot::new(name, room);
-        if view.behavior.without == Some(Rule::KeepLast) {
+        if view.behavior.disabled_rule == Some(Rule::KeepLast) {
             kept.messages.pop();
         }
-        if view.behavior.without == Some(Rule::KeepCount) {
+        if view.behavior.disabled_rule == Some(Rule::KeepCount) {
             kept.last = kept.last.saturating_sub(3);
         }
-        write(&kept, sink);
+        write_value(&kept, sink);
         view.rooms.release(next);
         Some(next + 1)
     }
@@ -484,28 +503,29 @@ impl State for Chat {
     fn restore_from(
         state: &mut Self,
         cursor: u64,
-        from: &mut Source<'_>,
+        from: &mut SnapshotSource<'_>,
     ) -> Result<Option<u64>, WireError> {
         let malformed = |error: serde_json::Error| WireError::Malformed(error.to_string());
         let piece = from.bytes()?;
         if cursor == 0 {
-            let head: Head = serde_json::from_slice(&piece).map_err(malformed)?;
+            let head: SnapshotHeader = serde_json::from_slice(&piece).map_err(malformed)?;
             for (name, secret) in head.names {
                 state.names.secrets.insert(name, secret);
             }
             for (name, seen_ms) in head.guests {
                 state.names.guests.insert(name, seen_ms);
             }
-            (state.servers, state.said) = (head.servers, head.said);
-            (state.behavior.edition, state.ended) = (head.edition, head.ended);
-            (state.names.look_ms, state.ended_last) = (head.look_ms, head.ended_last);
+            (state.servers, state.posted_count) = (head.servers, head.said);
+            (state.behavior.edition, state.removed_presence_version) = (head.edition, head.ended);
+            (state.names.next_scan_ms, state.evicted_last_sequence) =
+                (head.look_ms, head.ended_last);
         } else if piece.is_empty() {
             return Ok(None);
         } else {
             let kept: RoomSnapshot = serde_json::from_slice(&piece).map_err(malformed)?;
-            let (name, room) = kept.room(state.behavior);
-            for (user, server) in seats(&room) {
-                state.count_in(&user, &server, true);
+            let (name, room) = kept.into_room(state.behavior);
+            for (user, server) in presence_pairs(&room) {
+                state.update_room_count(&user, &server, true);
             }
             state.bytes += room.bytes;
             state.rooms.insert(name, Arc::new(room));
@@ -527,7 +547,7 @@ impl State for Chat {
 
 /// The snapshot header. Snapshots from older versions lack the newer fields.
 #[derive(Serialize, Deserialize)]
-struct Head {
+struct SnapshotHeader {
     names: Vec<(Arc<str>, u64)>,
     servers: BTreeMap<Arc<str>, Server>,
     #[serde(default)]
@@ -544,7 +564,7 @@ struct Head {
     ended_last: u64,
 }
 
-fn write(value: &impl Serialize, sink: &mut dyn FnMut(&[u8])) {
+fn write_value(value: &impl Serialize, sink: &mut dyn FnMut(&[u8])) {
     write_bytes(&serde_json::to_vec(value).expect("strings and numbers always serialize"), sink);
 }
 

@@ -14,9 +14,9 @@ use crate::CONFIG;
 use crate::disk::{self, Disk};
 
 #[derive(Debug)]
-pub(crate) struct Files(pub(crate) Arc<Store>, pub(crate) runtime::Handle);
+pub(crate) struct FileContents(pub(crate) Arc<Store>, pub(crate) runtime::Handle);
 
-impl Contents for Files {
+impl Contents for FileContents {
     fn depend_on(&self, member: usize) -> io::Result<bool> {
         let found =
             self.1.block_on(self.0.depends_on(member.try_into().map_err(io::Error::other)?));
@@ -63,7 +63,7 @@ pub(crate) fn restore(
 ) -> io::Result<(Vec<u8>, u64)> {
     let small = |number| u8::try_from(number).map_err(io::Error::other);
     let mut restore = Restore::new(Config { me: small(me)?, members: small(members)?, ..CONFIG });
-    let disk = Disk::open(data, false, squall_cluster::out::remark)?;
+    let disk = Disk::open(data, false, squall_cluster::out::print_stderr)?;
     let mut put = |name, bytes: &[u8]| {
         let stored = disk.serve(ShardRequest::Put(name), bytes);
         stored.map(drop).map_err(|why| io::Error::other(format!("cannot store a shard: {why:?}")))
@@ -83,7 +83,7 @@ pub fn rescue(
     survivors: Survivors<'_>,
     out: &mut dyn FnMut(&[u8]) -> io::Result<()>,
 ) -> io::Result<Vec<String>> {
-    let index = replay::<index::Files>(survivors.disk, survivors.prefix);
+    let index = replay::<index::IndexService>(survivors.disk, survivors.prefix);
     let index = index.map_err(|error| io::Error::other(format!("the index: {error}")))?;
     let read = |name| {
         survivors.directories.iter().find_map(|directory| {

@@ -40,7 +40,7 @@ async fn abort_in_bucket(store: &Store, bucket: &str) -> Result<(), Error> {
         for upload in uploads {
             if rules.has_expired(&upload.key, now_ms().saturating_sub(upload.time_ms)) {
                 let path = format!("{bucket}/{}", upload.key);
-                match store.change(Command::Abort((path, upload.number))).await {
+                match store.execute(Command::Abort((path, upload.number))).await {
                     Ok(_) | Err(Error::Rejected(Rejection::NoSuchUpload)) => {}
                     Err(error) => return Err(error),
                 }

@@ -8,7 +8,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use squall_cluster::lock;
 use squall_node::{Duration, Instant, Refusal, code};
-use squall_shards::index::{Exchange, Index, Request, Response};
+use squall_shards::index::{Index, IndexMessage, Request, Response};
 use squall_shards::member::Message;
 use squall_shards::{Bytes, Host, Membership, ShardError, ShardName, ShardRequest, Store};
 use squall_tcp::{Handle, MemberHandle};
@@ -16,8 +16,8 @@ use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::task::spawn_blocking;
 
 use crate::disk::Disk;
-use crate::node::{Incoming, snapshot};
-use crate::supervisor::Facts;
+use crate::node::{IncomingShardRequest, snapshot};
+use crate::supervisor::MemberStatus;
 
 /// Maximum size of the shards on their way to one member, or to the node as responses. Further ones
 /// wait, which keeps the connections free for Raft's heartbeats.
@@ -30,13 +30,13 @@ pub(crate) struct RealHost(Arc<Shared>);
 
 struct Shared {
     me: u8,
-    facts: Arc<Facts>,
+    status: Arc<MemberStatus>,
     handle: Handle,
     node: MemberHandle<Message>,
     disk: Arc<Disk>,
     /// One permit for each byte that may be sent to each member. This member's own is for
     /// responses.
-    room: Vec<Semaphore>,
+    send_permits: Vec<Semaphore>,
     operations: Semaphore,
     started: time::Instant,
     log: fn(&str),
@@ -45,30 +45,46 @@ struct Shared {
 impl RealHost {
     pub(crate) fn new(
         me: u8,
-        facts: Arc<Facts>,
+        status: Arc<MemberStatus>,
         handle: Handle,
         disk: Arc<Disk>,
         log: fn(&str),
     ) -> Self {
-        let room = (0..=u8::MAX).map(|_| Semaphore::new(IN_FLIGHT_BYTES_MAX)).collect();
+        let send_permits = (0..=u8::MAX).map(|_| Semaphore::new(IN_FLIGHT_BYTES_MAX)).collect();
         let (operations, started) = (Semaphore::new(OPERATIONS_MAX), time::Instant::now());
         let node = handle.requests();
-        Self(Arc::new(Shared { me, facts, handle, node, disk, room, operations, started, log }))
+        Self(Arc::new(Shared {
+            me,
+            status,
+            handle,
+            node,
+            disk,
+            send_permits,
+            operations,
+            started,
+            log,
+        }))
     }
 
     /// Serves the other members' requests until the node stops.
-    pub(crate) async fn serve(self, mut incoming: mpsc::Receiver<Incoming>, store: Arc<Store>) {
+    pub(crate) async fn serve(
+        self,
+        mut incoming: mpsc::Receiver<IncomingShardRequest>,
+        store: Arc<Store>,
+    ) {
         while let Some((address, request, bytes)) = incoming.recv().await {
             let (host, store) = (self.clone(), Arc::clone(&store));
             tokio::spawn(async move {
-                if let Some(result) = host.without_disk(request) {
+                if let Some(result) = host.try_serve_without_disk(request) {
                     let response = Message::Stored(address, result.map(|()| store.report()));
                     return drop(host.0.node.request(response).await);
                 }
                 // Responses wait for room before they are read, so that few are in memory.
                 let _turn = host.0.operations.acquire().await;
-                let result = host.on_disk(request, bytes).await;
-                let _room = host.room(host.0.me, result.as_ref().map_or(0, Bytes::len)).await;
+                let result = host.serve_from_disk(request, bytes).await;
+                let _room = host
+                    .acquire_send_permits(host.0.me, result.as_ref().map_or(0, Bytes::len))
+                    .await;
                 host.0.node.request(Message::Stored(address, result)).await.ok();
             });
         }
@@ -76,34 +92,39 @@ impl RealHost {
 
     /// Returns the result of a request that must not wait for the disk. A member whose disk has
     /// failed appears to be down, so that the others avoid it.
-    fn without_disk(&self, request: ShardRequest) -> Option<Result<(), ShardError>> {
-        if self.0.disk.has_failed() || self.0.facts.may_be_foreign.load(Relaxed) {
+    fn try_serve_without_disk(&self, request: ShardRequest) -> Option<Result<(), ShardError>> {
+        if self.0.disk.has_failed() || self.0.status.may_be_foreign.load(Relaxed) {
             return Some(Err(ShardError::Unreachable));
         }
         (request == ShardRequest::Ping).then_some(Ok(()))
     }
 
-    async fn on_disk(&self, request: ShardRequest, bytes: Bytes) -> Result<Bytes, ShardError> {
-        if let Some(result) = self.without_disk(request) {
+    async fn serve_from_disk(
+        &self,
+        request: ShardRequest,
+        bytes: Bytes,
+    ) -> Result<Bytes, ShardError> {
+        if let Some(result) = self.try_serve_without_disk(request) {
             return result.map(|()| Bytes::new());
         }
         let disk = Arc::clone(&self.0.disk);
         spawn_blocking(move || disk.serve(request, &bytes)).await.unwrap_or(Err(ShardError::Failed))
     }
 
-    async fn room(&self, member: u8, bytes: usize) -> Option<SemaphorePermit<'_>> {
+    async fn acquire_send_permits(&self, member: u8, bytes: usize) -> Option<SemaphorePermit<'_>> {
         let bytes =
             u32::try_from(bytes.min(IN_FLIGHT_BYTES_MAX)).ok().filter(|bytes| *bytes > 0)?;
-        self.0.room[usize::from(member)].acquire_many(bytes).await.ok()
+        self.0.send_permits[usize::from(member)].acquire_many(bytes).await.ok()
     }
 }
 
 impl Host for RealHost {
     fn index(&self, request: Request) -> BoxFuture<'_, Result<Response, Refusal>> {
-        let response = self.0.node.request(Message::Index(Box::new(Exchange::Request(request))));
+        let response =
+            self.0.node.request(Message::Index(Box::new(IndexMessage::Request(request))));
         Box::pin(response.map(|response| {
             if let Message::Index(exchange) = response?
-                && let Exchange::Response(response) = *exchange
+                && let IndexMessage::Response(response) = *exchange
             {
                 return Ok(response);
             }
@@ -119,9 +140,9 @@ impl Host for RealHost {
     ) -> BoxFuture<'_, Result<Bytes, ShardError>> {
         Box::pin(async move {
             if member == self.0.me {
-                return self.on_disk(request, bytes).await;
+                return self.serve_from_disk(request, bytes).await;
             }
-            let _room = self.room(member, bytes.len()).await;
+            let _room = self.acquire_send_permits(member, bytes.len()).await;
             match self.0.node.request(Message::Shard((member, 0), request, bytes)).await {
                 Ok(Message::Stored(_, result)) => result,
                 _ => Err(ShardError::Failed),
@@ -131,7 +152,7 @@ impl Host for RealHost {
 
     fn list(&self, group: u32) -> BoxFuture<'_, Option<Vec<ShardName>>> {
         let disk = Arc::clone(&self.0.disk);
-        let may_collect = self.0.facts.may_collect.load(Relaxed) && !disk.has_failed();
+        let may_collect = self.0.status.may_collect.load(Relaxed) && !disk.has_failed();
         let list = move || disk.list(group).filter(|_| may_collect);
         Box::pin(async move { spawn_blocking(list).await.ok().flatten() })
     }
@@ -141,15 +162,15 @@ impl Host for RealHost {
     }
 
     fn membership(&self) -> Option<Membership> {
-        Some(lock(&self.0.facts.membership).clone())
+        Some(lock(&self.0.status.membership).clone())
     }
 
     fn accepts_shards(&self) -> bool {
         self.0.disk.accepts_shards()
     }
 
-    fn rebuild(&self) -> Option<u64> {
-        self.0.disk.rebuild()
+    fn pending_rebuild(&self) -> Option<u64> {
+        self.0.disk.pending_rebuild()
     }
 
     fn end_rebuild(&self, rebuild: u64) {
@@ -163,7 +184,7 @@ impl Host for RealHost {
     }
 
     fn is_removal_pending(&self) -> bool {
-        self.0.facts.is_removal_pending.load(Relaxed)
+        self.0.status.is_removal_pending.load(Relaxed)
     }
 
     fn sleep(&self, time: Duration) -> BoxFuture<'_, ()> {

@@ -23,29 +23,29 @@ use std::sync::{Arc, OnceLock};
 use std::{io, thread};
 
 use squall_cluster::{
-    Descriptor, Door, Failure, Start, health_routes, listen, serve_failure, stop,
+    Descriptor, Endpoint, Failure, StartConfig, health_routes, listen, serve_failure, stop,
 };
 use squall_node::Duration;
 use squall_shards::{Config, Membership, Store};
-use squall_tcp::{Closed, Handle, Member, MemberList};
+use squall_tcp::{Handle, Member, MemberList, NoProtocol};
 use tokio::runtime;
 use tokio::sync::mpsc;
 
 pub use self::contents::rescue;
 use self::disk::Disk;
 use self::host::RealHost;
-use self::node::{FilesNode, Incoming};
+use self::node::{FilesNode, IncomingShardRequest};
 use self::s3::{Credentials, Server};
-use self::supervisor::{Facts, Supervisor};
+use self::supervisor::{MemberStatus, Supervisor};
 
 /// The system's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     clients: page::CLIENTS,
     panel: Some(page::PANEL),
-    setup: Some(setup),
+    setup: Some(client_setup_help),
     needs_passwords: true,
     restore: Some(contents::restore),
-    ..Descriptor::new("files", "file storage for S3 clients", &[Door::http(9000)], serve)
+    ..Descriptor::new("files", "file storage for S3 clients", &[Endpoint::http(9000)], serve)
 };
 
 const CONFIG: Config = Config {
@@ -64,7 +64,7 @@ const CONFIG: Config = Config {
 /// Maximum number of other members' requests that wait for the disk. Further ones fail.
 const REQUESTS_MAX: usize = 4_096;
 
-fn setup(port: u16) -> String {
+fn client_setup_help(port: u16) -> String {
     let (key, secret) = s3::DEFAULT_CREDENTIALS;
     format!(
         "Configure a client:\n\n  export AWS_ENDPOINT_URL=http://127.0.0.1:{port} \
@@ -73,8 +73,8 @@ fn setup(port: u16) -> String {
     )
 }
 
-fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
-    let Start { options, entry, passwords, contents, .. } = start;
+fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
+    let StartConfig { options, entry, passwords, contents, .. } = start;
     let credentials = Credentials::new(&passwords, options.clients)?;
     let too_many = |_| Failure::usage("files supports at most 255 members");
     let members = u8::try_from(options.members.len()).map_err(too_many)?;
@@ -88,7 +88,7 @@ fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let expects_shards = had_index || options.recovers;
     let ((requests, incoming), shards) = (mpsc::channel(REQUESTS_MAX), Arc::new(OnceLock::new()));
     let node = |recovers| FilesNode::new(recovers, requests.clone(), Arc::clone(&shards));
-    let member = Member::open_as(DESCRIPTOR.name, options, node, Closed::default());
+    let member = Member::open_as(DESCRIPTOR.name, options, node, NoProtocol::default());
     let member = member.map_err(serve_failure)?;
 
     let disk = Arc::new(Disk::open(&data, expects_shards, log)?);
@@ -99,11 +99,11 @@ fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let founders = || Membership { active: (0..members).collect(), retired: Vec::new() };
     let list = MemberList::load(&data).map_err(serve_failure)?;
     let membership = list.as_ref().map_or_else(founders, supervisor::membership);
-    let (facts, handle) = (Arc::new(Facts::new(membership, &disk)), member.handle());
+    let (facts, handle) = (Arc::new(MemberStatus::new(membership, &disk)), member.handle());
     let host = RealHost::new(config.me, Arc::clone(&facts), handle.clone(), Arc::clone(&disk), log);
     let store = Store::new(host.clone(), config);
     let runtime = start_store(Arc::clone(&store), host, incoming)?;
-    contents.get_or_init(|| Box::new(contents::Files(Arc::clone(&store), runtime.clone())));
+    contents.get_or_init(|| Box::new(contents::FileContents(Arc::clone(&store), runtime.clone())));
 
     let server = Server::new(
         Arc::clone(&store),
@@ -116,7 +116,7 @@ fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let router = s3::router(server, health_routes(handle.clone()));
     let web = squall_web::start_raw(listen(address).map_err(serve_failure)?, router, entry.tls)?;
     ready(member.handle());
-    Supervisor { handle, facts: Arc::clone(&facts), disk, store, runtime, data }.start();
+    Supervisor { handle, status: Arc::clone(&facts), disk, store, runtime, data }.start();
     let ended = member.run(stop::flag());
     drop(web);
     ended.map_err(serve_failure)?;
@@ -127,10 +127,10 @@ fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
 fn start_store(
     store: Arc<Store>,
     host: RealHost,
-    incoming: mpsc::Receiver<Incoming>,
+    incoming: mpsc::Receiver<IncomingShardRequest>,
 ) -> io::Result<runtime::Handle> {
     let runtime = runtime::Builder::new_current_thread().enable_time().build()?;
-    runtime.spawn(Arc::clone(&store).keep_up());
+    runtime.spawn(Arc::clone(&store).run_maintenance());
     let handle = runtime.handle().clone();
     let serve = move || runtime.block_on(host.serve(incoming, store));
     thread::Builder::new().name("shards".into()).spawn(serve).map(|_| handle)

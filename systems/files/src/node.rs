@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use squall_node::{
-    ActorId, Ctx, Input, Nests, Never, Node, Outgoing, Position, Sender, Token, View,
+    ActorId, Ctx, Input, NestingHost, Never, Node, Outgoing, Position, Sender, Token, View,
 };
 use squall_replica::control::Inspection;
 use squall_replica::{Message as Replica, Options, Replicated};
-use squall_shards::index::{Files, Index};
-use squall_shards::member::{Address, Carried, IndexNode, Message, start_index};
+use squall_shards::index::{Index, IndexService};
+use squall_shards::member::{Address, IndexNode, Message, NestedMessage, start_index};
 use squall_shards::{Bytes, ShardError, ShardRequest};
 use squall_tcp::Handle;
 use tokio::sync::mpsc;
@@ -19,13 +19,13 @@ use tokio::sync::mpsc;
 use crate::disk::Disk;
 
 /// Another member's request to this member's disk.
-pub(crate) type Incoming = (Address, ShardRequest, Bytes);
+pub(crate) type IncomingShardRequest = (Address, ShardRequest, Bytes);
 
 pub(crate) struct FilesNode {
     /// The index before the node starts, and afterwards.
-    unstarted: Option<Replicated<Files>>,
+    unstarted: Option<Replicated<IndexService>>,
     index: Option<IndexNode>,
-    disk: mpsc::Sender<Incoming>,
+    disk: mpsc::Sender<IncomingShardRequest>,
     /// The shards, whose condition is part of the node's status.
     shards: Arc<OnceLock<Arc<Disk>>>,
     /// The local requests that other members have yet to answer, with those members.
@@ -36,21 +36,21 @@ pub(crate) struct FilesNode {
 type Cx<'a> = Ctx<'a, FilesNode>;
 
 /// A control request for a copy of the index, and the place for it.
-struct Snapshot(Option<Index>);
+struct SnapshotRequest(Option<Index>);
 
 /// Returns a copy of a member's replica of the index if it has one, or `None` if it has stopped.
 pub(crate) fn snapshot(handle: &Handle) -> Option<Option<Index>> {
-    handle.control(Snapshot(None)).map(|snapshot| snapshot.0)
+    handle.control(SnapshotRequest(None)).map(|snapshot| snapshot.0)
 }
 
-fn answer(ctx: &mut Cx<'_>, to: Sender, result: Result<Bytes, ShardError>) {
+fn respond(ctx: &mut Cx<'_>, to: Sender, result: Result<Bytes, ShardError>) {
     ctx.reply_after(Position(0), to, &Message::Stored((0, 0), result));
 }
 
 impl FilesNode {
     pub(crate) fn new(
         recovers: bool,
-        disk: mpsc::Sender<Incoming>,
+        disk: mpsc::Sender<IncomingShardRequest>,
         shards: Arc<OnceLock<Arc<Disk>>>,
     ) -> Self {
         let unstarted = Some(Replicated::new(Options::local(recovers)));
@@ -58,21 +58,21 @@ impl FilesNode {
     }
 
     fn is_rebuilding(&self) -> bool {
-        self.shards.get().is_some_and(|disk| disk.rebuild().is_some())
+        self.shards.get().is_some_and(|disk| disk.pending_rebuild().is_some())
     }
 
     /// Handles a message from this member's own store or disk.
-    fn send_out(&mut self, ctx: &mut Cx<'_>, from: Sender, message: Message) {
+    fn handle_local_message(&mut self, ctx: &mut Cx<'_>, from: Sender, message: Message) {
         let actor = |ctx: &Cx<'_>, member: u8| ctx.members().get(usize::from(member)).copied();
         match message {
             Message::Index(request) => {
-                self.index
-                    .iter_mut()
-                    .for_each(|it| ctx.ask_inner(it, from, Replica::Client((*request).clone())));
+                self.index.iter_mut().for_each(|it| {
+                    ctx.request_inner(it, from, Replica::Client((*request).clone()));
+                });
             }
             Message::Shard((member, _), request, bytes) => {
                 let Some(to) = actor(ctx, member) else {
-                    return answer(ctx, from, Err(ShardError::Unreachable));
+                    return respond(ctx, from, Err(ShardError::Unreachable));
                 };
                 self.last_number += 1;
                 self.waiting.insert(self.last_number, (from, to));
@@ -86,19 +86,24 @@ impl FilesNode {
                 if let Some(to) = actor(ctx, address.0) {
                     ctx.send_after(Position(0), to, &Message::Stored(address, result));
                 }
-                answer(ctx, from, Ok(Bytes::new()));
+                respond(ctx, from, Ok(Bytes::new()));
             }
             Message::Raft(_) => {}
         }
     }
 
     /// Handles a message from another member.
-    fn take_in(&mut self, ctx: &mut Cx<'_>, (member, from): (u8, ActorId), message: Message) {
+    fn handle_peer_message(
+        &mut self,
+        ctx: &mut Cx<'_>,
+        (member, from): (u8, ActorId),
+        message: Message,
+    ) {
         match message {
             Message::Raft(carried) => {
                 self.index
                     .iter_mut()
-                    .for_each(|index| ctx.hear_inner(index, carried.arrival(from)));
+                    .for_each(|index| ctx.deliver_to_inner(index, carried.to_arrival(from)));
             }
             Message::Shard((_, number), request, bytes) => {
                 if self.disk.try_send(((member, number), request, bytes)).is_err() {
@@ -110,7 +115,7 @@ impl FilesNode {
                 self.waiting
                     .remove(&number)
                     .into_iter()
-                    .for_each(|(to, _)| answer(ctx, to, result.clone()));
+                    .for_each(|(to, _)| respond(ctx, to, result.clone()));
             }
             Message::Index(_) => {}
         }
@@ -132,18 +137,18 @@ impl Node for FilesNode {
         match input {
             Input::Message { from, body } => {
                 match (0..=u8::MAX).zip(ctx.members()).find(|(_, member)| **member == from.actor) {
-                    Some((member, _)) => self.take_in(ctx, (member, from.actor), body),
-                    None => self.send_out(ctx, from, body),
+                    Some((member, _)) => self.handle_peer_message(ctx, (member, from.actor), body),
+                    None => self.handle_local_message(ctx, from, body),
                 }
             }
-            Input::Timer(token) => ctx.ring_inner(index, token),
-            Input::Synced(_) => ctx.sync_inner(index),
+            Input::Timer(token) => ctx.fire_inner_timer(index, token),
+            Input::Synced(_) => ctx.notify_inner_synced(index),
             // A member's connection has broken, or a local request was given up.
             Input::PeerGone { peer, hint } => {
-                ctx.miss_inner(index, peer, hint);
+                ctx.notify_inner_peer_gone(index, peer, hint);
                 self.waiting.retain(|_, (from, to)| {
                     if *to == peer {
-                        answer(ctx, *from, Err(ShardError::Unreachable));
+                        respond(ctx, *from, Err(ShardError::Unreachable));
                     }
                     *to != peer && from.actor != peer
                 });
@@ -156,7 +161,7 @@ impl Node for FilesNode {
     fn control(&mut self, ctx: &mut Cx<'_>, request: &mut dyn Any) {
         let Some(index) = &mut self.index else { return };
         match request.downcast_mut() {
-            Some(Snapshot(copy)) => *copy = index.node().state().cloned(),
+            Some(SnapshotRequest(copy)) => *copy = index.node().state().cloned(),
             None => {
                 ctx.control_inner(index, request);
                 // Until its shards are back, the member cannot take another one's place.
@@ -186,12 +191,12 @@ impl Node for FilesNode {
     }
 }
 
-impl Nests for FilesNode {
+impl NestingHost for FilesNode {
     fn timer(_: u16, token: Token) -> Token {
         token
     }
 
     fn between(_: u16, message: &Outgoing) -> Message {
-        Message::Raft(Carried::of(message))
+        Message::Raft(NestedMessage::from_outgoing(message))
     }
 }

@@ -26,23 +26,23 @@ pub(crate) const PANEL: Panel = Panel {
     script: include_str!("../panel/panel.js"),
     style: include_str!("../panel/panel.css"),
     fetch: |client| {
-        let reply = client.ask("/_squall/shards", None, Duration::from_secs(2)).ok()?;
+        let reply = client.request("/_squall/shards", None, Duration::from_secs(2)).ok()?;
         (reply.status == 200).then_some(reply.body)
     },
 };
 
 /// A route below `/_squall/`, and the file that it is about.
 #[derive(Debug)]
-struct Demo(&'static str, String);
+struct DemoRequest(&'static str, String);
 
 fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
     let known = CLIENTS.functions.iter().find(|(name, _)| *name == f);
     let (route, _) = known.ok_or_else(|| format!("try: {}", CLIENTS.example))?;
-    Ok(Box::new(Demo(route, args.concat())))
+    Ok(Box::new(DemoRequest(route, args.concat())))
 }
 
-impl Request for Demo {
-    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
+impl Request for DemoRequest {
+    fn ask(&self, at: SocketAddr, timeout: Duration) -> RequestOutcome {
         // A command cannot contain spaces, so the page percent-encodes its names.
         let name = percent_encoding::percent_decode_str(&self.1).collect::<Vec<_>>();
         let path = format!(
@@ -50,11 +50,11 @@ impl Request for Demo {
             self.0,
             form_urlencoded::byte_serialize(&name).collect::<String>()
         );
-        match Client::new(vec![format!("http://{at}")]).ask(&path, Some(&json!({})), patience) {
+        match Client::new(vec![format!("http://{at}")]).request(&path, Some(&json!({})), timeout) {
             Ok(reply) if reply.status == 200 => RequestOutcome::Done(Some(
                 reply.body.as_str().unwrap_or("started a scrub").to_owned(),
             )),
-            Ok(reply) => RequestOutcome::Refused(message(&reply.body).unwrap_or_default()),
+            Ok(reply) => RequestOutcome::Refused(error_message(&reply.body).unwrap_or_default()),
             Err(why) => RequestOutcome::Unknown(why.to_string()),
         }
     }
@@ -65,7 +65,7 @@ impl Request for Demo {
 }
 
 /// Returns the message of an S3 error.
-fn message(body: &Value) -> Option<String> {
+fn error_message(body: &Value) -> Option<String> {
     let document = roxmltree::Document::parse(body.as_str()?).ok()?;
     Some(document.descendants().find(|node| node.has_tag_name("Message"))?.text()?.to_owned())
 }

@@ -12,7 +12,7 @@ use squall_cluster::{lock, stop};
 use squall_node::Field;
 use squall_shards::index::Query;
 use squall_shards::{Membership, Store};
-use squall_tcp::{Handle, Listed, MemberList, Overview, Standing};
+use squall_tcp::{ClusterOverview, Handle, MemberEntry, MemberList, MembershipState};
 use tokio::runtime;
 
 use crate::disk::{Disk, Owner};
@@ -29,7 +29,7 @@ const PREFIXED_IDS_LEVEL: u32 = 2;
 
 /// The facts that the supervisor keeps current.
 #[derive(Debug)]
-pub(crate) struct Facts {
+pub(crate) struct MemberStatus {
     pub(crate) membership: Mutex<Membership>,
     pub(crate) is_removal_pending: AtomicBool,
     /// Whether all members accept upload IDs with a prefix.
@@ -44,23 +44,23 @@ pub(crate) struct Facts {
 
 /// Returns the members that store shards. A new member counts once it has joined.
 pub(crate) fn membership(list: &MemberList) -> Membership {
-    let positions = |is_meant: fn(&Listed) -> bool| {
+    let positions = |is_meant: fn(&MemberEntry) -> bool| {
         let members = (0..=u8::MAX).zip(&list.members);
         members.filter(|(_, member)| is_meant(member)).map(|(at, _)| at).collect()
     };
     Membership {
-        active: positions(|member| member.standing == Standing::Active && member.disk != 0),
-        retired: positions(|member| member.standing != Standing::Active),
+        active: positions(|member| member.standing == MembershipState::Active && member.disk != 0),
+        retired: positions(|member| member.standing != MembershipState::Active),
     }
 }
 
 /// Returns whether every member, running or not, has at least this feature level.
-pub(crate) fn all_have_level(overview: &Overview, level: u32) -> bool {
+pub(crate) fn all_have_level(overview: &ClusterOverview, level: u32) -> bool {
     let mut members = overview.list.members.iter().zip(&overview.levels);
-    members.all(|(member, own)| member.standing == Standing::Removed || *own >= level)
+    members.all(|(member, own)| member.standing == MembershipState::Removed || *own >= level)
 }
 
-impl Facts {
+impl MemberStatus {
     pub(crate) fn new(membership: Membership, disk: &Disk) -> Self {
         Self {
             membership: Mutex::new(membership),
@@ -75,7 +75,7 @@ impl Facts {
 
 pub(crate) struct Supervisor {
     pub(crate) handle: Handle,
-    pub(crate) facts: Arc<Facts>,
+    pub(crate) status: Arc<MemberStatus>,
     pub(crate) disk: Arc<Disk>,
     pub(crate) store: Arc<Store>,
     pub(crate) runtime: runtime::Handle,
@@ -85,8 +85,8 @@ pub(crate) struct Supervisor {
 impl Supervisor {
     /// Runs until the member stops. The disk has its own thread, because it may hang.
     pub(crate) fn start(self) {
-        let (handle, facts) = (self.handle.clone(), Arc::clone(&self.facts));
-        thread::spawn(move || follow_members(&handle, &facts));
+        let (handle, facts) = (self.handle.clone(), Arc::clone(&self.status));
+        thread::spawn(move || watch_members(&handle, &facts));
         let supervisor = Arc::new(self);
         let for_expiry = Arc::clone(&supervisor);
         thread::spawn(move || for_expiry.expire_uploads());
@@ -98,7 +98,7 @@ impl Supervisor {
         let mut due = Instant::now();
         loop {
             thread::sleep(INTERVAL);
-            if Instant::now() >= due && self.leads()? {
+            if Instant::now() >= due && self.is_leader()? {
                 self.runtime.block_on(abort_expired_uploads(&self.store)).ok();
                 due = Instant::now() + EXPIRY_INTERVAL;
             }
@@ -108,7 +108,7 @@ impl Supervisor {
     fn watch_disk(&self) -> Option<()> {
         let mut owner = self.verify_owner()?;
         self.disk.set_owner(owner);
-        self.facts.may_collect.store(true, Relaxed);
+        self.status.may_collect.store(true, Relaxed);
         loop {
             thread::sleep(INTERVAL);
             self.disk.inspect();
@@ -124,7 +124,7 @@ impl Supervisor {
     fn verify_owner(&self) -> Option<Owner> {
         let recorded = self.disk.owner();
         let cluster = loop {
-            match self.handle.roll_call()?.cluster {
+            match self.handle.cluster_health()?.cluster {
                 0 => thread::sleep(STARTING_INTERVAL),
                 cluster => break cluster,
             }
@@ -132,15 +132,15 @@ impl Supervisor {
         if recorded.is_some_and(|owner| owner.cluster != cluster) {
             return self.fail("belong to another cluster than its index");
         }
-        self.facts.may_be_foreign.store(false, Relaxed);
+        self.status.may_be_foreign.store(false, Relaxed);
         let applied = loop {
             // A follower's replica may trail the leader that answers its query, and so proves
             // nothing.
-            let leads = self.leads()?;
+            let leads = self.is_leader()?;
             let response = self.runtime.block_on(self.store.query(Query::Layouts(Vec::new())));
             match snapshot(&self.handle)?.filter(|_| response.is_ok()).map(|it| it.applied()) {
                 Some(applied) if recorded.is_none_or(|it| it.applied <= applied) => break applied,
-                Some(_) if leads && self.leads()? => {
+                Some(_) if leads && self.is_leader()? => {
                     return self.fail("are newer than its index, which must be an old copy");
                 }
                 _ => thread::sleep(INTERVAL),
@@ -149,14 +149,14 @@ impl Supervisor {
         Some(Owner { cluster, applied })
     }
 
-    fn leads(&self) -> Option<bool> {
+    fn is_leader(&self) -> Option<bool> {
         let fields = self.handle.status()?.node.fields;
         let leader = Field::Text("leader".to_owned());
         Some(fields.iter().any(|(name, field)| name == "role" && *field == leader))
     }
 
     fn fail(&self, problem: &str) -> Option<Owner> {
-        self.facts.failure.get_or_init(|| {
+        self.status.failure.get_or_init(|| {
             format!(
                 "the shards in {} {problem}. None were deleted. Put the matching index back, or \
                  move the directory shards aside",
@@ -168,12 +168,13 @@ impl Supervisor {
     }
 }
 
-fn follow_members(handle: &Handle, facts: &Facts) {
+fn watch_members(handle: &Handle, facts: &MemberStatus) {
     while let Some(overview) = handle.overview() {
         if overview.list.version > 0 {
             *lock(&facts.membership) = membership(&overview.list);
         }
-        let is_leaving = overview.list.members.iter().any(|it| it.standing == Standing::Leaving);
+        let is_leaving =
+            overview.list.members.iter().any(|it| it.standing == MembershipState::Leaving);
         facts.is_removal_pending.store(is_leaving, Relaxed);
         facts.has_prefixed_ids.store(all_have_level(&overview, PREFIXED_IDS_LEVEL), Relaxed);
         thread::sleep(INTERVAL);

@@ -7,13 +7,13 @@ use std::sync::{Arc, Mutex};
 use std::time::{self, Duration};
 use std::{io, thread};
 
-use squall_cluster::out::remark;
+use squall_cluster::out::print_stderr;
 use squall_cluster::{Failure, lock, stop};
 use squall_node::Instant;
 use squall_swim::{Claim, Config, Identity, Output, State, Swim};
 use tokio::sync::broadcast;
 
-use crate::rival::Rival;
+use crate::name_conflict::NameConflictResolver;
 use crate::wire::{Endpoint, Keys, Rejection};
 
 /// Maximum size of a datagram. A longer one is cut off, and so fails authentication.
@@ -50,18 +50,18 @@ pub(crate) struct Agent {
 pub(crate) struct AgentState {
     pub(crate) swim: Swim,
     /// The members whose packets are dropped, to simulate a partition.
-    pub(crate) deaf_to: Vec<String>,
+    pub(crate) blocked_members: Vec<String>,
     /// The number of packets sent to each address. Only a local agent counts them.
     pub(crate) sent: BTreeMap<Arc<str>, u64>,
-    warned: Option<time::Instant>,
-    rival: Rival,
+    last_warning: Option<time::Instant>,
+    name_conflicts: NameConflictResolver,
 }
 
 impl AgentState {
     fn warn(&mut self, text: &str) {
-        if self.warned.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
-            self.warned = Some(time::Instant::now());
-            remark(&format!("squall: {text}"));
+        if self.last_warning.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+            self.last_warning = Some(time::Instant::now());
+            print_stderr(&format!("squall: {text}"));
         }
     }
 }
@@ -70,14 +70,14 @@ impl Agent {
     pub(crate) fn new(identity: Identity, socket: UdpSocket, keys: Keys, is_local: bool) -> Self {
         let seed = RandomState::new().hash_one(identity.name());
         let swim = Swim::new(identity.clone(), Config::default(), seed, Instant(0));
-        let (deaf_to, sent, warned, rival) = Default::default();
-        let state = AgentState { swim, deaf_to, sent, warned, rival };
+        let (blocked_members, sent, last_warning, name_conflicts) = Default::default();
+        let state = AgentState { swim, blocked_members, sent, last_warning, name_conflicts };
         let (changes, started) = (broadcast::Sender::new(CHANGES_MAX), time::Instant::now());
         Self { identity, state: Mutex::new(state), changes, socket, keys, started, is_local }
     }
 
     /// Resolves the seeds repeatedly, since hosts may appear later or change their address.
-    pub(crate) fn keep_joining(self: &Arc<Self>, seeds: Vec<String>) {
+    pub(crate) fn spawn_seed_resolver(self: &Arc<Self>, seeds: Vec<String>) {
         let own = Endpoint::parse(self.identity.address()).map(|endpoint| endpoint.gossip);
         let (agent, mut known) = (Arc::clone(self), Vec::from_iter(own));
         thread::spawn(move || {
@@ -107,9 +107,11 @@ impl Agent {
     /// Runs until a stop is requested, and then leaves the group. Fails if another agent keeps the
     /// name.
     pub(crate) fn run(&self) -> Result<(), Failure> {
-        self.run_until(|| stop::is_asked() || lock(&self.state).rival.winner().is_some())?;
+        self.run_until(|| {
+            stop::is_requested() || lock(&self.state).name_conflicts.winner().is_some()
+        })?;
         // Announcing a departure would remove the other agent too.
-        if let Some(other) = lock(&self.state).rival.winner() {
+        if let Some(other) = lock(&self.state).name_conflicts.winner() {
             return Err(Failure::configuration(format!(
                 "the agent at {other} is also named {}; give this one another --me",
                 self.identity.name()
@@ -142,14 +144,19 @@ impl Agent {
                 state.swim.tick(self.now());
                 burst = 0;
             }
-            state.swim.take_output().into_iter().for_each(|output| self.carry_out(state, output));
+            state
+                .swim
+                .take_output()
+                .into_iter()
+                .for_each(|output| self.execute_output(state, output));
         }
         Ok(())
     }
 
     fn receive(&self, state: &mut AgentState, datagram: &[u8], from: SocketAddr) {
         match self.keys.open(datagram) {
-            Ok(packet) if state.deaf_to.iter().any(|it| it == packet.sender.member.name()) => {}
+            Ok(packet)
+                if state.blocked_members.iter().any(|it| it == packet.sender.member.name()) => {}
             Ok(packet) => state.swim.receive(packet, self.now()),
             Err(Rejection::Unauthentic) => {
                 state.warn(&format!(
@@ -162,7 +169,7 @@ impl Agent {
         }
     }
 
-    fn carry_out(&self, state: &mut AgentState, output: Output) {
+    fn execute_output(&self, state: &mut AgentState, output: Output) {
         let me = self.identity.name();
         match output {
             Output::Send(address, packet) => {
@@ -176,7 +183,7 @@ impl Agent {
             Output::Changed(claim) => {
                 let (name, accuser) = (claim.member.name(), claim.accuser.as_deref());
                 if !self.is_local || accuser == Some(me) {
-                    remark(&match (claim.state, accuser) {
+                    print_stderr(&match (claim.state, accuser) {
                         (State::Suspect, Some(accuser)) => format!("{accuser} suspects {name}."),
                         (State::Dead, Some(accuser)) => format!("{accuser} declared {name} dead."),
                         (State::Left, _) => format!("{name} has left."),
@@ -189,13 +196,18 @@ impl Agent {
             Output::Refuted(Claim { member, state: State::Alive, incarnation, .. })
                 if member != self.identity =>
             {
-                state.rival.observe(&self.identity, &member, incarnation, self.started.elapsed());
+                state.name_conflicts.observe(
+                    &self.identity,
+                    &member,
+                    incarnation,
+                    self.started.elapsed(),
+                );
                 let other = member.address().split('/').next().unwrap_or_default();
                 state
                     .warn(&format!("{me} was last seen at {other}; do two agents have this name?"));
             }
             Output::Refuted(Claim { accuser: Some(accuser), .. }) => {
-                remark(&format!("{me} refuted the accusation of {accuser}."));
+                print_stderr(&format!("{me} refuted the accusation of {accuser}."));
             }
             _ => {}
         }

@@ -15,7 +15,7 @@ use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
 use squall_cluster::lock;
 use squall_swim::Claim;
-use squall_web::{Entry, Limits, Running};
+use squall_web::{AccessControl, Limits, ServerHandle};
 
 use crate::agent::Agent;
 use crate::wire::Endpoint;
@@ -23,12 +23,13 @@ use crate::wire::Endpoint;
 /// No request has a body.
 const LIMITS: Limits = Limits { body_bytes: 0 };
 
-pub(crate) fn start(listener: TcpListener, agent: Arc<Agent>) -> io::Result<Running> {
-    let router = Router::new().route("/members", get(members)).route("/changes", get(changes));
-    squall_web::start_api(listener, router.with_state(agent), LIMITS, Entry::default())
+pub(crate) fn start(listener: TcpListener, agent: Arc<Agent>) -> io::Result<ServerHandle> {
+    let router =
+        Router::new().route("/members", get(list_members)).route("/changes", get(stream_changes));
+    squall_web::start_api(listener, router.with_state(agent), LIMITS, AccessControl::default())
 }
 
-fn describe(claim: &Claim) -> Value {
+fn claim_to_json(claim: &Claim) -> Value {
     let endpoint = Endpoint::parse(claim.member.address());
     let service = endpoint.and_then(|it| Some(SocketAddr::new(it.gossip.ip(), it.service_port?)));
     json!({
@@ -41,19 +42,20 @@ fn describe(claim: &Claim) -> Value {
     })
 }
 
-async fn members(State(agent): State<Arc<Agent>>) -> Json<Value> {
+async fn list_members(State(agent): State<Arc<Agent>>) -> Json<Value> {
     let claims: Vec<_> = lock(&agent.state).swim.members().cloned().collect();
-    let members: Vec<_> = claims.iter().map(describe).collect();
+    let members: Vec<_> = claims.iter().map(claim_to_json).collect();
     Json(json!({ "me": agent.identity.name(), "members": members }))
 }
 
 /// Streams one JSON line for each current member, and then one for each change.
-async fn changes(State(agent): State<Arc<Agent>>) -> impl IntoResponse {
+async fn stream_changes(State(agent): State<Arc<Agent>>) -> impl IntoResponse {
     let (current, later) = {
         let state = lock(&agent.state);
         (state.swim.members().cloned().collect::<Vec<_>>(), agent.changes.subscribe())
     };
     let later = stream::unfold(later, async |mut later| Some((later.recv().await.ok()?, later)));
-    let lines = stream::iter(current).chain(later).map(|claim| format!("{}\n", describe(&claim)));
+    let lines =
+        stream::iter(current).chain(later).map(|claim| format!("{}\n", claim_to_json(&claim)));
     ([(CONTENT_TYPE, "application/x-ndjson")], Body::from_stream(lines.map(Ok::<_, Infallible>)))
 }

@@ -39,7 +39,7 @@ pub struct GossipArgs {
     /// Comma-separated addresses (HOST:PORT) of any other agents. They are tried until one
     /// responds.
     #[arg(long, value_name = "ADDR", group = "agent", help_heading = AGENT)]
-    #[arg(value_delimiter = ',', value_parser = seed)]
+    #[arg(value_delimiter = ',', value_parser = parse_seed)]
     pub(crate) join: Vec<String>,
     /// Address (HOST:PORT) that other agents use to reach this one, if it differs from --listen.
     #[arg(long, value_name = "ADDR", requires = "agent", help_heading = AGENT)]
@@ -62,7 +62,7 @@ pub struct GossipArgs {
 }
 
 /// Checks only the form of an address, since its host may not exist yet.
-fn seed(text: &str) -> Result<String, String> {
+fn parse_seed(text: &str) -> Result<String, String> {
     match text.trim().rsplit_once(':').map(|(host, port)| (host, port.parse::<u16>())) {
         Some((host, Ok(1..))) if !host.is_empty() && !host.contains('/') => Ok(text.trim().into()),
         _ => Err("expected HOST:PORT, such as 10.0.0.1:7301".to_owned()),

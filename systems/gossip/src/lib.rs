@@ -7,14 +7,14 @@ mod agent;
 mod api;
 mod args;
 mod local;
-mod rival;
+mod name_conflict;
 mod wire;
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::sync::Arc;
 
-use squall_cluster::out::say;
-use squall_cluster::{Failure, address, passwords, stop};
+use squall_cluster::out::print_stdout;
+use squall_cluster::{Failure, read_passwords, resolve_address, stop};
 use squall_swim::{Identity, TEXT_BYTES_MAX};
 
 use self::agent::Agent;
@@ -34,10 +34,10 @@ pub fn run(args: &GossipArgs) -> Result<u8, Failure> {
     if args.me.is_none() && args.listen.is_none() && args.join.is_empty() {
         return local::run(args);
     }
-    let listen = args.listen.as_deref().map(address).transpose()?;
+    let listen = args.listen.as_deref().map(resolve_address).transpose()?;
     let listen = listen.unwrap_or_else(|| (Ipv4Addr::LOCALHOST, PORT).into());
-    let http = args.http.as_deref().map(address).transpose()?;
-    let keys = keys(args, listen)?;
+    let http = args.http.as_deref().map(resolve_address).transpose()?;
+    let keys = load_keys(args, listen)?;
     if let Some(http) = http.filter(|http| !http.ip().is_loopback() && !args.insecure) {
         return Err(Failure::configuration(format!(
             "--http {http} would show the members to other machines; pass --insecure to allow that"
@@ -47,7 +47,7 @@ pub fn run(args: &GossipArgs) -> Result<u8, Failure> {
         |at: SocketAddr, error| Failure::environment(format!("cannot use {at}: {error}"));
     let socket = UdpSocket::bind(listen).map_err(|error| unusable(listen, error))?;
     let listen = socket.local_addr()?;
-    let identity = identity(args, listen)?;
+    let identity = build_identity(args, listen)?;
     // The default port may be in use for TCP if the system chose it for UDP.
     let own_port = SocketAddr::from((Ipv4Addr::LOCALHOST, listen.port()));
     let is_any = http.is_none() && args.listen.as_ref().is_some_and(|it| it.ends_with(":0"));
@@ -58,19 +58,19 @@ pub fn run(args: &GossipArgs) -> Result<u8, Failure> {
     let listener = listener.map_err(|error| unusable(http.unwrap_or(own_port), error))?;
     let (name, http) = (identity.name().to_owned(), listener.local_addr()?);
 
-    stop::listen();
+    stop::install_handler();
     let agent = Arc::new(Agent::new(identity, socket, keys, args.child.with_parent));
     let _api = api::start(listener, Arc::clone(&agent))?;
-    agent.keep_joining(args.join.clone());
+    agent.spawn_seed_resolver(args.join.clone());
     args.child.attach(Box::new(local::Child(Arc::clone(&agent))));
     if !args.child.with_parent {
-        say(&format!("{name} gossips on {listen}; its view is at http://{http}/members"))?;
+        print_stdout(&format!("{name} gossips on {listen}; its view is at http://{http}/members"))?;
     }
     agent.run()?;
     Ok(0)
 }
 
-fn keys(args: &GossipArgs, listen: SocketAddr) -> Result<Keys, Failure> {
+fn load_keys(args: &GossipArgs, listen: SocketAddr) -> Result<Keys, Failure> {
     let Some(path) = &args.key else {
         if listen.ip().is_loopback() {
             return Ok(Keys::new(&[String::new()]));
@@ -80,7 +80,7 @@ fn keys(args: &GossipArgs, listen: SocketAddr) -> Result<Keys, Failure> {
              every member"
         )));
     };
-    let secrets = passwords(path)?;
+    let secrets = read_passwords(path)?;
     if secrets.iter().any(|secret| secret.len() < KEY_BYTES_MIN) {
         let path = path.display();
         let text = format!("{path}: keys must be at least {KEY_BYTES_MIN} characters long");
@@ -89,8 +89,8 @@ fn keys(args: &GossipArgs, listen: SocketAddr) -> Result<Keys, Failure> {
     Ok(Keys::new(&secrets))
 }
 
-fn identity(args: &GossipArgs, listen: SocketAddr) -> Result<Identity, Failure> {
-    let gossip = args.announce.as_deref().map_or(Ok(listen), address)?;
+fn build_identity(args: &GossipArgs, listen: SocketAddr) -> Result<Identity, Failure> {
+    let gossip = args.announce.as_deref().map_or(Ok(listen), resolve_address)?;
     if gossip.ip().is_unspecified() {
         return Err(Failure::usage(format!(
             "other members cannot reach {gossip}; pass this machine's address as --announce \
@@ -99,7 +99,8 @@ fn identity(args: &GossipArgs, listen: SocketAddr) -> Result<Identity, Failure> 
     }
     let name = args.me.clone().unwrap_or_else(|| gossip.to_string());
     let endpoint = Endpoint { gossip, service_port: args.service_port };
-    Identity::new(&name, &endpoint.to_string()).filter(|_| wire::is_name(&name)).ok_or_else(|| {
+    let identity = Identity::new(&name, &endpoint.to_string());
+    identity.filter(|_| wire::is_valid_name(&name)).ok_or_else(|| {
         Failure::usage(format!(
             "--me {name:?}: a name has 1 to {TEXT_BYTES_MAX} letters, digits or punctuation marks"
         ))

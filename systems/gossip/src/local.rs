@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 use squall_cluster::{
-    Client, ClientProfile, Failure, Launch, Panel, Profile, Reserved, Supervised, lock, supervise,
+    Client, ClientProfile, Failure, Launch, Panel, Profile, ReservedPort, Supervised, lock,
+    supervise,
 };
 use squall_swim::State;
 
@@ -30,14 +31,14 @@ const PROFILE: Profile = Profile {
         name: "views",
         script: include_str!("../panel/panel.js"),
         style: include_str!("../panel/panel.css"),
-        fetch: views,
+        fetch: fetch_views,
     }),
 };
 
 /// Returns each agent's `/members`, or null if it does not respond.
-fn views(any: &mut Client) -> Option<Value> {
+fn fetch_views(any: &mut Client) -> Option<Value> {
     let view = |url: &String| {
-        let reply = Client::new(vec![url.clone()]).ask("/members", None, PATIENCE);
+        let reply = Client::new(vec![url.clone()]).request("/members", None, PATIENCE);
         reply.map_or(Value::Null, |mut reply| reply.body["members"].take())
     };
     Some(any.members().iter().map(view).collect())
@@ -45,15 +46,16 @@ fn views(any: &mut Client) -> Option<Value> {
 
 pub(crate) fn run(args: &GossipArgs) -> Result<u8, Failure> {
     let reserve = |at: u16| {
-        let any = (0..PORT_ATTEMPTS_MAX).filter(|_| args.port == 0).flat_map(|_| Reserved::new(0));
+        let any =
+            (0..PORT_ATTEMPTS_MAX).filter(|_| args.port == 0).flat_map(|_| ReservedPort::new(0));
         let free = { any }.find(|port| UdpSocket::bind(port.address).is_ok());
-        free.map_or_else(|| Reserved::new(args.port + at * u16::from(args.port > 0)), Ok)
+        free.map_or_else(|| ReservedPort::new(args.port + at * u16::from(args.port > 0)), Ok)
     };
     let ports = (0..args.node_count).map(reserve).collect::<Result<Vec<_>, _>>()?;
     let all = ports.iter().map(|port| port.address.to_string()).collect::<Vec<_>>().join(",");
     let mut listing = format!("gossip: {} agents on this machine\n\n", ports.len());
     let mut launches = Vec::new();
-    for (number, Reserved { address, .. }) in (1..).zip(&ports) {
+    for (number, ReservedPort { address, .. }) in (1..).zip(&ports) {
         let name = format!("n{number}");
         let flags =
             [format!("--me={name}"), format!("--listen={address}"), format!("--join={all}")];
@@ -80,6 +82,6 @@ impl Supervised for Child {
     }
 
     fn deafen(&self, names: Vec<String>) {
-        lock(&self.0.state).deaf_to = names;
+        lock(&self.0.state).blocked_members = names;
     }
 }

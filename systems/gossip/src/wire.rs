@@ -37,7 +37,7 @@ impl fmt::Display for Endpoint {
 }
 
 /// Returns whether a name is short, and safe to print in a log.
-pub(crate) fn is_name(text: &str) -> bool {
+pub(crate) fn is_valid_name(text: &str) -> bool {
     text.len() <= TEXT_BYTES_MAX
         && text.chars().all(|c| c.is_alphanumeric() || c.is_ascii_graphic())
 }
@@ -60,10 +60,10 @@ impl Keys {
 
     pub(crate) fn seal(&self, packet: &Packet) -> Vec<u8> {
         let mut datagram = vec![VERSION];
-        let claims = [&packet.sender].into_iter().chain(&packet.claims).map(WireClaim::of);
-        let message = (WireBody::of(&packet.body), claims.collect::<Vec<_>>());
+        let claims = [&packet.sender].into_iter().chain(&packet.claims).map(WireClaim::from_claim);
+        let message = (WireBody::from_body(&packet.body), claims.collect::<Vec<_>>());
         rmp_serde::encode::write(&mut datagram, &message).expect("memory can be written to");
-        datagram.extend(tag(&self.0[0], &datagram).to_be_bytes());
+        datagram.extend(compute_tag(&self.0[0], &datagram).to_be_bytes());
         datagram
     }
 
@@ -71,30 +71,31 @@ impl Keys {
     pub(crate) fn open(&self, datagram: &[u8]) -> Result<Packet, Rejection> {
         let (signed, received) = datagram.split_last_chunk().ok_or(Rejection::Unauthentic)?;
         // Comparing integers takes the same time wherever they differ.
-        if !self.0.iter().any(|key| tag(key, signed) == u128::from_be_bytes(*received)) {
+        if !self.0.iter().any(|key| compute_tag(key, signed) == u128::from_be_bytes(*received)) {
             return Err(Rejection::Unauthentic);
         }
         signed.strip_prefix(&[VERSION]).and_then(decode).ok_or(Rejection::Malformed)
     }
 }
 
-fn tag(key: &hmac::Key, signed: &[u8]) -> u128 {
+fn compute_tag(key: &hmac::Key, signed: &[u8]) -> u128 {
     let tag = hmac::sign(key, signed);
     u128::from_be_bytes(*tag.as_ref().first_chunk::<TAG_BYTES>().expect("an HMAC has 32 bytes"))
 }
 
 fn decode(bytes: &[u8]) -> Option<Packet> {
     let (body, claims): (WireBody<'_>, Vec<WireClaim<'_>>) = rmp_serde::from_slice(bytes).ok()?;
-    let mut claims = claims.iter().map(WireClaim::checked);
+    let mut claims = claims.iter().map(WireClaim::to_claim);
     Some(Packet {
         sender: claims.next()??,
-        body: body.checked()?,
+        body: body.into_body()?,
         claims: claims.collect::<Option<_>>()?,
     })
 }
 
-fn identity(name: &str, address: &str) -> Option<Identity> {
-    Identity::new(name, address).filter(|_| is_name(name) && Endpoint::parse(address).is_some())
+fn parse_identity(name: &str, address: &str) -> Option<Identity> {
+    Identity::new(name, address)
+        .filter(|_| is_valid_name(name) && Endpoint::parse(address).is_some())
 }
 
 /// The name, address, incarnation, state and accuser.
@@ -102,15 +103,15 @@ fn identity(name: &str, address: &str) -> Option<Identity> {
 struct WireClaim<'a>(&'a str, &'a str, u64, u8, Option<&'a str>);
 
 impl<'a> WireClaim<'a> {
-    fn of(Claim { member, incarnation, state, accuser }: &'a Claim) -> Self {
+    fn from_claim(Claim { member, incarnation, state, accuser }: &'a Claim) -> Self {
         Self(member.name(), member.address(), *incarnation, *state as u8, accuser.as_deref())
     }
 
-    fn checked(&self) -> Option<Claim> {
+    fn to_claim(&self) -> Option<Claim> {
         let Self(name, address, incarnation, state, accuser) = *self;
-        let (member, state) = (identity(name, address)?, *STATES.get(usize::from(state))?);
+        let (member, state) = (parse_identity(name, address)?, *STATES.get(usize::from(state))?);
         let claim = Claim { member, incarnation, state, accuser: accuser.map(Into::into) };
-        accuser.is_none_or(is_name).then_some(claim)
+        accuser.is_none_or(is_valid_name).then_some(claim)
     }
 }
 
@@ -127,7 +128,7 @@ enum WireBody<'a> {
 }
 
 impl<'a> WireBody<'a> {
-    fn of(body: &'a Body) -> Self {
+    fn from_body(body: &'a Body) -> Self {
         match body {
             Body::Ping(number, name) => Self::Ping(*number, name),
             Body::PingFor(number, to) => Self::PingFor(*number, to.name(), to.address()),
@@ -139,11 +140,13 @@ impl<'a> WireBody<'a> {
         }
     }
 
-    fn checked(self) -> Option<Body> {
-        let name = |text: &str| is_name(text).then(|| text.into());
+    fn into_body(self) -> Option<Body> {
+        let name = |text: &str| is_valid_name(text).then(|| text.into());
         Some(match self {
             Self::Ping(number, to) => Body::Ping(number, name(to)?),
-            Self::PingFor(number, to, address) => Body::PingFor(number, identity(to, address)?),
+            Self::PingFor(number, to, address) => {
+                Body::PingFor(number, parse_identity(to, address)?)
+            }
             Self::Ack(number) => Body::Ack(number),
             Self::Nack(number) => Body::Nack(number),
             Self::Gossip => Body::Gossip,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use squall_system::axum::Router;
 use squall_system::axum::extract::Path;
 use squall_system::axum::routing::{get, post};
-use squall_system::{Applied, Descriptor, Error, Group, Json, Refusal, System, descriptor};
+use squall_system::{ApplyContext, Descriptor, Error, Group, Json, Refusal, System, descriptor};
 
 /// The system's descriptor.
 pub static DESCRIPTOR: Descriptor = descriptor::<Poll>("a vote counter, the smallest example");
@@ -25,7 +25,7 @@ impl System for Poll {
     /// The new vote count for that choice.
     type Answer = u64;
 
-    fn apply(&mut self, _: Applied, choice: &String) -> Result<u64, Refusal> {
+    fn apply(&mut self, _: ApplyContext, choice: &String) -> Result<u64, Refusal> {
         let votes = self.0.entry(choice.clone()).or_default();
         *votes += 1;
         Ok(*votes)
@@ -34,9 +34,9 @@ impl System for Poll {
     fn routes(group: Group<Self>) -> Router {
         let other = group.clone();
         let vote = async move |Path(choice): Path<String>| {
-            Ok::<_, Error>(Json(other.change(choice).await?))
+            Ok::<_, Error>(Json(other.apply(choice).await?))
         };
-        let votes = async move || Ok::<_, Error>(Json(group.look().await?));
+        let votes = async move || Ok::<_, Error>(Json(group.read().await?));
         Router::new().route("/vote/{choice}", post(vote)).route("/votes", get(votes))
     }
 

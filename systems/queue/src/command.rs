@@ -10,88 +10,89 @@ use std::sync::Arc;
 /// A request that changes the queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Adds a job. Returns [`Answer::Put`].
+    /// Adds a job. Returns [`QueueResponse::Put`].
     Put(Box<Put>),
     /// Reserves the next ready job from a set of tubes: the one with the lowest priority value,
-    /// then the oldest. Returns [`Answer::Job`] or [`Answer::DeadlineSoon`], or fails with
-    /// `not_yet()`.
+    /// then the oldest. Returns [`QueueResponse::Job`] or [`QueueResponse::DeadlineSoon`], or fails
+    /// with `not_yet()`.
     Reserve(Reserve),
-    /// Reserves a specific job if it is ready, delayed or buried. Returns [`Answer::Job`].
+    /// Reserves a specific job if it is ready, delayed or buried. Returns [`QueueResponse::Job`].
     ReserveJob {
         /// The job's id.
         id: u64,
     },
-    /// Deletes a job that the caller has reserved or, with [`By::Connection`], one that is not
-    /// reserved. Returns [`Answer::Done`].
+    /// Deletes a job that the caller has reserved or, with [`LeaseHolder::Connection`], one that is
+    /// not reserved. Returns [`QueueResponse::Done`].
     Delete {
         /// The job's id.
         id: u64,
         /// The lease holder.
-        by: By,
+        by: LeaseHolder,
     },
     /// Marks a job as completed. The job and its result can be looked up until
-    /// [`COMPLETED_MAX`](crate::COMPLETED_MAX) more jobs have completed. Returns [`Answer::Done`],
-    /// even if retried with the same token.
+    /// [`COMPLETED_MAX`](crate::COMPLETED_MAX) more jobs have completed. Returns
+    /// [`QueueResponse::Done`], even if retried with the same token.
     Complete {
         /// The job's id.
         id: u64,
         /// The lease holder.
-        by: By,
+        by: LeaseHolder,
         /// The job's result.
         result: Arc<[u8]>,
     },
     /// Reports a failed attempt. The job is retried after a backoff, or becomes a dead letter.
-    /// Returns [`Answer::Failed`].
+    /// Returns [`QueueResponse::Failed`].
     Fail {
         /// The job's id.
         id: u64,
         /// The lease holder.
-        by: By,
+        by: LeaseHolder,
         /// A human-readable error message.
         error: String,
     },
     /// Puts a reserved job back in the queue. This counts as a failed attempt if the job has an
-    /// attempt limit. Returns [`Answer::Failed`].
+    /// attempt limit. Returns [`QueueResponse::Failed`].
     Release {
         /// The job's id.
         id: u64,
         /// The lease holder.
-        by: By,
+        by: LeaseHolder,
         /// The job's new priority.
         priority: u32,
         /// Delay before the job becomes ready.
         delay_ms: u64,
     },
-    /// Sets a job aside until it is kicked. Returns [`Answer::Done`].
+    /// Sets a job aside until it is kicked. Returns [`QueueResponse::Done`].
     Bury {
         /// The job's id.
         id: u64,
         /// The lease holder.
-        by: By,
+        by: LeaseHolder,
         /// The job's new priority.
         priority: u32,
     },
-    /// Renews a lease. Returns [`Answer::Touched`].
+    /// Renews a lease. Returns [`QueueResponse::Touched`].
     Touch {
         /// The job's id.
         id: u64,
         /// The lease holder.
-        by: By,
+        by: LeaseHolder,
     },
     /// Makes a tube's buried jobs ready, in the order they were buried, or its delayed jobs if none
-    /// are buried. Returns [`Answer::Kicked`].
+    /// are buried. Returns [`QueueResponse::Kicked`].
     Kick {
         /// The tube's name.
         tube: String,
         /// Maximum number of jobs, capped at [`KICKED_MAX`](crate::KICKED_MAX).
         most: u64,
     },
-    /// Makes a buried or delayed job ready and resets its attempt count. Returns [`Answer::Done`].
+    /// Makes a buried or delayed job ready and resets its attempt count. Returns
+    /// [`QueueResponse::Done`].
     KickJob {
         /// The job's id.
         id: u64,
     },
-    /// Temporarily stops jobs from being reserved from a tube. Returns [`Answer::Done`].
+    /// Temporarily stops jobs from being reserved from a tube. Returns [`QueueResponse::Done`].
     Pause {
         /// The tube's name.
         tube: String,
@@ -147,7 +148,7 @@ pub struct Retry {
 
 impl Retry {
     /// Returns the maximum backoff after the given number of failures.
-    pub(crate) fn pause_max_ms(self, failures: u32) -> u64 {
+    pub(crate) fn backoff_max_ms(self, failures: u32) -> u64 {
         let doubled = u64::from(self.backoff_ms).saturating_mul(1 << failures.min(32));
         doubled.min(self.backoff_max_ms.into())
     }
@@ -170,7 +171,7 @@ pub struct Reserve {
 
 /// Identifies the holder of a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum By {
+pub enum LeaseHolder {
     /// The requesting connection.
     Connection,
     /// Any caller that presents this token.
@@ -183,13 +184,13 @@ pub enum By {
 /// A read-only request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Query {
-    /// Looks up one job. Returns [`Answer::Job`].
+    /// Looks up one job. Returns [`QueueResponse::Job`].
     Job {
         /// The job's id.
         id: u64,
     },
     /// Looks up the next job with a given status in a tube: the next to be reserved, to become
-    /// ready, or to be kicked. Returns [`Answer::Job`].
+    /// ready, or to be kicked. Returns [`QueueResponse::Job`].
     First {
         /// The tube's name.
         tube: String,
@@ -197,7 +198,7 @@ pub enum Query {
         status: Status,
     },
     /// Lists a tube's buried jobs, including dead letters, in the order they were buried. Returns
-    /// [`Answer::Jobs`].
+    /// [`QueueResponse::Jobs`].
     Buried {
         /// The tube's name.
         tube: String,
@@ -206,7 +207,7 @@ pub enum Query {
         /// Maximum number of results, capped at [`LISTED_MAX`](crate::LISTED_MAX).
         most: u64,
     },
-    /// Lists a tube's reserved jobs, oldest first. Returns [`Answer::Jobs`].
+    /// Lists a tube's reserved jobs, oldest first. Returns [`QueueResponse::Jobs`].
     Reserved {
         /// The tube's name.
         tube: String,
@@ -215,14 +216,15 @@ pub enum Query {
         /// Maximum number of results, capped at [`LISTED_MAX`](crate::LISTED_MAX).
         most: u64,
     },
-    /// Reads the statistics of a tube. Returns [`Answer::Tube`].
+    /// Reads the statistics of a tube. Returns [`QueueResponse::Tube`].
     Tube {
         /// The tube's name.
         name: String,
     },
-    /// Reads the combined statistics of all tubes. Returns [`Answer::Tube`] with an empty name.
+    /// Reads the combined statistics of all tubes. Returns [`QueueResponse::Tube`] with an empty
+    /// name.
     Total,
-    /// Lists tubes, sorted by name. Returns [`Answer::Tubes`].
+    /// Lists tubes, sorted by name. Returns [`QueueResponse::Tubes`].
     Tubes {
         /// Lists only names that sort after this one. Leave it empty to start from the beginning.
         after: String,
@@ -233,7 +235,7 @@ pub enum Query {
 
 /// A response from the queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum QueueResponse {
     /// The response to [`Command::Put`].
     Put {
         /// The job's id. Ids start at 1 and increase.

@@ -16,17 +16,18 @@
 //! turns it into a node.
 
 mod command;
+mod deprecated;
 mod reason;
 
 mod state;
 
-mod code;
+mod codec;
 
 mod node;
 
-pub mod door;
+pub mod service;
 
-pub mod jobs;
+pub mod json_lines;
 
 #[cfg(feature = "doors")]
 pub mod beanstalk;
@@ -46,7 +47,9 @@ pub use squall_web::client;
 
 #[cfg(feature = "doors")]
 pub use cluster::DESCRIPTOR;
-pub use command::{Answer, By, Command, Counts, Job, Put, Query, Reserve, Retry, Status, Tube};
+pub use command::{
+    Command, Counts, Job, LeaseHolder, Put, Query, QueueResponse, Reserve, Retry, Status, Tube,
+};
 pub use node::{launcher, node};
 pub use reason::Reason;
 pub use state::{
@@ -54,3 +57,8 @@ pub use state::{
     LISTED_MAX, Queue, RULES, Rule, SEARCHED_MAX, SOON_MS, TICKED_MAX, job_topic, kind_topic,
     tube_topic,
 };
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{LeaseHolder as By, QueueResponse as Answer, json_lines as jobs, service as door};

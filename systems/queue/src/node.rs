@@ -4,7 +4,7 @@ use squall_node::Launcher;
 use squall_replica::{Options, Replicated, Service};
 
 use crate::Queue;
-use crate::door::Doors;
+use crate::service::QueueService;
 
 /// Creates the node that `squall run queue` runs on real sockets and files, and `squall test -w
 /// queue` runs in a simulated cluster.
@@ -16,5 +16,7 @@ pub const fn node<S: Service<State = Queue>>(options: Options) -> Replicated<S> 
 /// Returns the production node for the simulator, starting from the state that `initial` creates.
 #[must_use]
 pub fn launcher(options: Options, initial: fn() -> Queue) -> Launcher {
-    Launcher::cloneable(move || Replicated::<Doors>::new(options.clone()).beginning_with(initial))
+    Launcher::cloneable(move || {
+        Replicated::<QueueService>::new(options.clone()).with_initial_state(initial)
+    })
 }

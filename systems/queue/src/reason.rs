@@ -20,7 +20,7 @@ pub enum Reason {
 impl Reason {
     /// Returns the reason for a refusal, or `None` if the refusal did not come from the queue.
     #[must_use]
-    pub fn of(refusal: &Refusal) -> Option<Self> {
+    pub fn from_refusal(refusal: &Refusal) -> Option<Self> {
         match refusal.code {
             code::KEY_DOES_NOT_EXIST => Some(Self::NotFound),
             code::PRECONDITION_FAILED if refusal.text == FULL => Some(Self::Full),

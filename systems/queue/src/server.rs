@@ -6,13 +6,13 @@ use std::sync::atomic::AtomicBool;
 use squall_node::Node;
 use squall_replica::Replicated;
 use squall_system::serve_web_with_public;
-use squall_tcp::{Closed, Door, Handle, Member, Options, ServeError};
-use squall_web::Entry;
+use squall_tcp::{Handle, Member, NoProtocol, Options, Protocol, ServeError};
+use squall_web::AccessControl;
 
 use crate::beanstalk::{self, Beanstalk};
-use crate::door::Doors;
 use crate::http::{Settings, routes};
 use crate::node::node;
+use crate::service::QueueService;
 
 /// Configuration of a member's HTTP server.
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ pub struct Http {
     /// The operator's settings.
     pub settings: Settings,
     /// Access control.
-    pub entry: Entry,
+    pub entry: AccessControl,
 }
 
 /// Serves HTTP until `stop` is set. If `limits` is given, also serves the beanstalk protocol at the
@@ -55,21 +55,23 @@ fn serve(
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle),
 ) -> Result<(), ServeError> {
-    let make = |recovers| node::<Doors>(squall_replica::Options::local(recovers));
+    let make = |recovers| node::<QueueService>(squall_replica::Options::local(recovers));
     match limits {
         Some(limits) => {
             let door = Beanstalk::new(limits);
             run(Member::open_as(NAME, options, make, door)?, http, stop, ready)
         }
-        None => run(Member::open_as(NAME, options, make, Closed::default())?, http, stop, ready),
+        None => {
+            run(Member::open_as(NAME, options, make, NoProtocol::default())?, http, stop, ready)
+        }
     }
 }
 
 /// The system name recorded in the member's data files.
 const NAME: &str = "queue";
 
-fn run<D: Door<Message = <Replicated<Doors> as Node>::Message>>(
-    member: Member<Replicated<Doors>, D>,
+fn run<D: Protocol<Message = <Replicated<QueueService> as Node>::Message>>(
+    member: Member<Replicated<QueueService>, D>,
     http: Http,
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle),

@@ -37,7 +37,7 @@ impl Stream {
 
 /// A Redis reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum RedisReply {
     /// A simple string.
     Text(String),
     /// An error. If it starts with `UNKNOWN`, the request may or may not have taken effect.
@@ -55,18 +55,18 @@ impl Client {
     ///
     /// # Errors
     /// Fails if the connection cannot be established.
-    pub fn connect(address: SocketAddr, patience: Duration) -> io::Result<Self> {
-        Self::connect_with(address, patience, None)
+    pub fn connect(address: SocketAddr, timeout: Duration) -> io::Result<Self> {
+        Self::connect_with(address, timeout, None)
     }
 
     pub(crate) fn connect_with(
         address: SocketAddr,
-        patience: Duration,
+        timeout: Duration,
         tls: Option<ClientConnection>,
     ) -> io::Result<Self> {
-        let socket = TcpStream::connect_timeout(&address, patience)?;
-        socket.set_read_timeout(Some(patience))?;
-        socket.set_write_timeout(Some(patience))?;
+        let socket = TcpStream::connect_timeout(&address, timeout)?;
+        socket.set_read_timeout(Some(timeout))?;
+        socket.set_write_timeout(Some(timeout))?;
         socket.set_nodelay(true)?;
         Ok(Self { reader: BufReader::new(Stream { socket, tls: tls.map(Box::new) }) })
     }
@@ -84,27 +84,27 @@ impl Client {
     ///
     /// # Errors
     /// Fails if the connection breaks or times out, in which case the outcome is unknown.
-    pub fn ask(&mut self, parts: &[&[u8]]) -> io::Result<Answer> {
+    pub fn call(&mut self, parts: &[&[u8]]) -> io::Result<RedisReply> {
         self.send(parts)?;
-        self.answer()
+        self.read_reply()
     }
 
     /// Pipelines several requests and waits for all replies. The batch must be small enough for the
     /// member to accept all of it before any reply is read.
     ///
     /// # Errors
-    /// Fails in the same cases as [`Client::ask`].
-    pub fn ask_all<'r>(
+    /// Fails in the same cases as [`Client::call`].
+    pub fn pipeline<'r>(
         &mut self,
         requests: impl Iterator<Item = &'r [&'r [u8]]>,
-    ) -> io::Result<Vec<Answer>> {
+    ) -> io::Result<Vec<RedisReply>> {
         let (mut bytes, mut count) = (Vec::new(), 0);
         for parts in requests {
             write_request(&mut bytes, parts)?;
             count += 1;
         }
         self.reader.get_mut().write_all(&bytes)?;
-        (0..count).map(|_| self.answer()).collect()
+        (0..count).map(|_| self.read_reply()).collect()
     }
 
     fn send(&mut self, parts: &[&[u8]]) -> io::Result<()> {
@@ -113,7 +113,7 @@ impl Client {
         self.reader.get_mut().write_all(&request)
     }
 
-    fn answer(&mut self) -> io::Result<Answer> {
+    fn read_reply(&mut self) -> io::Result<RedisReply> {
         let mut line = String::new();
         self.reader.read_line(&mut line)?;
         // A connection that breaks mid-line must not yield a truncated number or string.
@@ -123,21 +123,21 @@ impl Client {
         let (kind, rest) = line.trim_end().split_at_checked(1).unwrap_or_default();
         let number = || rest.parse::<i64>().map_err(|_| io::Error::other("invalid Redis reply"));
         Ok(match kind {
-            "+" => Answer::Text(rest.to_owned()),
-            "-" => Answer::Error(rest.to_owned()),
-            ":" => Answer::Number(number()?),
+            "+" => RedisReply::Text(rest.to_owned()),
+            "-" => RedisReply::Error(rest.to_owned()),
+            ":" => RedisReply::Number(number()?),
             "$" => match usize::try_from(number()?) {
-                Err(_) => Answer::Value(None),
+                Err(_) => RedisReply::Value(None),
                 Ok(length) => {
                     let mut bytes = vec![0; length + 2];
                     self.reader.read_exact(&mut bytes)?;
                     bytes.truncate(length);
-                    Answer::Value(Some(bytes))
+                    RedisReply::Value(Some(bytes))
                 }
             },
             "*" => {
                 let count = number()?.max(0);
-                Answer::List((0..count).map(|_| self.answer()).collect::<Result<_, _>>()?)
+                RedisReply::List((0..count).map(|_| self.read_reply()).collect::<Result<_, _>>()?)
             }
             _ => return Err(io::Error::other("invalid Redis reply")),
         })
@@ -154,3 +154,8 @@ pub(crate) fn write_request(out: &mut impl Write, parts: &[&[u8]]) -> io::Result
     }
     Ok(())
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::RedisReply as Answer;

@@ -29,24 +29,24 @@ use squall_replica::groups::{Level, Message};
 use squall_tcp::MemberHandle;
 use squall_web::{Error, Json, Query};
 
-use crate::message::Word;
+use crate::message::Command;
+use crate::operations::{Change, Expiry};
 use crate::redis::NO_LEVELS;
-use crate::words::{Change, Expiry};
 
 /// Client messages have the same encoding whether a member hosts one group or many.
-type Node = MemberHandle<Message<Word>>;
+type Node = MemberHandle<Message<Command>>;
 
 /// Returns the routes for a member's web server.
 pub fn routes(node: Node) -> Router {
     Router::new()
-        .route("/key/{*key}", get(read).put(write).delete(remove))
-        .route("/status", get(status))
+        .route("/key/{*key}", get(get_key).put(put_key).delete(delete_key))
+        .route("/status", get(get_status))
         .with_state(node)
 }
 
 /// Sends a request to the member. A request aborted by a leader change had no effect and can be
 /// retried.
-async fn ask(node: &Node, word: Word, level: Option<String>) -> Result<Word, Error> {
+async fn send_request(node: &Node, word: Command, level: Option<String>) -> Result<Command, Error> {
     let invalid = |text: &str| Error::new(StatusCode::BAD_REQUEST, text);
     let level = level.map(|name| name.parse::<Level>()).transpose().map_err(|why| invalid(&why))?;
     let request = match level {
@@ -55,7 +55,7 @@ async fn ask(node: &Node, word: Word, level: Option<String>) -> Result<Word, Err
     };
     match node.request(request).await {
         Ok(Message::Client(answer)) => Ok(answer),
-        Ok(other) => Err(wrong(&other)),
+        Ok(other) => Err(unexpected_response(&other)),
         Err(refusal) => Err(match refusal.code {
             code::ABORT => Refusal { code: code::TEMPORARILY_UNAVAILABLE, ..refusal }.into(),
             code::NOT_SUPPORTED if level.is_some() => invalid(NO_LEVELS),
@@ -66,35 +66,35 @@ async fn ask(node: &Node, word: Word, level: Option<String>) -> Result<Word, Err
 
 /// Query parameters of a read or delete. Unknown parameters are ignored.
 #[derive(Debug, Deserialize)]
-struct Consistency {
+struct ConsistencyParams {
     consistency: Option<String>,
 }
 
 /// A key with its value.
 #[derive(Debug, Serialize)]
-struct Pair {
+struct KeyValue {
     key: String,
     value: Box<RawValue>,
 }
 
-async fn read(
+async fn get_key(
     State(node): State<Node>,
     Key(key): Key,
-    Query(Consistency { consistency }): Query<Consistency>,
-) -> Result<Json<Pair>, Error> {
-    match ask(&node, Word::Get(key.clone().into_bytes()), consistency).await? {
-        Word::Value(Some(value)) => Ok(Json(Pair { key, value: shown(&value) })),
-        Word::Value(None) => Err(not_found(&key)),
-        other => Err(wrong(&other)),
+    Query(ConsistencyParams { consistency }): Query<ConsistencyParams>,
+) -> Result<Json<KeyValue>, Error> {
+    match send_request(&node, Command::Get(key.clone().into_bytes()), consistency).await? {
+        Command::Value(Some(value)) => Ok(Json(KeyValue { key, value: value_to_json(&value) })),
+        Command::Value(None) => Err(not_found(&key)),
+        other => Err(unexpected_response(&other)),
     }
 }
 
 /// The response to a write.
 #[derive(Debug, Serialize)]
-struct Written {
+struct WriteResponse {
     success: bool,
     #[serde(flatten)]
-    pair: Pair,
+    pair: KeyValue,
 }
 
 /// The key, extracted from the URL path.
@@ -107,7 +107,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Key {
         let key = Path::from_request_parts(parts, state).await;
         key.map(|Path(key)| Self(key)).map_err(|error| {
             let wrong = Error::new(StatusCode::BAD_REQUEST, "Invalid key");
-            wrong.with("detail", error.body_text())
+            wrong.with_field("detail", error.body_text())
         })
     }
 }
@@ -115,19 +115,19 @@ impl<S: Send + Sync> FromRequestParts<S> for Key {
 /// Query parameters of a write.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Choices {
+struct WriteParams {
     /// Time to live, in seconds.
     ttl: Option<u64>,
     consistency: Option<String>,
 }
 
-async fn write(
+async fn put_key(
     State(node): State<Node>,
     Key(key): Key,
-    Query(Choices { ttl, consistency }): Query<Choices>,
+    Query(WriteParams { ttl, consistency }): Query<WriteParams>,
     headers: HeaderMap,
     Json(value): Json<Box<RawValue>>,
-) -> Result<Json<Written>, Error> {
+) -> Result<Json<WriteResponse>, Error> {
     let invalid = |text: &str| Error::new(StatusCode::BAD_REQUEST, text);
     let is_empty = headers.get(CONTENT_LENGTH).is_none_or(|length| length == "0")
         && !headers.contains_key(TRANSFER_ENCODING);
@@ -140,12 +140,15 @@ async fn write(
     }
     let expiry = match ttl {
         None => Expiry::Never,
-        Some(seconds @ 1..=SECONDS_MAX) => after(Duration::from_secs(seconds)),
+        Some(seconds @ 1..=SECONDS_MAX) => expiry_after(Duration::from_secs(seconds)),
         Some(_) => {
             return Err(invalid(&format!("ttl must be between 1 and {SECONDS_MAX} seconds")));
         }
     };
-    let only_if = match (any(&headers, &IF_MATCH)?, any(&headers, &IF_NONE_MATCH)?) {
+    let only_if = match (
+        is_wildcard_header(&headers, &IF_MATCH)?,
+        is_wildcard_header(&headers, &IF_NONE_MATCH)?,
+    ) {
         (false, false) => None,
         (true, false) => Some(true),
         (false, true) => Some(false),
@@ -153,19 +156,22 @@ async fn write(
     };
     let (name, text) = (key.clone().into(), value.get().into());
     let set = Change::Set { key: name, value: text, only_if, expiry, gives_old: false };
-    match ask(&node, Word::Change(set), consistency).await? {
-        Word::Done(true) => Ok(Json(Written { success: true, pair: Pair { key, value } })),
-        Word::Done(false) => {
-            Err(Error::new(StatusCode::PRECONDITION_FAILED, "Precondition failed").with("key", key))
+    match send_request(&node, Command::Change(set), consistency).await? {
+        Command::Done(true) => {
+            Ok(Json(WriteResponse { success: true, pair: KeyValue { key, value } }))
         }
-        other => Err(wrong(&other)),
+        Command::Done(false) => {
+            Err(Error::new(StatusCode::PRECONDITION_FAILED, "Precondition failed")
+                .with_field("key", key))
+        }
+        other => Err(unexpected_response(&other)),
     }
 }
 
-async fn remove(
+async fn delete_key(
     State(node): State<Node>,
     Key(key): Key,
-    Query(Consistency { consistency }): Query<Consistency>,
+    Query(ConsistencyParams { consistency }): Query<ConsistencyParams>,
     headers: HeaderMap,
 ) -> Result<Json<Value>, Error> {
     if headers.contains_key(IF_MATCH) || headers.contains_key(IF_NONE_MATCH) {
@@ -174,15 +180,15 @@ async fn remove(
             "DELETE does not support conditional headers",
         ));
     }
-    match ask(&node, Word::Del(vec![key.clone().into_bytes()]), consistency).await? {
-        Word::Changed(0) => Err(not_found(&key)),
-        Word::Changed(_) => Ok(Json(json!({ "success": true, "key": key }))),
-        other => Err(wrong(&other)),
+    match send_request(&node, Command::Del(vec![key.clone().into_bytes()]), consistency).await? {
+        Command::Changed(0) => Err(not_found(&key)),
+        Command::Changed(_) => Ok(Json(json!({ "success": true, "key": key }))),
+        other => Err(unexpected_response(&other)),
     }
 }
 
 /// Returns this member's view of itself and the group.
-async fn status(State(node): State<Node>) -> Result<impl IntoResponse, Error> {
+async fn get_status(State(node): State<Node>) -> Result<impl IntoResponse, Error> {
     let status = node.status().await.ok_or_else(|| Refusal {
         code: code::TEMPORARILY_UNAVAILABLE,
         text: "the member has stopped".to_owned(),
@@ -195,7 +201,7 @@ async fn status(State(node): State<Node>) -> Result<impl IntoResponse, Error> {
 /// About a hundred years.
 const SECONDS_MAX: u64 = 3_155_760_000;
 
-fn after(time: Duration) -> Expiry {
+fn expiry_after(time: Duration) -> Expiry {
     let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     Expiry::After { ms: ms(time), unix_ms: ms(now.saturating_add(time)) }
@@ -203,7 +209,7 @@ fn after(time: Duration) -> Expiry {
 
 /// Returns whether the header is `*`, which matches any version. Values have no ETags, so anything
 /// else is an error.
-fn any(headers: &HeaderMap, name: &HeaderName) -> Result<bool, Error> {
+fn is_wildcard_header(headers: &HeaderMap, name: &HeaderName) -> Result<bool, Error> {
     match headers.get(name) {
         None => Ok(false),
         Some(value) if value == "*" => Ok(true),
@@ -215,7 +221,7 @@ fn any(headers: &HeaderMap, name: &HeaderName) -> Result<bool, Error> {
 }
 
 /// Converts a stored value to JSON.
-fn shown(value: &[u8]) -> Box<RawValue> {
+fn value_to_json(value: &[u8]) -> Box<RawValue> {
     let read = serde_json::from_slice::<Value>(value).and_then(|_| serde_json::from_slice(value));
     read.unwrap_or_else(|_| {
         to_raw_value(&String::from_utf8_lossy(value)).expect("a string always serializes")
@@ -223,12 +229,12 @@ fn shown(value: &[u8]) -> Box<RawValue> {
 }
 
 fn not_found(key: &str) -> Error {
-    Error::new(StatusCode::NOT_FOUND, "Key not found").with("key", key)
+    Error::new(StatusCode::NOT_FOUND, "Key not found").with_field("key", key)
 }
 
 /// Builds the error for a response of the wrong type. This indicates a bug, so the outcome of the
 /// request is unknown.
-fn wrong(answer: &dyn Debug) -> Error {
+fn unexpected_response(answer: &dyn Debug) -> Error {
     let text = format!("unexpected response: {answer:?}");
     Refusal { code: code::CRASH, text }.into()
 }

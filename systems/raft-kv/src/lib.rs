@@ -7,8 +7,9 @@
 //! machine and the network endpoints. The README lists the guarantees.
 
 pub mod message;
-pub mod words;
+pub mod operations;
 
+mod deprecated;
 pub mod state;
 mod store;
 
@@ -45,3 +46,8 @@ pub mod backup;
 
 #[cfg(feature = "doors")]
 pub mod workload;
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::operations as words;

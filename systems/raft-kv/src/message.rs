@@ -5,15 +5,15 @@ use std::borrow::Cow;
 use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_node::{Form, Wire, WireError};
 
-use crate::words::{Change, Question, Reply, Results, Transaction, put_results, results};
+use crate::operations::{Change, Query, Reply, Results, Transaction, put_results, read_results};
 
-pub use crate::commands::keys_of;
+pub use crate::commands::command_keys;
 #[cfg(feature = "doors")]
-pub use crate::redis::{Dialect, Guarded, Knows, Looks, Redis};
+pub use crate::redis::{AdminCommand, AuthenticatedRedis, Dialect, PasswordCheck, Redis};
 
 /// A client request or a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Word {
+pub enum Command {
     /// Reads the value of a key.
     Get(Vec<u8>),
     /// Sets the value of a key.
@@ -43,7 +43,7 @@ pub enum Word {
         /// The expected current value.
         expected: Vec<u8>,
     },
-    /// Like [`Word::Cas`], but fails with an error that explains why nothing changed.
+    /// Like [`Command::Cas`], but fails with an error that explains why nothing changed.
     Swap {
         /// The key.
         key: Vec<u8>,
@@ -55,43 +55,44 @@ pub enum Word {
         create: bool,
     },
     /// A read-only request.
-    Ask(Question),
+    Ask(Query),
     /// A request that modifies keys.
     Change(Change),
     /// Executes several commands atomically.
     Exec(Transaction),
     /// A placeholder in a transaction for a refused command, holding the error message.
     Refuse(String),
-    /// The response to [`Word::Get`].
+    /// The response to [`Command::Get`].
     Value(Option<Vec<u8>>),
-    /// The response to [`Word::Set`]: whether the key was set.
+    /// The response to [`Command::Set`]: whether the key was set.
     Done(bool),
-    /// The response to [`Word::Del`], [`Word::Cas`], [`Word::Swap`] and [`Word::DelIfEq`]: the
-    /// number of keys changed.
+    /// The response to [`Command::Del`], [`Command::Cas`], [`Command::Swap`] and
+    /// [`Command::DelIfEq`]: the number of keys changed.
     Changed(u64),
     /// An integer response.
     Number(i64),
     /// A list of values or keys.
     Values(Vec<Option<Vec<u8>>>),
-    /// The response to [`Question::Type`] for a string or a missing key: whether the key exists.
+    /// The response to [`Query::Type`] for a string or a missing key: whether the key exists.
     Type(bool),
-    /// The response to [`Question::Call`] and [`Change::Call`], and to [`Question::Type`] for a
+    /// The response to [`Query::Call`] and [`Change::Call`], and to [`Query::Type`] for a
     /// collection.
     Reply(Reply),
-    /// The response to [`Question::Scan`].
+    /// The response to [`Query::Scan`].
     Page {
         /// The next cursor, or 0 if the scan is complete.
         next: u64,
         /// The keys found.
         keys: Vec<Vec<u8>>,
     },
-    /// The response to [`Word::Exec`], or `None` if it was aborted because a watched key changed.
+    /// The response to [`Command::Exec`], or `None` if it was aborted because a watched key
+    /// changed.
     Results(Option<Results>),
     /// The response to [`Change::Watch`]: the log index from which changes are tracked.
     Watched(u64),
 }
 
-impl Wire for Word {
+impl Wire for Command {
     fn name(&self) -> Cow<'static, str> {
         Cow::Borrowed(match self {
             Self::Get(_) => "get",
@@ -181,30 +182,30 @@ impl Wire for Word {
                 };
                 Self::Set { key, value, only_if }
             }
-            "del" => Self::Del(keys(&mut from)?),
+            "del" => Self::Del(read_keys(&mut from)?),
             "cas" => Self::Cas { key: bytes()?, expected: bytes()?, new: bytes()? },
             "delifeq" => Self::DelIfEq { key: bytes()?, expected: bytes()? },
             "swap" => {
                 let (key, expected, new) = (bytes()?, bytes()?, bytes()?);
                 Self::Swap { key, expected, new, create: from.u8()? == 1 }
             }
-            "ask" => Self::Ask(Question::decode(&mut from)?),
+            "ask" => Self::Ask(Query::decode(&mut from)?),
             "change" => Self::Change(Change::decode(&mut from)?),
             "exec" => Self::Exec(Transaction::decode(&mut from)?),
             "refuse" => Self::Refuse(from.text()?),
-            "value" => Self::Value(value(&mut from)?),
+            "value" => Self::Value(read_value(&mut from)?),
             "done" => Self::Done(from.u8()? == 1),
             "changed" => Self::Changed(from.u64()?),
             "number" => Self::Number(from.u64()?.cast_signed()),
             "values" => {
                 let count = from.u64()?;
-                Self::Values((0..count).map(|_| value(&mut from)).collect::<Result<_, _>>()?)
+                Self::Values((0..count).map(|_| read_value(&mut from)).collect::<Result<_, _>>()?)
             }
-            "results" => Self::Results(results(&mut from)?),
+            "results" => Self::Results(read_results(&mut from)?),
             "watched" => Self::Watched(from.u64()?),
             "type" => Self::Type(from.u8()? == 1),
             "reply" => Self::Reply(Reply::decode(&mut from)?),
-            "page" => Self::Page { next: from.u64()?, keys: keys(&mut from)? },
+            "page" => Self::Page { next: from.u64()?, keys: read_keys(&mut from)? },
             _ => return Err(WireError::UnknownName),
         };
         from.end().map(|()| word)
@@ -216,14 +217,23 @@ fn put_value(out: &mut Vec<u8>, value: Option<&[u8]>) {
     value.iter().for_each(|value| put_bytes(out, value));
 }
 
-fn value(from: &mut Reader<'_>) -> Result<Option<Vec<u8>>, WireError> {
+fn read_value(from: &mut Reader<'_>) -> Result<Option<Vec<u8>>, WireError> {
     Ok(match from.u8()? {
         0 => None,
         _ => Some(from.bytes()?.to_vec()),
     })
 }
 
-fn keys(from: &mut Reader<'_>) -> Result<Vec<Vec<u8>>, WireError> {
+fn read_keys(from: &mut Reader<'_>) -> Result<Vec<Vec<u8>>, WireError> {
     let count = from.u64()?;
     (0..count).map(|_| from.bytes().map(<[u8]>::to_vec)).collect()
 }
+
+// Former names, which released programs still use.
+#[cfg(feature = "doors")]
+#[doc(hidden)]
+#[deprecated]
+pub use self::{AdminCommand as Looks, AuthenticatedRedis as Guarded, PasswordCheck as Knows};
+#[doc(hidden)]
+#[deprecated]
+pub use self::{Command as Word, command_keys as keys_of};

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use squall_tcp::{Door, Handle, Member, Options, ServeError};
+use squall_tcp::{Handle, Member, Options, Protocol, ServeError};
 
 use crate::node::{Node, node};
-use crate::redis::{Guarded, Knows, Redis};
+use crate::redis::{AuthenticatedRedis, PasswordCheck, Redis};
 
 /// Serves until `stop` is set.
 ///
@@ -27,7 +27,7 @@ pub fn serve_with(
     stop: &AtomicBool,
     ready: impl FnOnce(Handle),
 ) -> Result<(), ServeError> {
-    serve_guarded(options, None, stop, |handle, _| ready(handle))
+    serve_with_auth(options, None, stop, |handle, _| ready(handle))
 }
 
 /// Like [`serve_with`], but requires a password if `knows` is given. `ready` also receives the
@@ -35,30 +35,32 @@ pub fn serve_with(
 ///
 /// # Errors
 /// Fails in the same cases as [`serve`].
-pub fn serve_guarded(
+pub fn serve_with_auth(
     options: Options,
-    knows: Option<Arc<Knows>>,
+    knows: Option<Arc<PasswordCheck>>,
     stop: &AtomicBool,
     ready: impl FnOnce(Handle, SocketAddr),
 ) -> Result<(), ServeError> {
     let mut ready = Some(ready);
-    open(options, knows, stop, &mut |handle, address| {
+    open_and_serve(options, knows, stop, &mut |handle, address| {
         if let Some(ready) = ready.take() {
             ready(handle, address);
         }
     })
 }
 
-/// Non-generic body of [`serve_guarded`], so that the member is compiled once here rather than in
+/// Non-generic body of [`serve_with_auth`], so that the member is compiled once here rather than in
 /// every program that starts it.
-fn open(
+fn open_and_serve(
     options: Options,
-    knows: Option<Arc<Knows>>,
+    knows: Option<Arc<PasswordCheck>>,
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle, SocketAddr),
 ) -> Result<(), ServeError> {
     match knows {
-        Some(knows) => run(Member::open_as(NAME, options, node, Guarded { knows })?, stop, ready),
+        Some(knows) => {
+            run(Member::open_as(NAME, options, node, AuthenticatedRedis { knows })?, stop, ready)
+        }
         None => run(Member::open_as(NAME, options, node, Redis)?, stop, ready),
     }
 }
@@ -66,7 +68,7 @@ fn open(
 /// The system name recorded in the member's data files.
 const NAME: &str = "raft-kv";
 
-fn run<D: Door<Message = <Node as squall_node::Node>::Message>>(
+fn run<D: Protocol<Message = <Node as squall_node::Node>::Message>>(
     member: Member<Node, D>,
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle, SocketAddr),
@@ -74,3 +76,8 @@ fn run<D: Door<Message = <Node as squall_node::Node>::Message>>(
     ready(member.handle(), member.clients_address()?);
     member.run(stop)
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::serve_with_auth as serve_guarded;

@@ -1,13 +1,13 @@
 //! The replicated state: all keys and their values.
 
 use squall_node::{Refusal, WireError};
-use squall_replica::{Applied, Ask, Service, Source, State, needs_upgrade};
+use squall_replica::{ApplyContext, Service, SnapshotSource, State, StateOperation, needs_upgrade};
 
 use crate::commands::Blocking;
-use crate::message::Word;
-use crate::store::{no_request, only_removes, topic_in};
-use crate::words::databases::encode_query;
-use crate::words::{Change, Question};
+use crate::message::Command;
+use crate::operations::databases::encode_query;
+use crate::operations::{Change, Query};
+use crate::store::{is_removal_only, not_a_request_error, topic_in};
 
 pub use crate::store::{Store, VALUE_BYTES_MAX};
 
@@ -26,92 +26,96 @@ impl Kv {
 }
 
 impl Service for Kv {
-    type Message = Word;
+    type Message = Command;
     type State = Store;
 
     fn initial() -> Store {
         Store::default()
     }
 
-    fn may_free_space(request: &Word) -> bool {
-        only_removes(request)
+    fn may_free_space(request: &Command) -> bool {
+        is_removal_only(request)
     }
 
-    fn ask(request: &Word) -> Result<Ask<Store>, Refusal> {
+    fn ask(request: &Command) -> Result<StateOperation<Store>, Refusal> {
         let (database, inner) = request.split_database();
         if let Some(Blocking { topics, timeout_ms: wait_ms }) = inner.blocking()? {
             let topics = topics.into_iter().map(|topic| topic_in(database, topic)).collect();
             return Ok(match inner {
-                Word::Ask(query) => {
-                    Ask::Follow { topics, wait_ms, query: encode_query(database, query.clone()) }
-                }
-                _ => Ask::Wait { topics, wait_ms, command: request.clone() },
+                Command::Ask(query) => StateOperation::Follow {
+                    topics,
+                    wait_ms,
+                    query: encode_query(database, query.clone()),
+                },
+                _ => StateOperation::Wait { topics, wait_ms, command: request.clone() },
             });
         }
         match inner {
-            Word::Get(key) => Ok(Ask::Read(encode_query(database, Question::Get(key.clone())))),
-            Word::Ask(query) => Ok(Ask::Read(encode_query(database, query.clone()))),
-            Word::Set { .. }
-            | Word::Del(_)
-            | Word::Cas { .. }
-            | Word::Swap { .. }
-            | Word::DelIfEq { .. }
-            | Word::Change(_)
-            | Word::Exec(_) => Ok(Ask::Change(request.clone())),
-            Word::Refuse(_)
-            | Word::Value(_)
-            | Word::Done(_)
-            | Word::Changed(_)
-            | Word::Number(_)
-            | Word::Values(_)
-            | Word::Type(_)
-            | Word::Reply(_)
-            | Word::Results(_)
-            | Word::Watched(_)
-            | Word::Page { .. } => Err(no_request()),
+            Command::Get(key) => {
+                Ok(StateOperation::Read(encode_query(database, Query::Get(key.clone()))))
+            }
+            Command::Ask(query) => Ok(StateOperation::Read(encode_query(database, query.clone()))),
+            Command::Set { .. }
+            | Command::Del(_)
+            | Command::Cas { .. }
+            | Command::Swap { .. }
+            | Command::DelIfEq { .. }
+            | Command::Change(_)
+            | Command::Exec(_) => Ok(StateOperation::Change(request.clone())),
+            Command::Refuse(_)
+            | Command::Value(_)
+            | Command::Done(_)
+            | Command::Changed(_)
+            | Command::Number(_)
+            | Command::Values(_)
+            | Command::Type(_)
+            | Command::Reply(_)
+            | Command::Results(_)
+            | Command::Watched(_)
+            | Command::Page { .. } => Err(not_a_request_error()),
         }
     }
 
-    fn as_command(request: &Word) -> Option<&Word> {
+    fn as_command(request: &Command) -> Option<&Command> {
         match request {
-            Word::Change(Change::Call(_)) => None,
-            Word::Set { .. } | Word::Del(_) | Word::Change(_) => Some(request),
+            Command::Change(Change::Call(_)) => None,
+            Command::Set { .. } | Command::Del(_) | Command::Change(_) => Some(request),
             _ => None,
         }
     }
 
-    fn prefetch(state: &Store, requests: &mut dyn Iterator<Item = &Word>) {
+    fn prefetch(state: &Store, requests: &mut dyn Iterator<Item = &Command>) {
         state.prefetch_keys(requests.filter_map(|request| match request {
-            Word::Get(key) => Some(&key[..]),
+            Command::Get(key) => Some(&key[..]),
             _ => None,
         }));
     }
 
-    fn unblocked(state: &Store, request: &Word, refusal: Refusal) -> Refusal {
+    fn unblocked(state: &Store, request: &Command, refusal: Refusal) -> Refusal {
         let (database, request) = request.split_database();
-        match request.call("xreadgroup") {
+        match request.as_call("xreadgroup") {
             Some(args) => state.unblock_consumer(database, args, refusal),
             None => refusal,
         }
     }
 
-    fn answer_in_advance(request: &Word) -> Option<Word> {
+    fn answer_in_advance(request: &Command) -> Option<Command> {
         let is_certain = matches!(
             request,
-            Word::Set { only_if: None, .. }
-                | Word::Change(
+            Command::Set { only_if: None, .. }
+                | Command::Change(
                     Change::Set { only_if: None, gives_old: false, .. }
                         | Change::MSet { only_new: false, .. }
                 )
         );
-        is_certain.then_some(Word::Done(true))
+        is_certain.then_some(Command::Done(true))
     }
 
-    fn adapt_to_older_members(request: &mut Word) -> Result<(), Refusal> {
+    fn adapt_to_older_members(request: &mut Command) -> Result<(), Refusal> {
         Self::adapt_to_level(request, 0)
     }
 
-    fn adapt_to_level(request: &mut Word, level: u32) -> Result<(), Refusal> {
+    fn adapt_to_level(request: &mut Command, level: u32) -> Result<(), Refusal> {
         #[cfg(feature = "doors")]
         if level == 0 {
             crate::redis::replace_lock_scripts(request);
@@ -122,18 +126,18 @@ impl Service for Kv {
         if request.feature_level() > level { Err(needs_upgrade()) } else { Ok(()) }
     }
 
-    fn answer(answer: Word) -> Word {
+    fn answer(answer: Command) -> Command {
         answer
     }
 }
 
 impl State for Kv {
-    type Command = Word;
-    type Answer = Word;
+    type Command = Command;
+    type Answer = Command;
     type Query = Vec<u8>;
     type View = Self;
 
-    fn apply(&mut self, at: Applied, command: &Word) -> Result<Word, Refusal> {
+    fn apply(&mut self, at: ApplyContext, command: &Command) -> Result<Command, Refusal> {
         // This state machine has no blocked clients or subscribers, so discard their notifications.
         self.0.touched(&mut Vec::new());
         self.0.announcement();
@@ -144,15 +148,15 @@ impl State for Kv {
         self.clone()
     }
 
-    fn query(view: &Self, key: &Vec<u8>) -> Result<Word, Refusal> {
-        Store::query(&view.0, &Question::Get(key.clone()))
+    fn query(view: &Self, key: &Vec<u8>) -> Result<Command, Refusal> {
+        Store::query(&view.0, &Query::Get(key.clone()))
     }
 
     fn snapshot(view: &Self, sink: &mut dyn FnMut(&[u8])) {
         Store::snapshot(&view.0, sink);
     }
 
-    fn restore(from: &mut Source<'_>) -> Result<Self, WireError> {
+    fn restore(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
         Store::restore(from).map(Self)
     }
 
@@ -163,7 +167,7 @@ impl State for Kv {
     fn restore_from(
         state: &mut Self,
         cursor: u64,
-        from: &mut Source<'_>,
+        from: &mut SnapshotSource<'_>,
     ) -> Result<Option<u64>, WireError> {
         Store::restore_from(&mut state.0, cursor, from)
     }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use squall_history::{Event, History, Kind, Process, Value};
 use squall_node::{Random, draw_key};
 
-use crate::client::{Answer, Client};
+use crate::client::{Client, RedisReply};
 
 /// The configuration of a test workload.
 #[derive(Clone, Debug)]
@@ -29,7 +29,7 @@ pub struct Load {
 
 /// A running workload.
 #[derive(Debug)]
-pub struct Working {
+pub struct RunningLoad {
     load: Load,
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<()>>,
@@ -37,8 +37,8 @@ pub struct Working {
 
 #[derive(Debug)]
 struct Shared {
-    begin: Instant,
-    is_over: AtomicBool,
+    started_at: Instant,
+    is_stopped: AtomicBool,
     writes: AtomicU64,
     history: Mutex<History>,
 }
@@ -50,23 +50,23 @@ const RETRY_DELAY: Duration = Duration::from_millis(10);
 impl Load {
     /// Starts the clients.
     #[must_use]
-    pub fn start(self) -> Working {
+    pub fn start(self) -> RunningLoad {
         let shared = Arc::new(Shared {
-            begin: Instant::now(),
-            is_over: AtomicBool::new(false),
+            started_at: Instant::now(),
+            is_stopped: AtomicBool::new(false),
             writes: AtomicU64::new(0),
             history: Mutex::new(History::default()),
         });
         let client = |number| {
             let (load, shared) = (self.clone(), Arc::clone(&shared));
-            thread::spawn(move || User::new(load, shared, number).work())
+            thread::spawn(move || Worker::new(load, shared, number).run())
         };
         let threads = (0..self.clients).map(client).collect();
-        Working { load: self, shared, threads }
+        RunningLoad { load: self, shared, threads }
     }
 }
 
-impl Working {
+impl RunningLoad {
     /// Returns the number of writes acknowledged so far.
     #[must_use]
     pub fn writes(&self) -> u64 {
@@ -80,15 +80,15 @@ impl Working {
     /// Panics if a client thread has panicked.
     #[must_use]
     pub fn stop(self) -> History {
-        self.shared.is_over.store(true, Ordering::Relaxed);
+        self.shared.is_stopped.store(true, Ordering::Relaxed);
         for thread in self.threads {
             thread.join().expect("clients do not panic");
         }
-        let mut last = User::new(self.load.clone(), Arc::clone(&self.shared), self.load.clients);
+        let mut last = Worker::new(self.load.clone(), Arc::clone(&self.shared), self.load.clients);
         for key in 0..self.load.keys {
             for _ in &self.load.members {
-                last.read_for_certain(key);
-                last.leave();
+                last.read_until_success(key);
+                last.switch_member();
             }
         }
         std::mem::take(&mut *last.shared.history.lock().unwrap_or_else(PoisonError::into_inner))
@@ -97,92 +97,106 @@ impl Working {
 
 /// A sequential worker. After a request with an unknown outcome, it continues under a new process
 /// id.
-struct User {
+struct Worker {
     load: Load,
     shared: Arc<Shared>,
     process: u64,
     random: Random,
-    at: usize,
+    member: usize,
     connection: Option<Client>,
-    written: u64,
+    write_count: u64,
 }
 
-impl User {
+impl Worker {
     fn new(load: Load, shared: Arc<Shared>, number: u64) -> Self {
         let random = Random::new(draw_key(load.seed, DOMAIN, number, 0));
-        let at = usize::try_from(number).unwrap_or(0);
-        Self { load, shared, process: number, random, at, connection: None, written: 0 }
+        let member = usize::try_from(number).unwrap_or(0);
+        Self { load, shared, process: number, random, member, connection: None, write_count: 0 }
     }
 
-    fn work(mut self) {
-        while !self.shared.is_over.load(Ordering::Relaxed) {
+    fn run(mut self) {
+        while !self.shared.is_stopped.load(Ordering::Relaxed) {
             let key = self.random.below(self.load.keys);
             // Every written value is unique, so each read identifies the write that it observed.
-            self.written += 1;
-            let new = self.written * (self.load.clients + 1) + self.process % self.load.clients;
+            self.write_count += 1;
+            let new = self.write_count * (self.load.clients + 1) + self.process % self.load.clients;
             match self.random.below(4) {
                 0 | 1 => {
-                    self.ask("write", key, Value::uint(new), &[b"SET", &text(key), &text(new)]);
+                    self.send_request(
+                        "write",
+                        key,
+                        Value::uint(new),
+                        &[b"SET", &encode_value(key), &encode_value(new)],
+                    );
                 }
                 2 => {
-                    self.ask("read", key, Value::Nil, &[b"GET", &text(key)]);
+                    self.send_request("read", key, Value::Nil, &[b"GET", &encode_value(key)]);
                 }
                 _ => {
                     if let Some(Value::Int(old)) =
-                        self.ask("read", key, Value::Nil, &[b"GET", &text(key)])
+                        self.send_request("read", key, Value::Nil, &[b"GET", &encode_value(key)])
                     {
                         let pair = Value::list([Value::Int(old), Value::uint(new)]);
                         let old = old.to_string();
-                        let request: [&[u8]; 4] = [b"CAS", &text(key), old.as_bytes(), &text(new)];
-                        self.ask("cas", key, pair, &request);
+                        let request: [&[u8]; 4] =
+                            [b"CAS", &encode_value(key), old.as_bytes(), &encode_value(new)];
+                        self.send_request("cas", key, pair, &request);
                     }
                 }
             }
         }
     }
 
-    fn read_for_certain(&mut self, key: u64) {
-        while self.ask("read", key, Value::Nil, &[b"GET", &text(key)]).is_none() {}
+    fn read_until_success(&mut self, key: u64) {
+        while self.send_request("read", key, Value::Nil, &[b"GET", &encode_value(key)]).is_none() {}
     }
 
     /// Switches to the next member.
-    fn leave(&mut self) {
+    fn switch_member(&mut self) {
         self.connection = None;
-        self.at += 1;
+        self.member += 1;
     }
 
-    fn note(&self, kind: Kind, f: &'static str, value: Value, error: Option<Value>) {
+    fn record_event(&self, kind: Kind, f: &'static str, value: Value, error: Option<Value>) {
         let mut event = Event::new(kind, Process::Client(self.process.cast_signed()), f, value);
-        event.time = u64::try_from(self.shared.begin.elapsed().as_nanos()).unwrap_or(u64::MAX);
+        event.time = u64::try_from(self.shared.started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
         event.error = error;
         self.shared.history.lock().unwrap_or_else(PoisonError::into_inner).push(event);
     }
 
     /// Sends a request, and records its invocation and completion. Returns the result if it
     /// succeeded.
-    fn ask(&mut self, f: &'static str, key: u64, value: Value, request: &[&[u8]]) -> Option<Value> {
-        let address = self.load.members[self.at % self.load.members.len()];
+    fn send_request(
+        &mut self,
+        f: &'static str,
+        key: u64,
+        value: Value,
+        request: &[&[u8]],
+    ) -> Option<Value> {
+        let address = self.load.members[self.member % self.load.members.len()];
         let open = self.connection.take();
         let open = open.or_else(|| Client::connect(address, self.load.patience).ok());
         let Some(mut connection) = open else {
-            self.leave();
+            self.switch_member();
             thread::sleep(RETRY_DELAY);
             return None;
         };
         let of_key = |value: &Value| Value::list([Value::uint(key), value.clone()]);
-        self.note(Kind::Invoke, f, of_key(&value), None);
-        let (kind, seen, error) = match connection.ask(request) {
-            Ok(Answer::Value(None)) => (Kind::Ok, Value::Nil, None),
-            Ok(Answer::Value(Some(bytes))) => (Kind::Ok, number(&bytes), None),
-            Ok(Answer::Text(_) | Answer::Number(1)) => (Kind::Ok, value, None),
-            Ok(Answer::Number(_)) => (Kind::Fail, value, Some("it had another value".to_owned())),
-            Ok(Answer::Error(text)) if !text.starts_with("UNKNOWN") => {
+        self.record_event(Kind::Invoke, f, of_key(&value), None);
+        let (kind, seen, error) = match connection.call(request) {
+            Ok(RedisReply::Value(None)) => (Kind::Ok, Value::Nil, None),
+            Ok(RedisReply::Value(Some(bytes))) => (Kind::Ok, parse_value(&bytes), None),
+            Ok(RedisReply::Text(_) | RedisReply::Number(1)) => (Kind::Ok, value, None),
+            Ok(RedisReply::Number(_)) => {
+                (Kind::Fail, value, Some("it had another value".to_owned()))
+            }
+            Ok(RedisReply::Error(text)) if !text.starts_with("UNKNOWN") => {
                 (Kind::Fail, value, Some(text))
             }
             Ok(other) => (Kind::Info, value, Some(format!("{other:?}"))),
             Err(error) => (Kind::Info, value, Some(error.to_string())),
         };
-        self.note(kind, f, of_key(&seen), error.map(Value::str));
+        self.record_event(kind, f, of_key(&seen), error.map(Value::str));
         if kind == Kind::Ok {
             self.shared.writes.fetch_add(u64::from(f != "read"), Ordering::Relaxed);
         }
@@ -193,19 +207,24 @@ impl User {
         if kind == Kind::Info {
             self.process += self.load.clients + 1;
         }
-        self.leave();
+        self.switch_member();
         thread::sleep(RETRY_DELAY);
         None
     }
 }
 
-fn text(number: u64) -> Vec<u8> {
+fn encode_value(number: u64) -> Vec<u8> {
     number.to_string().into_bytes()
 }
 
 /// Parses a value that was read. Only numbers are written, so anything else is kept as a string for
 /// the checker to reject.
-fn number(bytes: &[u8]) -> Value {
+fn parse_value(bytes: &[u8]) -> Value {
     let text = String::from_utf8_lossy(bytes);
     text.parse::<u64>().map_or_else(|_| Value::str(text.into_owned()), Value::uint)
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::RunningLoad as Working;

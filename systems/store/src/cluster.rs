@@ -1,11 +1,11 @@
 //! Replies to the `CLUSTER` commands that describe the cluster.
 
 use squall_node::{Field, View};
-use squall_raft_kv::message::Looks;
+use squall_raft_kv::message::AdminCommand;
 use squall_replica::groups::SLOTS;
 use squall_wire::resp::{Reply, write_reply};
 
-use crate::node::id;
+use crate::node::redis_node_id;
 
 /// Offset of the Redis cluster bus port from the client port. It is only reported; nothing listens
 /// there.
@@ -24,25 +24,28 @@ struct Peer<'v> {
 }
 
 /// Looks up a field of the node's view.
-fn field<'v>(node: &'v View, wanted: &str) -> Option<&'v Field> {
+fn find_field<'v>(node: &'v View, wanted: &str) -> Option<&'v Field> {
     node.fields.iter().find(|(name, _)| name == wanted).map(|(_, field)| field)
 }
 
-fn text<'v>(node: &'v View, name: &str) -> &'v str {
-    if let Some(Field::Text(text)) = field(node, name) { text } else { "" }
+fn text_field<'v>(node: &'v View, name: &str) -> &'v str {
+    if let Some(Field::Text(text)) = find_field(node, name) { text } else { "" }
 }
 
-fn count(node: &View, name: &str) -> u64 {
-    if let Some(Field::Count(count)) = field(node, name) { *count } else { 0 }
+fn count_field(node: &View, name: &str) -> u64 {
+    if let Some(Field::Count(count)) = find_field(node, name) { *count } else { 0 }
 }
 
 /// Returns the known members, parsed from the node's view.
-fn peers(node: &View) -> Vec<Peer<'_>> {
-    text(node, "cluster").lines().filter_map(|line| peer(line, text(node, "unreachable"))).collect()
+fn parse_peers(node: &View) -> Vec<Peer<'_>> {
+    text_field(node, "cluster")
+        .lines()
+        .filter_map(|line| parse_peer(line, text_field(node, "unreachable")))
+        .collect()
 }
 
 /// Parses a line such as `n1 127.0.0.1:7101 0-1365 5462-6826`.
-fn peer<'v>(line: &'v str, unreachable: &str) -> Option<Peer<'v>> {
+fn parse_peer<'v>(line: &'v str, unreachable: &str) -> Option<Peer<'v>> {
     let mut words = line.split(' ');
     let (name, address) = (words.next()?, words.next()?);
     let (host, port) = address.rsplit_once(':')?;
@@ -56,7 +59,7 @@ fn peer<'v>(line: &'v str, unreachable: &str) -> Option<Peer<'v>> {
 }
 
 /// Writes a member's entry in the reply to `CLUSTER SHARDS`.
-fn shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
+fn write_shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
     say(Reply::Map(2));
     say(Reply::Bulk(b"slots"));
     say(Reply::Array(2 * peer.slots.len()));
@@ -68,7 +71,7 @@ fn shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
     say(Reply::Array(1));
     say(Reply::Map(6));
     for (name, value) in [
-        ("id", Reply::Bulk(id(peer.name).as_bytes())),
+        ("id", Reply::Bulk(redis_node_id(peer.name).as_bytes())),
         ("port", Reply::Integer(peer.port.into())),
         ("ip", Reply::Bulk(peer.host.as_bytes())),
         ("endpoint", Reply::Bulk(peer.host.as_bytes())),
@@ -81,17 +84,23 @@ fn shard(say: &mut dyn FnMut(Reply<'_>), peer: &Peer<'_>) {
 }
 
 /// Writes the reply to a `CLUSTER` query. `me` is the address of this member.
-pub(crate) fn show(out: &mut Vec<u8>, looks: Looks, node: &View, me: &str, is_third: bool) {
-    let peers = peers(node);
-    let mut say = |reply: Reply<'_>| write_reply(out, reply, is_third);
+pub(crate) fn write_cluster_reply(
+    out: &mut Vec<u8>,
+    looks: AdminCommand,
+    node: &View,
+    me: &str,
+    is_resp3: bool,
+) {
+    let peers = parse_peers(node);
+    let mut say = |reply: Reply<'_>| write_reply(out, reply, is_resp3);
     let is_me = |peer: &&Peer<'_>| peer.address == me;
     let parts = || peers.iter().flat_map(|peer| peer.slots.iter().map(move |part| (peer, part)));
     match looks {
-        Looks::Id => {
+        AdminCommand::Id => {
             let own = peers.iter().find(is_me).map_or(me, |peer| peer.name);
-            say(Reply::Bulk(id(own).as_bytes()));
+            say(Reply::Bulk(redis_node_id(own).as_bytes()));
         }
-        Looks::Slots => {
+        AdminCommand::Slots => {
             say(Reply::Array(parts().count()));
             for (peer, (first, last)) in parts() {
                 say(Reply::Array(3));
@@ -100,22 +109,22 @@ pub(crate) fn show(out: &mut Vec<u8>, looks: Looks, node: &View, me: &str, is_th
                 say(Reply::Array(4));
                 say(Reply::Bulk(peer.host.as_bytes()));
                 say(Reply::Integer(peer.port.into()));
-                say(Reply::Bulk(id(peer.name).as_bytes()));
+                say(Reply::Bulk(redis_node_id(peer.name).as_bytes()));
                 say(Reply::Map(0));
             }
         }
-        Looks::Shards => {
+        AdminCommand::Shards => {
             say(Reply::Array(peers.len()));
-            peers.iter().for_each(|peer| shard(&mut say, peer));
+            peers.iter().for_each(|peer| write_shard(&mut say, peer));
         }
-        Looks::Nodes => {
+        AdminCommand::Nodes => {
             let line = |peer: &Peer<'_>| {
                 let (flags, link) = match peer.is_reachable {
                     _ if is_me(&peer) => ("myself,master", "connected"),
                     true => ("master", "connected"),
                     false => ("master,fail", "disconnected"),
                 };
-                let (id, bus) = (id(peer.name), peer.port.saturating_add(BUS));
+                let (id, bus) = (redis_node_id(peer.name), peer.port.saturating_add(BUS));
                 let slots = peer.slots.iter().map(|(first, last)| format!(" {first}-{last}"));
                 let slots: String = slots.collect();
                 let at = format!("{}:{}@{bus}", peer.host, peer.port);
@@ -123,12 +132,13 @@ pub(crate) fn show(out: &mut Vec<u8>, looks: Looks, node: &View, me: &str, is_th
             };
             say(Reply::Bulk(peers.iter().map(line).collect::<String>().as_bytes()));
         }
-        Looks::Cluster => {
+        AdminCommand::Cluster => {
             let served = parts().filter(|(peer, _)| peer.is_reachable);
             let known: u32 = served.map(|(_, (first, last))| u32::from(last - first) + 1).sum();
-            let is_ok = known == u32::from(SLOTS) && count(node, "groups_without_majority") == 0;
+            let is_ok =
+                known == u32::from(SLOTS) && count_field(node, "groups_without_majority") == 0;
             let state = if is_ok { "ok" } else { "fail" };
-            let (recovering, count) = (count(node, "recovering"), peers.len());
+            let (recovering, count) = (count_field(node, "recovering"), peers.len());
             let text = format!(
                 "cluster_enabled:1\r\ncluster_state:{state}\r\ncluster_slots_assigned:{SLOTS}\r\n\
                  cluster_slots_ok:{known}\r\ncluster_known_nodes:{count}\r\n\
@@ -137,6 +147,6 @@ pub(crate) fn show(out: &mut Vec<u8>, looks: Looks, node: &View, me: &str, is_th
             say(Reply::Bulk(text.as_bytes()));
         }
         // These commands are handled elsewhere.
-        Looks::Info | Looks::Meet | Looks::Forget => {}
+        AdminCommand::Info | AdminCommand::Meet | AdminCommand::Forget => {}
     }
 }

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use squall_cluster::{ClientProfile, Descriptor, Door, Failure, Start};
+use squall_cluster::{ClientProfile, Descriptor, Endpoint, Failure, StartConfig};
 use squall_raft_kv::cluster::{CLIENTS, SingleReplicaRequest, serve_redis};
 use squall_replica::groups::Layout;
 use squall_tcp::Handle;
@@ -23,18 +23,20 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
         hint: "kill a member and see who takes over its groups.",
         ..CLIENTS
     },
-    check_levels: Some(|choices| levels(choices).map(drop)),
+    check_levels: Some(|choices| parse_levels(choices).map(drop)),
     announces: true,
-    layout: Some(Layout::usual()),
+    layout: Some(Layout::standard()),
     ..Descriptor::new("store", "a sharded key-value store for Redis Cluster clients", DOORS, serve)
 };
 
-const DOORS: &[Door] = &[Door::redis(7_101, "redis-cli -c -p "), Door::http(4_001).extra()];
+const DOORS: &[Endpoint] =
+    &[Endpoint::redis(7_101, "redis-cli -c -p "), Endpoint::http(4_001).optional()];
 
 /// Runs a member.
-fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
+fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let address = start.announced.clone().map_or_else(|| reachable_address(&start), Ok)?;
-    let cluster = Cluster { founders: start.founders, address, levels: levels(&start.levels)? };
+    let cluster =
+        Cluster { founders: start.founders, address, levels: parse_levels(&start.levels)? };
     serve_redis(start, ready, &|options, knows, stop, ready| {
         serve_member(options, cluster.clone(), knows, stop, ready)
     })
@@ -42,7 +44,7 @@ fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
 
 /// Returns the address to advertise without `--announce`. Clients cannot connect to a wildcard
 /// address, so the member's host in `--members` replaces it.
-fn reachable_address(start: &Start) -> Result<String, Failure> {
+fn reachable_address(start: &StartConfig) -> Result<String, Failure> {
     let listen = start.doors[0];
     if !listen.ip().is_unspecified() {
         return Ok(listen.to_string());
@@ -59,7 +61,7 @@ fn reachable_address(start: &Start) -> Result<String, Failure> {
 }
 
 /// Parses the `--level` values. Each is either `LEVEL`, for all keys, or `PREFIX=LEVEL`.
-fn levels(choices: &[String]) -> Result<Levels, Failure> {
+fn parse_levels(choices: &[String]) -> Result<Levels, Failure> {
     choices.iter().try_fold(Levels::new(), |levels, choice| {
         let (prefix, name) = choice.rsplit_once('=').unwrap_or(("", choice));
         let level = name.parse().map_err(|why| Failure::usage(format!("--level: {why}")))?;

@@ -1,11 +1,11 @@
 //! Extraction of the keys that a request accesses.
 
-use squall_raft_kv::message::{Word, keys_of};
-use squall_raft_kv::words::{Change, Question};
+use squall_raft_kv::message::{Command, command_keys};
+use squall_raft_kv::operations::{Change, Query};
 
 /// The keys that a request accesses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum About<'w> {
+pub(crate) enum AccessedKeys<'w> {
     /// Specific keys.
     Keys(Vec<&'w [u8]>),
     /// All keys.
@@ -13,49 +13,49 @@ pub(crate) enum About<'w> {
 }
 
 /// Returns the keys that a request accesses.
-pub(crate) fn about(word: &Word) -> About<'_> {
+pub(crate) fn accessed_keys(word: &Command) -> AccessedKeys<'_> {
     match word {
-        Word::Get(key)
-        | Word::Set { key, .. }
-        | Word::Cas { key, .. }
-        | Word::Swap { key, .. }
-        | Word::DelIfEq { key, .. } => About::Keys(vec![key]),
-        Word::Del(keys) => About::Keys(keys.iter().map(Vec::as_slice).collect()),
-        Word::Ask(question) => of_question(question),
-        Word::Change(change) => of_change(change),
-        Word::Exec(transaction) => {
+        Command::Get(key)
+        | Command::Set { key, .. }
+        | Command::Cas { key, .. }
+        | Command::Swap { key, .. }
+        | Command::DelIfEq { key, .. } => AccessedKeys::Keys(vec![key]),
+        Command::Del(keys) => AccessedKeys::Keys(keys.iter().map(Vec::as_slice).collect()),
+        Command::Ask(question) => query_keys(question),
+        Command::Change(change) => change_keys(change),
+        Command::Exec(transaction) => {
             let watched = transaction.watched.iter().map(|(key, _)| key.as_slice());
             let mut keys: Vec<_> = watched.collect();
             for word in &transaction.words {
-                match about(word) {
-                    About::Keys(more) => keys.extend(more),
-                    About::All => return About::All,
+                match accessed_keys(word) {
+                    AccessedKeys::Keys(more) => keys.extend(more),
+                    AccessedKeys::All => return AccessedKeys::All,
                 }
             }
-            About::Keys(keys)
+            AccessedKeys::Keys(keys)
         }
         // The remaining messages have no keys, or are responses.
-        _ => About::Keys(Vec::new()),
+        _ => AccessedKeys::Keys(Vec::new()),
     }
 }
 
-fn of_question(question: &Question) -> About<'_> {
+fn query_keys(question: &Query) -> AccessedKeys<'_> {
     match question {
-        Question::Get(key)
-        | Question::StrLen(key)
-        | Question::GetRange { key, .. }
-        | Question::Type(key)
-        | Question::ExpireTime(key)
-        | Question::PExpireTime(key) => About::Keys(vec![key]),
-        Question::MGet(keys) | Question::Exists(keys) => {
-            About::Keys(keys.iter().map(Vec::as_slice).collect())
+        Query::Get(key)
+        | Query::StrLen(key)
+        | Query::GetRange { key, .. }
+        | Query::Type(key)
+        | Query::ExpireTime(key)
+        | Query::PExpireTime(key) => AccessedKeys::Keys(vec![key]),
+        Query::MGet(keys) | Query::Exists(keys) => {
+            AccessedKeys::Keys(keys.iter().map(Vec::as_slice).collect())
         }
-        Question::DbSize | Question::Keys(_) | Question::Scan { .. } => About::All,
-        Question::Call(words) => About::Keys(keys_of(words)),
+        Query::DbSize | Query::Keys(_) | Query::Scan { .. } => AccessedKeys::All,
+        Query::Call(words) => AccessedKeys::Keys(command_keys(words)),
     }
 }
 
-fn of_change(change: &Change) -> About<'_> {
+fn change_keys(change: &Change) -> AccessedKeys<'_> {
     match change {
         Change::Set { key, .. }
         | Change::IncrBy { key, .. }
@@ -67,16 +67,16 @@ fn of_change(change: &Change) -> About<'_> {
         | Change::Expire { key, .. }
         | Change::Ttl { key, .. }
         | Change::Merge { key, .. }
-        | Change::Extend { key, .. } => About::Keys(vec![key]),
+        | Change::Extend { key, .. } => AccessedKeys::Keys(vec![key]),
         Change::MSet { pairs, .. } => {
-            About::Keys(pairs.iter().step_by(2).map(Vec::as_slice).collect())
+            AccessedKeys::Keys(pairs.iter().step_by(2).map(Vec::as_slice).collect())
         }
-        Change::Rename { key, to, .. } => About::Keys(vec![key, to]),
-        Change::FlushAll | Change::Announce(Some(_)) => About::All,
+        Change::Rename { key, to, .. } => AccessedKeys::Keys(vec![key, to]),
+        Change::FlushAll | Change::Announce(Some(_)) => AccessedKeys::All,
         // Any group can report this setting.
-        Change::Announce(None) => About::Keys(Vec::new()),
+        Change::Announce(None) => AccessedKeys::Keys(Vec::new()),
         // The watched keys are sent along with it in a transaction.
-        Change::Watch => About::Keys(Vec::new()),
-        Change::Call(words) => About::Keys(keys_of(words)),
+        Change::Watch => AccessedKeys::Keys(Vec::new()),
+        Change::Call(words) => AccessedKeys::Keys(command_keys(words)),
     }
 }

@@ -15,12 +15,17 @@ mod cluster;
 #[cfg(feature = "doors")]
 mod descriptor;
 #[cfg(feature = "doors")]
-mod door;
+mod protocol;
 
 #[cfg(feature = "doors")]
 pub mod server;
 
 #[cfg(feature = "doors")]
 pub use descriptor::DESCRIPTOR;
-pub use node::{Node, Spreading, launcher};
+pub use node::{Node, ShardRouter, launcher};
 pub use squall_raft_kv::slot;
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::ShardRouter as Spreading;

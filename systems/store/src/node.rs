@@ -1,18 +1,18 @@
 //! A member, which hosts some of the groups and knows where the others are.
 
 use squall_node::{Launcher, Refusal, code, hash_text, mix};
-use squall_raft_kv::message::Word;
+use squall_raft_kv::message::Command;
+use squall_raft_kv::operations::{Change, Expiry, Query};
 use squall_raft_kv::slot;
 use squall_raft_kv::state::{Kv, Store};
-use squall_raft_kv::words::{Change, Expiry, Question};
-use squall_replica::groups::{Access, Groups, Spread, Version, Versioned};
-use squall_replica::{Ask, Service, needs_upgrade};
+use squall_replica::groups::{Groups, KeyAccess, ShardedService, Version, Versioned};
+use squall_replica::{Service, StateOperation, needs_upgrade};
 
-use crate::keys::{About, about};
+use crate::keys::{AccessedKeys, accessed_keys};
 use crate::scan;
 
 /// The sharded key-value node.
-pub type Node = Groups<Spreading>;
+pub type Node = Groups<ShardRouter>;
 
 /// Returns the production node for the simulator. `make` creates each incarnation.
 #[must_use]
@@ -22,7 +22,7 @@ pub fn launcher(make: Box<dyn Fn() -> Node + Send + Sync>) -> Launcher {
 
 /// The service that routes client messages to groups by key.
 #[derive(Clone, Copy, Debug)]
-pub struct Spreading;
+pub struct ShardRouter;
 
 /// The feature level at which a leader passes published messages on to the other members.
 const PUBLISH_LEVEL: u32 = 3;
@@ -32,63 +32,65 @@ const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot"
 const NOT_TOGETHER: &str =
     "a transaction in a cluster must use a single slot, and cannot include commands on all keys";
 
-impl Service for Spreading {
-    type Message = Word;
+impl Service for ShardRouter {
+    type Message = Command;
     type State = Store;
 
     fn initial() -> Store {
         Kv::initial()
     }
 
-    fn ask(request: &Word) -> Result<Ask<Store>, Refusal> {
+    fn ask(request: &Command) -> Result<StateOperation<Store>, Refusal> {
         Kv::ask(request)
     }
 
-    fn may_free_space(request: &Word) -> bool {
+    fn may_free_space(request: &Command) -> bool {
         Kv::may_free_space(request)
     }
 
-    fn answer_in_advance(request: &Word) -> Option<Word> {
+    fn answer_in_advance(request: &Command) -> Option<Command> {
         Kv::answer_in_advance(request)
     }
 
-    fn adapt_to_older_members(request: &mut Word) -> Result<(), Refusal> {
+    fn adapt_to_older_members(request: &mut Command) -> Result<(), Refusal> {
         Kv::adapt_to_older_members(request)
     }
 
-    fn adapt_to_level(request: &mut Word, level: u32) -> Result<(), Refusal> {
+    fn adapt_to_level(request: &mut Command, level: u32) -> Result<(), Refusal> {
         if level < PUBLISH_LEVEL && request.publishes() {
             return Err(needs_upgrade());
         }
         Kv::adapt_to_level(request, level)
     }
 
-    fn as_command(request: &Word) -> Option<&Word> {
+    fn as_command(request: &Command) -> Option<&Command> {
         Kv::as_command(request)
     }
 
-    fn prefetch(state: &Store, requests: &mut dyn Iterator<Item = &Word>) {
+    fn prefetch(state: &Store, requests: &mut dyn Iterator<Item = &Command>) {
         Kv::prefetch(state, requests);
     }
 
-    fn answer(answer: Word) -> Word {
+    fn answer(answer: Command) -> Command {
         answer
     }
 }
 
-impl Spread for Spreading {
-    fn slot(request: &Word) -> Result<Option<u16>, Refusal> {
+impl ShardedService for ShardRouter {
+    fn slot(request: &Command) -> Result<Option<u16>, Refusal> {
         let refused =
             |text: &str| Refusal { code: code::PRECONDITION_FAILED, text: text.to_owned() };
         // Fast path for the most common requests, which avoids building a key list.
-        if let Word::Get(key) | Word::Set { key, .. } = request {
+        if let Command::Get(key) | Command::Set { key, .. } = request {
             return Ok(Some(slot(key)));
         }
-        let keys = match about(request) {
-            About::Keys(keys) => keys,
+        let keys = match accessed_keys(request) {
+            AccessedKeys::Keys(keys) => keys,
             // The transaction would run in every group, including those that do not own its keys.
-            About::All if matches!(request, Word::Exec(_)) => return Err(refused(NOT_TOGETHER)),
-            About::All => return Ok(None),
+            AccessedKeys::All if matches!(request, Command::Exec(_)) => {
+                return Err(refused(NOT_TOGETHER));
+            }
+            AccessedKeys::All => return Ok(None),
         };
         let mut slots = keys.into_iter().map(slot);
         let first = slots.next().unwrap_or(0);
@@ -98,29 +100,31 @@ impl Spread for Spreading {
         Ok(Some(first))
     }
 
-    fn together(request: &Word, answers: Vec<Word>) -> Word {
+    fn together(request: &Command, answers: Vec<Command>) -> Command {
         match request {
-            Word::Ask(Question::DbSize) => Word::Number(answers.iter().map(number).sum()),
-            Word::Ask(Question::Keys(_)) => {
+            Command::Ask(Query::DbSize) => {
+                Command::Number(answers.iter().map(integer_result).sum())
+            }
+            Command::Ask(Query::Keys(_)) => {
                 let keys = answers.into_iter().flat_map(|answer| match answer {
-                    Word::Values(keys) => keys,
+                    Command::Values(keys) => keys,
                     _ => Vec::new(),
                 });
-                Word::Values(keys.collect())
+                Command::Values(keys.collect())
             }
-            Word::Ask(Question::Scan { cursor, .. }) => scan::merge(*cursor, &answers),
+            Command::Ask(Query::Scan { cursor, .. }) => scan::merge_pages(*cursor, &answers),
             _ => Self::done(),
         }
     }
 
-    fn done() -> Word {
-        Word::Done(true)
+    fn done() -> Command {
+        Command::Done(true)
     }
 
-    fn keys(request: &Word) -> Vec<&[u8]> {
-        match about(request) {
-            About::Keys(keys) => keys,
-            About::All => Vec::new(),
+    fn keys(request: &Command) -> Vec<&[u8]> {
+        match accessed_keys(request) {
+            AccessedKeys::Keys(keys) => keys,
+            AccessedKeys::All => Vec::new(),
         }
     }
 
@@ -128,28 +132,28 @@ impl Spread for Spreading {
         state.keys_count()
     }
 
-    fn access(request: &Word) -> Option<Access<'_>> {
+    fn access(request: &Command) -> Option<KeyAccess<'_>> {
         match request {
-            Word::Get(key) => Some(Access::Read(key)),
-            Word::Ask(Question::Exists(keys)) if keys.len() == 1 => Some(Access::Read(&keys[0])),
-            Word::Del(keys) if keys.len() == 1 => Some(Access::Write(&keys[0], None)),
-            Word::Set { key, value, only_if: None }
-            | Word::Change(Change::Set {
+            Command::Get(key) => Some(KeyAccess::Read(key)),
+            Command::Ask(Query::Exists(keys)) if keys.len() == 1 => Some(KeyAccess::Read(&keys[0])),
+            Command::Del(keys) if keys.len() == 1 => Some(KeyAccess::Write(&keys[0], None)),
+            Command::Set { key, value, only_if: None }
+            | Command::Change(Change::Set {
                 key,
                 value,
                 only_if: None,
                 expiry: Expiry::Never,
                 gives_old: false,
-            }) => Some(Access::Write(key, Some(value))),
+            }) => Some(KeyAccess::Write(key, Some(value))),
             _ => None,
         }
     }
 
-    fn accessed(request: &Word, found: Option<Vec<u8>>) -> Word {
+    fn accessed(request: &Command, found: Option<Vec<u8>>) -> Command {
         match request {
-            Word::Get(_) => Word::Value(found),
-            Word::Ask(_) | Word::Del(_) => Word::Changed(found.is_some().into()),
-            _ => Word::Done(true),
+            Command::Get(_) => Command::Value(found),
+            Command::Ask(_) | Command::Del(_) => Command::Changed(found.is_some().into()),
+            _ => Command::Done(true),
         }
     }
 
@@ -161,25 +165,26 @@ impl Spread for Spreading {
         state.versioned(key)
     }
 
-    fn merge(key: &[u8], new: Versioned) -> Word {
-        Word::Change(Change::Merge { key: key.to_vec(), new })
+    fn merge(key: &[u8], new: Versioned) -> Command {
+        Command::Change(Change::Merge { key: key.to_vec(), new })
     }
 
-    fn scanned_groups(request: &Word) -> Option<u64> {
-        scan::groups(request)
+    fn scanned_groups(request: &Command) -> Option<u64> {
+        scan::cursor_groups(request)
     }
 
-    fn restart_scan(request: Word, groups: u64) -> Word {
-        scan::restart(request, groups)
+    fn restart_scan(request: Command, groups: u64) -> Command {
+        scan::restart_scan(request, groups)
     }
 
-    fn for_one_group(request: &Word) -> Word {
-        scan::for_one_group(request.clone())
+    fn for_one_group(request: &Command) -> Command {
+        scan::to_single_group_scan(request.clone())
     }
 
-    /// As in Redis Cluster, published messages reach every member, but keyspace notifications do not.
-    fn split_announcement(announcement: &mut Word) -> Option<Word> {
-        let Word::Values(messages) = announcement else { return None };
+    /// As in Redis Cluster, published messages reach every member, but keyspace notifications do
+    /// not.
+    fn split_announcement(announcement: &mut Command) -> Option<Command> {
+        let Command::Values(messages) = announcement else { return None };
         let is_local = |channel: &[u8]| {
             channel.starts_with(b"__keyspace@0__:") || channel.starts_with(b"__keyevent@0__:")
         };
@@ -189,24 +194,24 @@ impl Spread for Spreading {
                 if channel.as_deref().is_some_and(is_local) { &mut *messages } else { &mut shared };
             list.extend([channel, message]);
         }
-        (!shared.is_empty()).then_some(Word::Values(shared))
+        (!shared.is_empty()).then_some(Command::Values(shared))
     }
 
     fn is_called(name: &str, so: &str) -> bool {
-        name == so || id(name) == so
+        name == so || redis_node_id(name) == so
     }
 }
 
-fn number(answer: &Word) -> i64 {
+fn integer_result(answer: &Command) -> i64 {
     match answer {
-        Word::Number(number) => *number,
-        Word::Changed(count) => i64::try_from(*count).unwrap_or(i64::MAX),
+        Command::Number(number) => *number,
+        Command::Changed(count) => i64::try_from(*count).unwrap_or(i64::MAX),
         _ => 0,
     }
 }
 
 /// Returns a member's Redis node id: 40 hex digits that never change.
-pub(crate) fn id(name: &str) -> String {
+pub(crate) fn redis_node_id(name: &str) -> String {
     let first = hash_text(name);
     format!("{first:016x}{:016x}{:08x}", mix(first), mix(first ^ 1) >> 32)
 }

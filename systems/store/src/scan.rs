@@ -4,8 +4,8 @@
 //! It is limited to 53 bits, since some clients store cursors as floats.
 
 use squall_node::hash_bytes;
-use squall_raft_kv::message::Word;
-use squall_raft_kv::words::Question;
+use squall_raft_kv::message::Command;
+use squall_raft_kv::operations::Query;
 
 /// The low bits are the set of groups. A group's own cursor has position bits in their place.
 const GROUPS: u64 = (1 << 12) - 1;
@@ -15,23 +15,23 @@ const CURSOR_BITS: u32 = 53;
 const COUNT_MIN: u64 = 4;
 
 /// Returns the groups that a cursor covers, or `None` if the request is not a scan.
-pub(crate) const fn groups(request: &Word) -> Option<u64> {
+pub(crate) const fn cursor_groups(request: &Command) -> Option<u64> {
     match request {
-        Word::Ask(Question::Scan { cursor, .. }) => Some(*cursor & GROUPS),
+        Command::Ask(Query::Scan { cursor, .. }) => Some(*cursor & GROUPS),
         _ => None,
     }
 }
 
 /// Rewrites a scan request to start from the first page of these groups.
-pub(crate) const fn restart(mut request: Word, groups: u64) -> Word {
-    if let Word::Ask(Question::Scan { cursor, .. }) = &mut request {
+pub(crate) const fn restart_scan(mut request: Command, groups: u64) -> Command {
+    if let Command::Ask(Query::Scan { cursor, .. }) = &mut request {
         *cursor = groups & GROUPS;
     }
     request
 }
 
-pub(crate) fn for_one_group(mut request: Word) -> Word {
-    if let Word::Ask(Question::Scan { cursor, count, .. }) = &mut request {
+pub(crate) fn to_single_group_scan(mut request: Command) -> Command {
+    if let Command::Ask(Query::Scan { cursor, count, .. }) = &mut request {
         (*cursor, *count) = (*cursor & !GROUPS, COUNT_MIN.max(*count));
     }
     request
@@ -39,10 +39,10 @@ pub(crate) fn for_one_group(mut request: Word) -> Word {
 
 /// Merges the pages of several groups. All continue from the lowest position among them, so keys
 /// beyond it are left for the next page.
-pub(crate) fn merge(cursor: u64, answers: &[Word]) -> Word {
+pub(crate) fn merge_pages(cursor: u64, answers: &[Command]) -> Command {
     let pages = || {
         answers.iter().filter_map(|answer| match answer {
-            Word::Page { next, keys } => Some((*next, keys)),
+            Command::Page { next, keys } => Some((*next, keys)),
             _ => None,
         })
     };
@@ -50,5 +50,5 @@ pub(crate) fn merge(cursor: u64, answers: &[Word]) -> Word {
     let place = |key: &Vec<u8>| hash_bytes(key) >> (u64::BITS - CURSOR_BITS);
     let keys = pages().flat_map(|(_, keys)| keys);
     let keys = keys.filter(|key| end.is_none_or(|end| place(key) < end)).cloned().collect();
-    Word::Page { next: end.map_or(0, |end| end | cursor & GROUPS), keys }
+    Command::Page { next: end.map_or(0, |end| end | cursor & GROUPS), keys }
 }

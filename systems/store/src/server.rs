@@ -4,14 +4,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use squall_raft_kv::message::{Dialect, Guarded, Knows, Redis, Word};
+use squall_raft_kv::message::{AuthenticatedRedis, Command, Dialect, PasswordCheck, Redis};
 use squall_replica::Options as Replication;
 use squall_replica::groups::Layout;
 pub use squall_replica::groups::{Level, Levels};
-use squall_tcp::{Door, Handle, Member, Options, ServeError};
+use squall_tcp::{Handle, Member, Options, Protocol, ServeError};
 
-use crate::door::ClusterDoor;
 use crate::node::Node;
+use crate::protocol::ClusterProtocol;
 
 /// The system name recorded in the member's data files.
 const NAME: &str = "store";
@@ -35,30 +35,33 @@ pub struct Cluster {
 pub fn serve(
     options: Options,
     cluster: Cluster,
-    knows: Option<Arc<Knows>>,
+    knows: Option<Arc<PasswordCheck>>,
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle, SocketAddr),
 ) -> Result<(), ServeError> {
     let address = cluster.address.clone();
     match knows {
-        Some(knows) => {
-            run((options, cluster), ClusterDoor { door: Guarded { knows }, address }, stop, ready)
-        }
-        None => run((options, cluster), ClusterDoor { door: Redis, address }, stop, ready),
+        Some(knows) => run(
+            (options, cluster),
+            ClusterProtocol { inner: AuthenticatedRedis { knows }, address },
+            stop,
+            ready,
+        ),
+        None => run((options, cluster), ClusterProtocol { inner: Redis, address }, stop, ready),
     }
 }
 
-fn run<D: Door<Message = squall_replica::Message<Word>, Client = Dialect>>(
+fn run<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>>(
     (options, Cluster { founders, address, levels }): (Options, Cluster),
-    door: ClusterDoor<D>,
+    door: ClusterProtocol<D>,
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle, SocketAddr),
 ) -> Result<(), ServeError> {
     let node = |recovers| {
-        let node = Node::new(Replication::local(recovers), Layout::usual(), address);
-        node.founded_by(founders).with_levels(levels)
+        let node = Node::new(Replication::local(recovers), Layout::standard(), address);
+        node.with_founders(founders).with_levels(levels)
     };
-    let member = Member::open_with_seats(NAME, options, founders, node, door)?;
+    let member = Member::open_with_founders(NAME, options, founders, node, door)?;
     ready(member.handle(), member.clients_address()?);
     member.run(stop)
 }

@@ -51,7 +51,7 @@ impl Acceptor {
         vote: Vote,
     ) -> Message {
         let Vote { ballot, slot, .. } = vote;
-        if ballot < self.promised && rules.keep(&PROMISE) {
+        if ballot < self.promised && rules.is_enabled(&PROMISE) {
             return Message::Rejected { promised: self.promised };
         }
         self.promised = self.promised.max(ballot);
@@ -62,9 +62,11 @@ impl Acceptor {
 
     pub(super) fn restore(&mut self, rules: Rules, record: Record) {
         match record {
-            Record::Promised(ballot) if rules.keep(&DURABLE_PROMISE) => self.promised = ballot,
-            Record::Accepted(vote) if rules.keep(&DURABLE_ACCEPT) => {
-                if rules.keep(&DURABLE_PROMISE) {
+            Record::Promised(ballot) if rules.is_enabled(&DURABLE_PROMISE) => {
+                self.promised = ballot;
+            }
+            Record::Accepted(vote) if rules.is_enabled(&DURABLE_ACCEPT) => {
+                if rules.is_enabled(&DURABLE_PROMISE) {
                     self.promised = self.promised.max(vote.ballot);
                 }
                 self.accepted.insert(vote.slot, vote);

@@ -8,7 +8,7 @@ use super::acceptor::Vote;
 use super::{Message, MultiPaxos, Timer};
 use crate::consensus::paxos::{next_ballot, quorum};
 use crate::consensus::rules::{ADOPT, HIGHEST};
-use crate::lin_kv::registers::{Command, Entry, Traffic};
+use crate::lin_kv::registers::{Command, Entry, NodeMessage};
 
 /// The minimum election timeout. A random delay of up to the same length is added, which doubles
 /// with each failed election up to [`DOUBLINGS_MAX`] times. This ends duels between proposers.
@@ -34,7 +34,7 @@ pub(super) struct Candidate {
 pub(super) struct Leader {
     next_slot: u64,
     /// The proposals that have not been chosen yet, each with the nodes that have accepted it.
-    open: BTreeMap<u64, (Entry, BTreeSet<ActorId>)>,
+    pending: BTreeMap<u64, (Entry, BTreeSet<ActorId>)>,
 }
 
 /// A candidate's or leader's ballot is always `highest`, since a higher one deposes it.
@@ -45,19 +45,19 @@ impl MultiPaxos {
     }
 
     /// Takes note of a ballot, and of its leader if the message shows that it has one.
-    pub(super) fn observe(
+    pub(super) fn observe_ballot(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         ballot: u64,
         leader: Option<ActorId>,
     ) {
-        if ballot > self.highest {
+        if ballot > self.highest_ballot {
             let is_duel = matches!(self.role, Role::Candidate(_));
             ctx.sometimes(is_duel, "a proposer was preempted by a higher ballot");
-            (self.highest, self.role, self.leader) = (ballot, Role::Follower, None);
+            (self.highest_ballot, self.role, self.leader) = (ballot, Role::Follower, None);
             self.reset_election_timer(ctx);
         }
-        if ballot == self.highest && leader.is_some() {
+        if ballot == self.highest_ballot && leader.is_some() {
             (self.leader, self.elections) = (leader, 0);
             self.reset_election_timer(ctx);
         }
@@ -67,24 +67,28 @@ impl MultiPaxos {
     pub(super) fn campaign(&mut self, ctx: &mut Ctx<'_, Self>) {
         self.elections += 1;
         self.reset_election_timer(ctx);
-        self.highest = next_ballot(ctx, self.highest);
+        self.highest_ballot = next_ballot(ctx, self.highest_ballot);
         (self.role, self.leader) = (Role::Candidate(Candidate::default()), None);
-        self.broadcast(ctx, Message::Prepare { ballot: self.highest, first: self.length() });
+        self.broadcast(
+            ctx,
+            Message::Prepare { ballot: self.highest_ballot, first: self.log_len() },
+        );
     }
 
-    pub(super) fn count_promise(
+    pub(super) fn handle_promise(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: ActorId,
         ballot: u64,
         votes: Vec<Vote>,
     ) {
-        let (Role::Candidate(candidate), true) = (&mut self.role, ballot == self.highest) else {
+        let (Role::Candidate(candidate), true) = (&mut self.role, ballot == self.highest_ballot)
+        else {
             return;
         };
-        for vote in votes.into_iter().filter(|_| self.rules.keep(&ADOPT)) {
+        for vote in votes.into_iter().filter(|_| self.rules.is_enabled(&ADOPT)) {
             let known = candidate.reported.get(&vote.slot);
-            if known.is_none_or(|it| (vote.ballot > it.ballot) == self.rules.keep(&HIGHEST)) {
+            if known.is_none_or(|it| (vote.ballot > it.ballot) == self.rules.is_enabled(&HIGHEST)) {
                 candidate.reported.insert(vote.slot, vote);
             }
         }
@@ -93,8 +97,8 @@ impl MultiPaxos {
             return;
         }
         let mut reported = std::mem::take(&mut candidate.reported);
-        let (first, end) = (self.length(), reported.keys().next_back().map_or(0, |last| last + 1));
-        self.role = Role::Leader(Leader { next_slot: first, open: BTreeMap::new() });
+        let (first, end) = (self.log_len(), reported.keys().next_back().map_or(0, |last| last + 1));
+        self.role = Role::Leader(Leader { next_slot: first, pending: BTreeMap::new() });
         self.send_heartbeats(ctx);
         for slot in first..end {
             self.propose(ctx, reported.remove(&slot).and_then(|vote| vote.entry));
@@ -104,7 +108,7 @@ impl MultiPaxos {
     /// Proposes a client's command, unless it is already in the log or on its way there.
     pub(super) fn submit(&mut self, ctx: &mut Ctx<'_, Self>, command: Command) {
         let Role::Leader(leader) = &self.role else { return };
-        let is_open = leader.open.values().any(|(entry, _)| entry.as_ref() == Some(&command));
+        let is_open = leader.pending.values().any(|(entry, _)| entry.as_ref() == Some(&command));
         if !is_open && !self.registers.has_executed(&command) {
             self.propose(ctx, Some(command));
         }
@@ -115,38 +119,46 @@ impl MultiPaxos {
         let Role::Leader(leader) = &mut self.role else { return };
         let slot = leader.next_slot;
         leader.next_slot += 1;
-        leader.open.insert(slot, (entry.clone(), BTreeSet::new()));
-        self.broadcast(ctx, Message::Accept { vote: Vote { ballot: self.highest, slot, entry } });
+        leader.pending.insert(slot, (entry.clone(), BTreeSet::new()));
+        self.broadcast(
+            ctx,
+            Message::Accept { vote: Vote { ballot: self.highest_ballot, slot, entry } },
+        );
     }
 
-    pub(super) fn count_accept(
+    pub(super) fn handle_accepted(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: ActorId,
         ballot: u64,
         slot: u64,
     ) {
-        let (Role::Leader(leader), true) = (&mut self.role, ballot == self.highest) else { return };
-        let Some((entry, accepts)) = leader.open.get_mut(&slot) else { return };
+        let (Role::Leader(leader), true) = (&mut self.role, ballot == self.highest_ballot) else {
+            return;
+        };
+        let Some((entry, accepts)) = leader.pending.get_mut(&slot) else { return };
         accepts.insert(from);
         if accepts.len() >= quorum(self.rules, ctx.members().len()) {
             let entries = vec![entry.take()];
-            leader.open.remove(&slot);
+            leader.pending.remove(&slot);
             self.broadcast(ctx, Message::Chosen { first: slot, entries });
         }
     }
 
     pub(super) fn send_heartbeats(&mut self, ctx: &mut Ctx<'_, Self>) {
         if matches!(self.role, Role::Leader(_)) {
-            self.broadcast(ctx, Message::Heartbeat { ballot: self.highest, length: self.length() });
+            self.broadcast(
+                ctx,
+                Message::Heartbeat { ballot: self.highest_ballot, length: self.log_len() },
+            );
         }
     }
 
     pub(super) fn resend_accepts(&self, ctx: &mut Ctx<'_, Self>) {
         let Role::Leader(leader) = &self.role else { return };
-        for (&slot, (entry, accepts)) in &leader.open {
-            let vote = Vote { ballot: self.highest, slot, entry: entry.clone() };
-            let accept = Traffic::Peer(Message::Accept { vote });
+        for (&slot, (entry, accepts)) in &leader.pending {
+            let vote = Vote { ballot: self.highest_ballot, slot, entry: entry.clone() };
+            let accept = NodeMessage::Peer(Message::Accept { vote });
             let silent = ctx.peers().into_iter().filter(|peer| !accepts.contains(peer));
             silent.for_each(|peer| ctx.send(peer, &accept));
         }

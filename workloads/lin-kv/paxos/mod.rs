@@ -23,7 +23,7 @@ use squall_workload::{kv, messages};
 
 use self::acceptor::{Acceptor, Vote};
 use self::leader::Role;
-use super::registers::{Command, Entry, Registers, Traffic, Waiting};
+use super::registers::{Command, Entry, NodeMessage, PendingCommands, Registers};
 use crate::consensus::rules::{ADOPT, DURABLE_ACCEPT, DURABLE_PROMISE, HIGHEST, MAJORITY, PROMISE};
 
 /// The interval between heartbeats.
@@ -39,17 +39,17 @@ const KILLS: &str = "--node-count 3 --concurrency 30 --rate 50 --time-limit 30 -
      --latency-dist exponential --nemesis kill,partition --nemesis-interval 0.2";
 
 /// Returns a rule of Paxos, whose absence makes two learners disagree on a slot.
-const fn exposed(rule: Rule, flags: &'static str) -> Rule {
+const fn agreement_rule(rule: Rule, flags: &'static str) -> Rule {
     Rule { anomaly: "always", flags, ..rule }
 }
 
 pub(super) const RULES: &[Rule] = &[
-    exposed(PROMISE, CUTS),
-    exposed(DURABLE_PROMISE, KILLS),
-    exposed(DURABLE_ACCEPT, KILLS),
-    exposed(ADOPT, CUTS),
-    exposed(HIGHEST, CUTS),
-    exposed(MAJORITY, CUTS),
+    agreement_rule(PROMISE, CUTS),
+    agreement_rule(DURABLE_PROMISE, KILLS),
+    agreement_rule(DURABLE_ACCEPT, KILLS),
+    agreement_rule(ADOPT, CUTS),
+    agreement_rule(HIGHEST, CUTS),
+    agreement_rule(MAJORITY, CUTS),
 ];
 
 messages! {
@@ -90,22 +90,22 @@ pub(crate) struct MultiPaxos {
     acceptor: Acceptor,
     role: Role,
     /// The highest ballot seen, and the node that last acted as the leader in it.
-    highest: u64,
+    highest_ballot: u64,
     leader: Option<ActorId>,
     /// The number of elections since this node last knew a leader.
     elections: u32,
     /// The chosen entries up to the first gap, all of which have been executed.
     log: Vec<Entry>,
     /// The chosen entries after that gap.
-    ahead: BTreeMap<u64, Entry>,
+    chosen_after_gap: BTreeMap<u64, Entry>,
     registers: Registers,
-    waiting: Waiting,
+    waiting: PendingCommands,
     ticks: u64,
 }
 
 impl MultiPaxos {
     pub(super) fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
     /// Creates a node that serves reads from its own replica.
@@ -113,7 +113,7 @@ impl MultiPaxos {
         Self { reads_locally: true, ..Self::default() }
     }
 
-    fn length(&self) -> u64 {
+    fn log_len(&self) -> u64 {
         self.log.len() as u64
     }
 
@@ -121,21 +121,21 @@ impl MultiPaxos {
         if to == ctx.me() {
             self.receive(ctx, to, message);
         } else {
-            ctx.send(to, &Traffic::Peer(message));
+            ctx.send(to, &NodeMessage::Peer(message));
         }
     }
 
     fn broadcast(&mut self, ctx: &mut Ctx<'_, Self>, message: Message) {
-        let copy = Traffic::Peer(message.clone());
+        let copy = NodeMessage::Peer(message.clone());
         ctx.peers().into_iter().for_each(|peer| ctx.send(peer, &copy));
         self.receive(ctx, ctx.me(), message);
     }
 
-    fn request(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: kv::Message) {
+    fn handle_request(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, body: kv::Message) {
         if let (kv::Message::Read { key }, true) = (&body, self.reads_locally) {
             return self.registers.read(key).send(ctx, from);
         }
-        let Some(command) = Command::of(ctx, from, body) else { return };
+        let Some(command) = Command::from_request(ctx, from, body) else { return };
         self.waiting.add(command.clone(), Some(from), ctx.now());
         self.waiting.respond(ctx, &self.registers);
         if let Some(leader) = self.leader {
@@ -147,29 +147,29 @@ impl MultiPaxos {
         match message {
             Message::Forward { command } => self.submit(ctx, command),
             Message::Prepare { ballot, first } => {
-                self.observe(ctx, ballot, None);
+                self.observe_ballot(ctx, ballot, None);
                 let reply = self.acceptor.prepare(ctx, ballot, first);
                 self.send(ctx, from, reply);
             }
             Message::Accept { vote } => {
-                self.observe(ctx, vote.ballot, Some(from));
+                self.observe_ballot(ctx, vote.ballot, Some(from));
                 let reply = self.acceptor.accept(ctx, self.rules, vote);
                 self.send(ctx, from, reply);
             }
-            Message::Promise { ballot, votes } => self.count_promise(ctx, from, ballot, votes),
-            Message::Accepted { ballot, slot } => self.count_accept(ctx, from, ballot, slot),
-            Message::Rejected { promised } => self.observe(ctx, promised, None),
+            Message::Promise { ballot, votes } => self.handle_promise(ctx, from, ballot, votes),
+            Message::Accepted { ballot, slot } => self.handle_accepted(ctx, from, ballot, slot),
+            Message::Rejected { promised } => self.observe_ballot(ctx, promised, None),
             Message::Chosen { first, entries } => {
                 (first..).zip(entries).for_each(|(slot, entry)| self.learn(ctx, slot, entry));
                 self.waiting.respond(ctx, &self.registers);
             }
-            Message::Heartbeat { ballot, .. } if ballot < self.highest => {
-                self.send(ctx, from, Message::Rejected { promised: self.highest });
+            Message::Heartbeat { ballot, .. } if ballot < self.highest_ballot => {
+                self.send(ctx, from, Message::Rejected { promised: self.highest_ballot });
             }
             Message::Heartbeat { ballot, length } => {
-                self.observe(ctx, ballot, Some(from));
-                if length > self.length() {
-                    self.send(ctx, from, Message::Fetch { first: self.length() });
+                self.observe_ballot(ctx, ballot, Some(from));
+                if length > self.log_len() {
+                    self.send(ctx, from, Message::Fetch { first: self.log_len() });
                 }
             }
             Message::Fetch { first } => {
@@ -182,15 +182,15 @@ impl MultiPaxos {
 
     fn learn(&mut self, ctx: &mut Ctx<'_, Self>, slot: u64, entry: Entry) {
         ctx.agree("the value chosen for a slot", slot, || digest(&entry));
-        if slot >= self.length() && !self.ahead.contains_key(&slot) {
+        if slot >= self.log_len() && !self.chosen_after_gap.contains_key(&slot) {
             persist(ctx, &Record::Chosen(slot, entry.clone()));
             self.execute(slot, entry);
         }
     }
 
     fn execute(&mut self, slot: u64, entry: Entry) {
-        self.ahead.insert(slot, entry);
-        while let Some(entry) = self.ahead.remove(&self.length()) {
+        self.chosen_after_gap.insert(slot, entry);
+        while let Some(entry) = self.chosen_after_gap.remove(&self.log_len()) {
             self.registers.execute(&entry);
             self.log.push(entry);
         }
@@ -203,7 +203,7 @@ impl MultiPaxos {
                 other => self.acceptor.restore(self.rules, other),
             }
         }
-        self.highest = self.acceptor.promised;
+        self.highest_ballot = self.acceptor.promised;
         self.reset_election_timer(ctx);
         ctx.arm(TICK, Timer::Tick);
     }
@@ -225,15 +225,17 @@ impl MultiPaxos {
 }
 
 impl Node for MultiPaxos {
-    type Message = Traffic<Message>;
+    type Message = NodeMessage<Message>;
     type Timer = Timer;
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => self.start(ctx),
-            Input::Message { from, body: Traffic::Client(body) } => self.request(ctx, from, body),
-            Input::Message { from, body: Traffic::Peer(body) } => {
+            Input::Message { from, body: NodeMessage::Client(body) } => {
+                self.handle_request(ctx, from, body);
+            }
+            Input::Message { from, body: NodeMessage::Peer(body) } => {
                 self.receive(ctx, from.actor, body);
             }
             Input::Timer(Timer::Election) => self.campaign(ctx),
@@ -250,7 +252,7 @@ impl Node for MultiPaxos {
         };
         out.set("role", role);
         out.set("term", self.acceptor.promised);
-        out.show("detail", format_args!("{word} {}", self.acceptor.promised));
-        out.set("chosen", self.length());
+        out.set_display("detail", format_args!("{word} {}", self.acceptor.promised));
+        out.set("chosen", self.log_len());
     }
 }

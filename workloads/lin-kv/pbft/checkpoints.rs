@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use squall_node::{ActorId, Ctx, Duration};
 use squall_workload::model::digest;
 
-use super::normal::{Phase, Topic};
+use super::normal::{Phase, VoteKey};
 use super::{Message, Pbft, Record};
-use crate::lin_kv::registers::{Registers, Traffic};
+use crate::lin_kv::registers::{NodeMessage, Registers};
 
 /// The number of sequence numbers between checkpoints.
 pub(super) const CHECKPOINT_INTERVAL: u64 = 32;
@@ -41,18 +41,18 @@ impl Pbft {
         let (seq, digest) = (self.executed, digest(&self.registers));
         self.unstable.insert(seq, self.registers.clone());
         Self::broadcast(ctx, Message::Checkpoint { seq, digest });
-        self.count_checkpoint(ctx, self.me, seq, digest);
+        self.handle_checkpoint(ctx, self.me, seq, digest);
     }
 
-    pub(super) fn count_checkpoint(
+    pub(super) fn handle_checkpoint(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: ActorId,
         seq: u64,
         reported: u64,
     ) {
-        let topic = Topic { seq, view: 0, phase: Phase::Checkpoint, digest: reported };
-        if self.count(from, topic) >= self.quorum()
+        let topic = VoteKey { seq, view: 0, phase: Phase::Checkpoint, digest: reported };
+        if self.record_vote(from, topic) >= self.quorum()
             && let Some(state) = self.unstable.get(&seq).filter(|it| digest(it) == reported)
         {
             self.record(ctx, Record::Stable(Checkpoint { seq, state: state.clone() }));
@@ -72,29 +72,30 @@ impl Pbft {
     }
 
     /// Sends `status`, and repeats this replica's own requests that have had no effect.
-    pub(super) fn ask_for_missing(&mut self, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn request_retransmission(&mut self, ctx: &mut Ctx<'_, Self>) {
         let now = ctx.now();
         let overdue = self.waiting.iter().filter(|it| now.since(it.since) >= OVERDUE);
         let overdue: Vec<_> = overdue.map(|pending| pending.command.clone()).collect();
-        let is_stuck = self.is_changing || !overdue.is_empty();
+        let is_stuck = self.is_changing_view || !overdue.is_empty();
         if !self.ticks.is_multiple_of(if is_stuck { STUCK_TICKS } else { IDLE_TICKS }) {
             return;
         }
-        let Self { view, is_changing, executed, .. } = *self;
-        let status = Status { view, is_changing, executed, stable: self.stable.seq };
+        let Self { view, is_changing_view, executed, .. } = *self;
+        let status =
+            Status { view, is_changing: is_changing_view, executed, stable: self.stable.seq };
         Self::broadcast(ctx, Message::Status { status });
-        if is_changing {
+        if is_changing_view {
             self.send_view_change(ctx);
         } else if self.primary(view) != self.me {
             for command in overdue {
-                ctx.send(self.primary(view), &Traffic::Peer(Message::Forward { command }));
+                ctx.send(self.primary(view), &NodeMessage::Peer(Message::Forward { command }));
             }
         }
     }
 
     /// Sends a peer everything that it may have missed.
     pub(super) fn retransmit(&self, ctx: &mut Ctx<'_, Self>, to: ActorId, peer: Status) {
-        let mut send = |message: Message| ctx.send(to, &Traffic::Peer(message));
+        let mut send = |message: Message| ctx.send(to, &NodeMessage::Peer(message));
         if peer.stable < self.stable.seq {
             send(Message::Stable { checkpoint: self.stable.clone() });
         }
@@ -102,7 +103,7 @@ impl Pbft {
             send(Message::Checkpoint { seq, digest: digest(state) });
         }
         let is_behind = peer.view < self.view || peer.view == self.view && peer.is_changing;
-        if is_behind && !self.is_changing {
+        if is_behind && !self.is_changing_view {
             send(Message::NewView { view: self.view, reports: self.reports.clone() });
         }
         for (&seq, slot) in self.slots.range(peer.executed + 1..) {

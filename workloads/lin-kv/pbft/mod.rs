@@ -27,11 +27,11 @@ use squall_workload::model::{persist, recover};
 use squall_workload::rules::Rules;
 
 use self::checkpoints::{Checkpoint, Status};
-use self::normal::{Phase, Proposal, Slot, Topic};
+use self::normal::{Phase, Proposal, Slot, VoteKey};
 pub(super) use self::rules::RULES;
 use self::rules::{DURABLE, QUORUM};
-use self::view_change::Report;
-use super::registers::{Command, Entry, Registers, Traffic, Waiting};
+use self::view_change::ViewChangeReport;
+use super::registers::{Command, Entry, NodeMessage, PendingCommands, Registers};
 
 /// The interval at which timeouts are checked.
 const TICK: Duration = Duration::from_millis(100);
@@ -44,8 +44,8 @@ messages! {
         Prepare = "prepare" { view: u64, seq: u64, digest: u64 },
         Commit = "commit" { view: u64, seq: u64, digest: u64 },
         Checkpoint = "checkpoint" { seq: u64, digest: u64 },
-        ViewChange = "view-change" { view: u64, report: Report },
-        NewView = "new-view" { view: u64, reports: Vec<Report> },
+        ViewChange = "view-change" { view: u64, report: ViewChangeReport },
+        NewView = "new-view" { view: u64, reports: Vec<ViewChangeReport> },
         /// Asks the other replicas for the messages that the sender has missed.
         Status = "status" { status: Status },
         /// A certificate that an entry is committed.
@@ -64,7 +64,7 @@ enum Record {
     Committed(u64, Entry),
     Stable(Checkpoint),
     ViewChange(u64),
-    NewView(u64, Vec<Report>),
+    NewView(u64, Vec<ViewChangeReport>),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -75,9 +75,9 @@ pub(super) struct Pbft {
 
     view: u64,
     /// Whether the replica has left the previous view, and waits for `view` to begin.
-    is_changing: bool,
+    is_changing_view: bool,
     /// The reports with which the current view began.
-    reports: Vec<Report>,
+    reports: Vec<ViewChangeReport>,
     /// The highest sequence number that those reports determine. The primary assigns later ones.
     inherited: u64,
     /// The highest sequence number in use in this view.
@@ -92,12 +92,12 @@ pub(super) struct Pbft {
     registers: Registers,
     /// The checkpoints that are not stable yet.
     unstable: BTreeMap<u64, Registers>,
-    votes: BTreeMap<Topic, Vec<ActorId>>,
+    votes: BTreeMap<VoteKey, Vec<ActorId>>,
     /// The reports for each view that has not begun, by sender.
-    view_changes: BTreeMap<u64, BTreeMap<ActorId, Report>>,
+    view_changes: BTreeMap<u64, BTreeMap<ActorId, ViewChangeReport>>,
     /// The highest view that each replica is known to have reached.
     views: BTreeMap<ActorId, u64>,
-    waiting: Waiting,
+    waiting: PendingCommands,
     /// The earliest time from which the view's timeout counts.
     since: Instant,
     /// The number of view changes since a command was last executed.
@@ -107,18 +107,18 @@ pub(super) struct Pbft {
 
 impl Pbft {
     pub(super) fn new(args: &[String]) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, RULES)?, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, RULES)?, ..Self::default() })
     }
 
     /// Returns f, the number of faulty replicas that the cluster tolerates.
-    fn tolerated(&self) -> usize {
+    fn max_faulty(&self) -> usize {
         (self.members.len() - 1) / 3
     }
 
     /// Returns the size of a quorum, which is 2f + 1 if there are exactly 3f + 1 replicas.
     fn quorum(&self) -> usize {
-        let (n, f) = (self.members.len(), self.tolerated());
-        if self.rules.keep(&QUORUM) { usize::midpoint(n, f) + 1 } else { f + 1 }
+        let (n, f) = (self.members.len(), self.max_faulty());
+        if self.rules.is_enabled(&QUORUM) { usize::midpoint(n, f) + 1 } else { f + 1 }
     }
 
     fn primary(&self, view: u64) -> ActorId {
@@ -126,7 +126,7 @@ impl Pbft {
     }
 
     fn broadcast(ctx: &mut Ctx<'_, Self>, message: Message) {
-        let message = Traffic::Peer(message);
+        let message = NodeMessage::Peer(message);
         ctx.peers().into_iter().for_each(|peer| ctx.send(peer, &message));
     }
 
@@ -146,8 +146,8 @@ impl Pbft {
                 self.slots.entry(seq).or_default().committed = Some(entry);
             }
             Record::Stable(checkpoint) => self.truncate(checkpoint),
-            Record::ViewChange(view) => (self.view, self.is_changing) = (view, true),
-            Record::NewView(view, reports) => self.install(view, reports),
+            Record::ViewChange(view) => (self.view, self.is_changing_view) = (view, true),
+            Record::NewView(view, reports) => self.install_view(view, reports),
         }
     }
 
@@ -156,18 +156,20 @@ impl Pbft {
             Message::Forward { command } => self.waiting.add(command, None, ctx.now()),
             Message::PrePrepare { proposal } => self.pre_prepare(ctx, from, proposal),
             Message::Prepare { view, seq, digest } => {
-                self.count(from, Topic { seq, view, phase: Phase::Prepare, digest });
+                self.record_vote(from, VoteKey { seq, view, phase: Phase::Prepare, digest });
                 self.advance(ctx, seq);
             }
             Message::Commit { view, seq, digest } => {
-                self.count(from, Topic { seq, view, phase: Phase::Commit, digest });
+                self.record_vote(from, VoteKey { seq, view, phase: Phase::Commit, digest });
                 self.advance(ctx, seq);
             }
-            Message::Checkpoint { seq, digest } => self.count_checkpoint(ctx, from, seq, digest),
-            Message::ViewChange { view, report } => self.count_view_change(ctx, from, view, report),
-            Message::NewView { view, reports } => self.begin_view(ctx, view, reports),
+            Message::Checkpoint { seq, digest } => self.handle_checkpoint(ctx, from, seq, digest),
+            Message::ViewChange { view, report } => {
+                self.handle_view_change(ctx, from, view, report);
+            }
+            Message::NewView { view, reports } => self.handle_new_view(ctx, view, reports),
             Message::Status { status } => {
-                self.note_view(ctx, from, status.view);
+                self.observe_view(ctx, from, status.view);
                 self.retransmit(ctx, from, status);
             }
             Message::Committed { seq, entry } => self.commit(ctx, seq, entry),
@@ -181,7 +183,7 @@ impl Pbft {
 
     fn start(&mut self, ctx: &mut Ctx<'_, Self>) {
         (self.members, self.me, self.since) = (ctx.members().to_vec(), ctx.me(), ctx.now());
-        if self.rules.keep(&DURABLE) {
+        if self.rules.is_enabled(&DURABLE) {
             recover(ctx).into_iter().for_each(|record| self.apply(record));
         }
         let open: Vec<u64> = self.slots.keys().copied().collect();
@@ -191,43 +193,43 @@ impl Pbft {
 }
 
 impl Node for Pbft {
-    type Message = Traffic<Message>;
+    type Message = NodeMessage<Message>;
     type Timer = ();
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Start => self.start(ctx),
-            Input::Message { from, body: Traffic::Client(body) } => {
-                let Some(command) = Command::of(ctx, from, body) else { return };
+            Input::Message { from, body: NodeMessage::Client(body) } => {
+                let Some(command) = Command::from_request(ctx, from, body) else { return };
                 self.waiting.add(command, Some(from), ctx.now());
             }
-            Input::Message { from, body: Traffic::Peer(body) } => {
+            Input::Message { from, body: NodeMessage::Peer(body) } => {
                 self.receive(ctx, from.actor, body);
             }
             Input::Timer(()) => {
                 ctx.arm(TICK, ());
                 self.ticks += 1;
                 self.check_timeout(ctx);
-                self.ask_for_missing(ctx);
+                self.request_retransmission(ctx);
             }
             _ => return,
         }
         self.execute(ctx);
-        self.order(ctx);
+        self.assign_sequence_numbers(ctx);
         self.execute(ctx);
         self.report_commits(ctx);
     }
 
     fn view(&self, out: &mut View) {
         let (role, detail) = match self.members.is_empty() || self.primary(self.view) != self.me {
-            _ if self.is_changing => ("candidate", "changing to view"),
+            _ if self.is_changing_view => ("candidate", "changing to view"),
             true => ("follower", "backup in view"),
             false => ("leader", "primary in view"),
         };
         out.set("role", role);
         out.set("term", self.view);
-        out.show("label", format_args!("{detail} {}", self.view));
+        out.set_display("label", format_args!("{detail} {}", self.view));
         out.set("executed", self.executed);
         out.set("checkpoint", self.stable.seq);
     }

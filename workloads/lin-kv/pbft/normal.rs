@@ -41,7 +41,7 @@ pub(super) enum Phase {
 
 /// The subject of a vote. Votes match only if all of these fields do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Topic {
+pub(super) struct VoteKey {
     pub(super) seq: u64,
     pub(super) view: u64,
     pub(super) phase: Phase,
@@ -56,15 +56,15 @@ impl Pbft {
     }
 
     /// Records a vote, and returns the number of votes on its topic.
-    pub(super) fn count(&mut self, from: ActorId, mut topic: Topic) -> usize {
+    pub(super) fn record_vote(&mut self, from: ActorId, mut topic: VoteKey) -> usize {
         if !self.is_in_window(topic.seq) {
             return 0;
         }
-        if topic.phase != Phase::Checkpoint && !self.rules.keep(&DIGEST) {
+        if topic.phase != Phase::Checkpoint && !self.rules.is_enabled(&DIGEST) {
             topic.digest = 0;
         }
         let is_implicit = from == self.me || from == self.primary(topic.view);
-        let may_repeat = !self.rules.keep(&DISTINCT_SENDERS) && !is_implicit;
+        let may_repeat = !self.rules.is_enabled(&DISTINCT_SENDERS) && !is_implicit;
         let voters = self.votes.entry(topic).or_default();
         if may_repeat || !voters.contains(&from) {
             voters.push(from);
@@ -73,8 +73,8 @@ impl Pbft {
     }
 
     /// As the primary, assigns sequence numbers to the waiting commands that have none.
-    pub(super) fn order(&mut self, ctx: &mut Ctx<'_, Self>) {
-        if self.is_changing || self.primary(self.view) != self.me {
+    pub(super) fn assign_sequence_numbers(&mut self, ctx: &mut Ctx<'_, Self>) {
+        if self.is_changing_view || self.primary(self.view) != self.me {
             return;
         }
         let is_ordered = |command: &Command| {
@@ -103,14 +103,14 @@ impl Pbft {
         proposal: Proposal,
     ) {
         let Proposal { view, seq, .. } = proposal;
-        let is_current = view == self.view && !self.is_changing && from == self.primary(view);
+        let is_current = view == self.view && !self.is_changing_view && from == self.primary(view);
         if !is_current || seq <= self.inherited || !self.is_in_window(seq) {
             return;
         }
         let earlier = self.slots.get(&seq).and_then(|slot| slot.accepted.as_ref());
         if let Some(earlier) = earlier.filter(|earlier| earlier.view == view) {
             ctx.sometimes(*earlier != proposal, "a backup saw the primary equivocate");
-            if *earlier == proposal || self.rules.keep(&ONE_PRE_PREPARE) {
+            if *earlier == proposal || self.rules.is_enabled(&ONE_PRE_PREPARE) {
                 return;
             }
         }
@@ -130,23 +130,24 @@ impl Pbft {
         let Some(Slot { accepted: Some(proposal), prepared, .. }) = self.slots.get(&seq) else {
             return;
         };
-        if proposal.view != self.view || self.is_changing {
+        if proposal.view != self.view || self.is_changing_view {
             return;
         }
         let (proposal, was_prepared) = (proposal.clone(), prepared.as_ref() == Some(proposal));
         let (view, digest) = (self.view, digest(&proposal.entry));
         if !was_prepared {
             // The pre-prepare counts as the primary's vote.
-            let topic = Topic { seq, view, phase: Phase::Prepare, digest };
-            self.count(self.primary(view), topic);
-            if self.count(self.me, topic) < self.quorum() {
+            let topic = VoteKey { seq, view, phase: Phase::Prepare, digest };
+            self.record_vote(self.primary(view), topic);
+            if self.record_vote(self.me, topic) < self.quorum() {
                 return;
             }
             self.record(ctx, Record::Prepared(proposal.clone()));
             Self::broadcast(ctx, Message::Commit { view, seq, digest });
         }
-        let commits = self.count(self.me, Topic { seq, view, phase: Phase::Commit, digest });
-        if commits >= self.quorum() || !self.rules.keep(&COMMIT_PHASE) {
+        let commits =
+            self.record_vote(self.me, VoteKey { seq, view, phase: Phase::Commit, digest });
+        if commits >= self.quorum() || !self.rules.is_enabled(&COMMIT_PHASE) {
             self.commit(ctx, seq, proposal.entry);
         }
     }
@@ -174,7 +175,7 @@ impl Pbft {
         while let Some(Slot { committed: Some(entry), .. }) = self.slots.get(&(self.executed + 1)) {
             self.registers.execute(entry);
             self.executed += 1;
-            if !self.is_changing {
+            if !self.is_changing_view {
                 self.failures = 0;
             }
             if self.executed.is_multiple_of(CHECKPOINT_INTERVAL) {

@@ -22,33 +22,35 @@ const DOUBLINGS_MAX: u32 = 3;
 
 /// The content of a `view-change` message.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub(in crate::lin_kv) struct Report {
+pub(in crate::lin_kv) struct ViewChangeReport {
     stable: u64,
     prepared: Vec<Proposal>,
 }
 
 impl Pbft {
     /// Returns the number of replicas, this one included, that have reached `view`.
-    fn reached(&self, view: u64) -> usize {
+    fn replicas_at_view(&self, view: u64) -> usize {
         self.views.values().filter(|&&other| other >= view).count() + usize::from(self.view >= view)
     }
 
     pub(super) fn check_timeout(&mut self, ctx: &mut Ctx<'_, Self>) {
         // The timer for a view change starts only once a quorum has joined it. Otherwise an
         // isolated replica would run ahead of the others.
-        let waiting_since = match self.is_changing {
-            true => (self.reached(self.view) >= self.quorum()).then_some(self.since),
+        let waiting_since = match self.is_changing_view {
+            true => (self.replicas_at_view(self.view) >= self.quorum()).then_some(self.since),
             false => self.waiting.iter().map(|it| it.since.max(self.since)).min(),
         };
-        let timeout = TIMEOUT.times(1 << self.failures.min(DOUBLINGS_MAX));
+        let timeout = TIMEOUT.saturating_mul(1 << self.failures.min(DOUBLINGS_MAX));
         match waiting_since {
             None => self.since = ctx.now(),
-            Some(since) if ctx.now().since(since) >= timeout => self.leave_for(ctx, self.view + 1),
+            Some(since) if ctx.now().since(since) >= timeout => {
+                self.start_view_change(ctx, self.view + 1);
+            }
             Some(_) => {}
         }
     }
 
-    fn leave_for(&mut self, ctx: &mut Ctx<'_, Self>, view: u64) {
+    fn start_view_change(&mut self, ctx: &mut Ctx<'_, Self>, view: u64) {
         self.record(ctx, Record::ViewChange(view));
         (self.since, self.failures) = (ctx.now(), self.failures + 1);
         self.send_view_change(ctx);
@@ -56,47 +58,54 @@ impl Pbft {
 
     pub(super) fn send_view_change(&mut self, ctx: &mut Ctx<'_, Self>) {
         let prepared = self.slots.values().filter_map(|slot| slot.prepared.clone()).collect();
-        let (view, report) = (self.view, Report { stable: self.stable.seq, prepared });
+        let (view, report) = (self.view, ViewChangeReport { stable: self.stable.seq, prepared });
         Self::broadcast(ctx, Message::ViewChange { view, report: report.clone() });
-        self.count_view_change(ctx, self.me, view, report);
+        self.handle_view_change(ctx, self.me, view, report);
     }
 
     /// Joins a higher view once f + 1 replicas have reached it, since one of them is honest.
-    pub(super) fn note_view(&mut self, ctx: &mut Ctx<'_, Self>, from: ActorId, view: u64) {
+    pub(super) fn observe_view(&mut self, ctx: &mut Ctx<'_, Self>, from: ActorId, view: u64) {
         if from != self.me {
             let known = self.views.entry(from).or_default();
             *known = view.max(*known);
         }
         let higher = self.views.values().copied().filter(|&other| other > self.view);
-        if let Some(view) = higher.filter(|&other| self.reached(other) > self.tolerated()).max() {
-            self.leave_for(ctx, view);
+        if let Some(view) =
+            higher.filter(|&other| self.replicas_at_view(other) > self.max_faulty()).max()
+        {
+            self.start_view_change(ctx, view);
         }
     }
 
-    pub(super) fn count_view_change(
+    pub(super) fn handle_view_change(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: ActorId,
         view: u64,
-        report: Report,
+        report: ViewChangeReport,
     ) {
         if self.primary(view) == self.me && view >= self.view {
             self.view_changes.entry(view).or_default().insert(from, report);
         }
-        self.note_view(ctx, from, view);
-        if self.is_changing
+        self.observe_view(ctx, from, view);
+        if self.is_changing_view
             && let Some(reports) = self.view_changes.get(&self.view)
             && reports.len() >= self.quorum()
         {
             let (view, reports) = (self.view, Vec::from_iter(reports.values().cloned()));
             Self::broadcast(ctx, Message::NewView { view, reports: reports.clone() });
-            self.begin_view(ctx, view, reports);
+            self.handle_new_view(ctx, view, reports);
         }
     }
 
     /// Handles `new-view`, which any replica may pass on. Only the first one for a view counts.
-    pub(super) fn begin_view(&mut self, ctx: &mut Ctx<'_, Self>, view: u64, reports: Vec<Report>) {
-        let is_new = view > self.view || view == self.view && self.is_changing;
+    pub(super) fn handle_new_view(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        view: u64,
+        reports: Vec<ViewChangeReport>,
+    ) {
+        let is_new = view > self.view || view == self.view && self.is_changing_view;
         if !is_new || reports.len() < self.quorum() {
             return;
         }
@@ -116,10 +125,10 @@ impl Pbft {
     /// Enters a view, and accepts the proposals that its reports determine: for each sequence
     /// number after the latest checkpoint, the entry that was prepared in the highest view, or a
     /// no-op.
-    pub(super) fn install(&mut self, view: u64, reports: Vec<Report>) {
+    pub(super) fn install_view(&mut self, view: u64, reports: Vec<ViewChangeReport>) {
         let mut latest: BTreeMap<u64, &Proposal> = BTreeMap::new();
         let prepared = reports.iter().flat_map(|report| &report.prepared);
-        for proposal in prepared.filter(|_| self.rules.keep(&CARRY_OVER)) {
+        for proposal in prepared.filter(|_| self.rules.is_enabled(&CARRY_OVER)) {
             let known = latest.entry(proposal.seq).or_insert(proposal);
             if proposal.view > known.view {
                 *known = proposal;
@@ -127,7 +136,7 @@ impl Pbft {
         }
         let stable = reports.iter().map(|report| report.stable).max().unwrap_or(0);
         self.inherited = latest.keys().copied().fold(stable, u64::max);
-        (self.view, self.is_changing, self.assigned) = (view, false, self.inherited);
+        (self.view, self.is_changing_view, self.assigned) = (view, false, self.inherited);
         for seq in stable.max(self.stable.seq) + 1..=self.inherited {
             let entry = latest.get(&seq).and_then(|proposal| proposal.entry.clone());
             self.accept(Proposal { view, seq, entry });

@@ -25,7 +25,7 @@ pub(crate) struct Write {
 }
 
 impl Write {
-    pub(super) fn is_in(&self, vector: &VersionVector) -> bool {
+    pub(super) fn is_covered_by(&self, vector: &VersionVector) -> bool {
         vector.get(&self.origin).is_some_and(|&seen| seen >= self.counter)
     }
 
@@ -45,23 +45,23 @@ pub(super) struct Log {
 }
 
 impl Log {
-    fn count(&self, origin: &str) -> u64 {
+    fn seen_count(&self, origin: &str) -> u64 {
         self.seen.get(origin).copied().unwrap_or(0)
     }
 
     /// Returns the counter of the next write from this leader.
     pub(super) fn next_counter(&self, origin: &str) -> u64 {
-        self.count(origin) + 1
+        self.seen_count(origin) + 1
     }
 
     pub(super) fn has_dependencies(&self, write: &Write) -> bool {
-        write.dependencies.iter().all(|(origin, &count)| self.count(origin) >= count)
+        write.dependencies.iter().all(|(origin, &count)| self.seen_count(origin) >= count)
     }
 
     pub(super) fn apply(&mut self, write: Write) {
         self.seen.insert(write.origin.clone(), write.counter);
         let siblings = self.siblings.entry(write.key.clone()).or_default();
-        siblings.retain(|old| !old.is_in(&write.context));
+        siblings.retain(|old| !old.is_covered_by(&write.context));
         siblings.push(write.clone());
         self.writes.push(write);
     }
@@ -81,12 +81,12 @@ impl Log {
         };
         let count =
             usize::try_from(self.seen.iter().map(behind).sum::<u64>()).unwrap_or(usize::MAX);
-        let newest_first = self.writes.iter().rev().filter(|write| !write.is_in(seen));
+        let newest_first = self.writes.iter().rev().filter(|write| !write.is_covered_by(seen));
         let missing: Vec<&Write> = newest_first.take(count).collect();
         missing.into_iter().rev().take(limit).cloned().collect()
     }
 
-    pub(super) fn conflicts(&self) -> usize {
+    pub(super) fn conflict_count(&self) -> usize {
         self.siblings.values().filter(|siblings| siblings.len() > 1).count()
     }
 }

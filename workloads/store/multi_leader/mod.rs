@@ -71,7 +71,7 @@ messages! {
 
 /// The source of a read's value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Reads {
+pub(super) enum ReadSource {
     /// This node's replica.
     #[default]
     Local,
@@ -92,13 +92,13 @@ enum Record {
 #[derive(Clone, Debug, Default)]
 pub(super) struct MultiLeader {
     rules: Rules,
-    reads: Reads,
+    reads: ReadSource,
     name: String,
     log: Log,
     /// A Lamport clock.
     time: u64,
     /// For each key, the oldest write that a read from a random replica may return.
-    floors: BTreeMap<String, Write>,
+    oldest_readable: BTreeMap<String, Write>,
     rounds: usize,
 }
 
@@ -106,9 +106,9 @@ impl MultiLeader {
     pub(super) fn new(
         args: &[String],
         rules: &'static [Rule],
-        reads: Reads,
+        reads: ReadSource,
     ) -> Result<Self, String> {
-        Ok(Self { rules: Rules::read(args, rules)?, reads, ..Self::default() })
+        Ok(Self { rules: Rules::parse(args, rules)?, reads, ..Self::default() })
     }
 
     fn record(&mut self, ctx: &mut Ctx<'_, Self>, record: Record) {
@@ -120,14 +120,14 @@ impl MultiLeader {
         let (Record::Applied(write) | Record::Returned(write)) = &record;
         self.time = self.time.max(write.time);
         let is_floor = match (&record, self.reads) {
-            (Record::Applied(_), Reads::YourWrites) => {
-                write.origin == self.name && self.rules.keep(&OWN_WRITES)
+            (Record::Applied(_), ReadSource::YourWrites) => {
+                write.origin == self.name && self.rules.is_enabled(&OWN_WRITES)
             }
-            (Record::Returned(_), Reads::Monotonic) => self.rules.keep(&LAST_READ),
+            (Record::Returned(_), ReadSource::Monotonic) => self.rules.is_enabled(&LAST_READ),
             _ => false,
         };
         if is_floor {
-            self.floors.insert(write.key.clone(), write.clone());
+            self.oldest_readable.insert(write.key.clone(), write.clone());
         }
         if let Record::Applied(write) = record {
             self.log.apply(write);
@@ -157,15 +157,15 @@ impl MultiLeader {
     }
 
     /// Applies another leader's write, unless it is a duplicate or has arrived too early.
-    fn replicate(&mut self, ctx: &mut Ctx<'_, Self>, write: Write) {
-        let is_ready = self.log.has_dependencies(&write) || !self.rules.keep(&DEPENDENCIES);
+    fn apply_remote_write(&mut self, ctx: &mut Ctx<'_, Self>, write: Write) {
+        let is_ready = self.log.has_dependencies(&write) || !self.rules.is_enabled(&DEPENDENCIES);
         if is_ready && write.counter == self.log.next_counter(&write.origin) {
             self.record(ctx, Record::Applied(write));
         }
     }
 
     fn read_siblings(&self, key: &str) -> Message {
-        let values = match self.rules.keep(&VERSION_VECTORS) {
+        let values = match self.rules.is_enabled(&VERSION_VECTORS) {
             true => self.log.siblings(key).iter().map(|write| write.value.clone()).collect(),
             false => self.log.winner(key).map(|write| write.value.clone()).into_iter().collect(),
         };
@@ -174,7 +174,7 @@ impl MultiLeader {
 
     fn read(&mut self, ctx: &mut Ctx<'_, Self>, client: Sender, key: String) {
         let replica = ctx.random().pick(ctx.members()).copied().filter(|&id| id != ctx.me());
-        match replica.filter(|_| self.reads != Reads::Local) {
+        match replica.filter(|_| self.reads != ReadSource::Local) {
             Some(replica) => {
                 let get = Message::Get { key: key.clone() };
                 ctx.call(replica, &get, Policy::once(READ_TIMEOUT), (client, key));
@@ -190,10 +190,10 @@ impl MultiLeader {
         key: &str,
         found: Option<Write>,
     ) {
-        let candidates = found.iter().chain(self.floors.get(key));
+        let candidates = found.iter().chain(self.oldest_readable.get(key));
         let newest = candidates.max_by_key(|write| write.rank()).cloned();
         let value = newest.as_ref().map_or(Value::Null, |write| write.value.clone());
-        if let Some(write) = newest.filter(|_| self.reads != Reads::Local) {
+        if let Some(write) = newest.filter(|_| self.reads != ReadSource::Local) {
             self.record(ctx, Record::Returned(write));
         }
         ctx.reply(client, &Message::ReadOk { value });
@@ -210,7 +210,7 @@ impl MultiLeader {
                 ctx.reply(from, &Message::WriteOk {});
             }
             Message::Replicate { writes } => {
-                writes.into_iter().for_each(|write| self.replicate(ctx, write));
+                writes.into_iter().for_each(|write| self.apply_remote_write(ctx, write));
             }
             Message::Sync { seen } => {
                 let writes = self.log.missing_from(&seen, BATCH_MAX);
@@ -229,7 +229,7 @@ impl MultiLeader {
     }
 
     /// Asks the peers in turn for the writes that this node has missed.
-    fn anti_entropy(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn run_anti_entropy(&mut self, ctx: &mut Ctx<'_, Self>) {
         ctx.arm(ANTI_ENTROPY_INTERVAL, ());
         let peers = ctx.peers();
         self.rounds += 1;
@@ -261,13 +261,13 @@ impl Node for MultiLeader {
                 };
                 self.finish_read(ctx, client, &key, found);
             }
-            Input::Timer(()) => self.anti_entropy(ctx),
+            Input::Timer(()) => self.run_anti_entropy(ctx),
             _ => {}
         }
     }
 
     fn view(&self, out: &mut View) {
         out.set("writes", self.log.seen.values().sum::<u64>());
-        out.set("conflicts", self.log.conflicts());
+        out.set("conflicts", self.log.conflict_count());
     }
 }

@@ -9,45 +9,45 @@ use std::time::{Duration, Instant};
 
 use super::{Case, Sandbox};
 use crate::Error;
-use crate::measure::{Finished, Program};
+use crate::measure::{Program, ProgramOutput};
 
 /// How long to wait for a member to start accepting connections.
 const START_MAX: Duration = Duration::from_secs(20);
 /// The interval between connection attempts while a member starts.
 const START_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-const fn script(
-    line: &'static str,
-    says: &'static [&'static str],
-    never: &'static [&'static str],
+const fn script_case(
+    command_line: &'static str,
+    expected_output: &'static [&'static str],
+    forbidden_output: &'static [&'static str],
 ) -> Case {
-    Case { line, codes: &[0], says, never }
+    Case { command_line, exit_codes: &[0], expected_output, forbidden_output }
 }
 
 /// `PORT` is replaced with the port of a member that runs for the duration of the script.
 pub(super) const CASES: &[Case] = &[
-    script("failed_sync.sh 21811", &["3rd life: GET a: one", "GET c: three"], &[]),
-    script("typo.py 60", &["GET"], &["timed out", "TimeoutError"]),
-    script("superseded.py", &["GET"], &["timed out", "TimeoutError"]),
-    script("full_followers.py", &["writable"], &["UNKNOWN"]),
-    script("lock_stuck.py PORT", &["acquire again: True"], &["release:"]),
-    script("multi.py PORT", &["('MULTI',)"], &["not done"]),
-    script("password_accepted.py PORT", &["AuthenticationError"], &[]),
-    script("glide.py PORT", &["OK b'2'"], &["Error"]),
-    script("kills.py 30 1", &["FAULTS: 0", "hung []"], &[]),
-    script("partition.py random 30 1", &["FAULTS: 0", "hung []"], &[]),
-    script("pause.py", &["FAULTS: 0", "hung []"], &[]),
+    script_case("failed_sync.sh 21811", &["3rd life: GET a: one", "GET c: three"], &[]),
+    script_case("typo.py 60", &["GET"], &["timed out", "TimeoutError"]),
+    script_case("superseded.py", &["GET"], &["timed out", "TimeoutError"]),
+    script_case("full_followers.py", &["writable"], &["UNKNOWN"]),
+    script_case("lock_stuck.py PORT", &["acquire again: True"], &["release:"]),
+    script_case("multi.py PORT", &["('MULTI',)"], &["not done"]),
+    script_case("password_accepted.py PORT", &["AuthenticationError"], &[]),
+    script_case("glide.py PORT", &["OK b'2'"], &["Error"]),
+    script_case("kills.py 30 1", &["FAULTS: 0", "hung []"], &[]),
+    script_case("partition.py random 30 1", &["FAULTS: 0", "hung []"], &[]),
+    script_case("pause.py", &["FAULTS: 0", "hung []"], &[]),
 ];
 
 /// Runs a script in a copy of its directory, because some scripts write files there.
-pub(super) fn run(place: &Sandbox, case: &Case) -> Result<Finished, Error> {
-    let folder = copied(&place.cases.join("raft-kv"), place.path())?;
+pub(super) fn run(place: &Sandbox, case: &Case) -> Result<ProgramOutput, Error> {
+    let dir = prepare_scripts(&place.cases.join("raft-kv"), place.path())?;
     let port = free_port()?;
-    let member = match case.line.contains("PORT") {
-        true => Some(Running::start(&place.squall, port, &folder)?),
+    let member = match case.command_line.contains("PORT") {
+        true => Some(RunningCluster::start(&place.squall, port, &dir)?),
         false => None,
     };
-    let line = case.line.replace("PORT", &port.to_string());
+    let line = case.command_line.replace("PORT", &port.to_string());
     // `-P` keeps the script's directory off the import path, because one script has the same name
     // as a library that it imports.
     let line = match line.split(' ').next().is_some_and(|script| script.ends_with(".py")) {
@@ -55,13 +55,13 @@ pub(super) fn run(place: &Sandbox, case: &Case) -> Result<Finished, Error> {
         false => format!("bash {line}"),
     };
     // Mount a small disk that the script can fill. It disappears with the mount namespace.
-    let program = match case.line.starts_with("full") {
+    let program = match case.command_line.starts_with("full") {
         true => Program::new("unshare")
             .args(["--mount", "sh", "-c"])
             .args([format!("mount -t tmpfs -o size=100m tmpfs small && {line}")]),
         false => Program::new("sh").args(["-c", &line]),
     };
-    let ran = program.in_folder(&folder).env("SQUALL", &place.squall).run();
+    let ran = program.current_dir(&dir).env("SQUALL", &place.squall).run();
     drop(member);
     ran
 }
@@ -78,16 +78,16 @@ done
 "#;
 
 /// Makes a fresh copy of the scripts and builds the library that makes syncs fail.
-fn copied(from: &Path, scratch: &Path) -> Result<PathBuf, Error> {
-    let folder = scratch.join("raft-kv");
-    let (from, to) = (from.display(), folder.display());
+fn prepare_scripts(from: &Path, scratch: &Path) -> Result<PathBuf, Error> {
+    let dir = scratch.join("raft-kv");
+    let (from, to) = (from.display(), dir.display());
     let copy = format!(
         "rm -rf {to} && cp -r {from} {to} && chmod -R u+w {to} && mkdir {to}/small && \
          cc -shared -fPIC -o {to}/eio.so {to}/eio.c -ldl && echo \"$JOIN_CALLS\" >{to}/join.sh && \
          sed -i 's/^python3 - <</sh join.sh; &/' {to}/failed_sync.sh"
     );
     Program::new("sh").args(["-c", &copy]).env("JOIN_CALLS", JOIN_CALLS).run_checked()?;
-    Ok(folder)
+    Ok(dir)
 }
 
 fn free_port() -> Result<u16, Error> {
@@ -96,13 +96,13 @@ fn free_port() -> Result<u16, Error> {
 }
 
 /// A single-member cluster that is stopped on drop.
-struct Running(Child);
+struct RunningCluster(Child);
 
-impl Running {
-    fn start(squall: &Path, port: u16, folder: &Path) -> Result<Self, Error> {
+impl RunningCluster {
+    fn start(squall: &Path, port: u16, dir: &Path) -> Result<Self, Error> {
         let mut command = Command::new(squall);
         command.args(["run", "raft-kv", "--node-count", "1", "--port", &port.to_string()]);
-        command.args(["--data", "served"]).current_dir(folder);
+        command.args(["--data", "served"]).current_dir(dir);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let child = command.spawn().map_err(|error| Error::Io("squall run".into(), error))?;
         let (running, begin) = (Self(child), Instant::now());
@@ -118,7 +118,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningCluster {
     fn drop(&mut self) {
         // On SIGTERM, `squall run` also stops its members.
         drop(Command::new("kill").arg(self.0.id().to_string()).status());

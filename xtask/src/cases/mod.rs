@@ -11,34 +11,35 @@ mod programs;
 use std::path::{Path, PathBuf};
 
 use crate::measure::{
-    Finished, Program, Scratch, external_directory, squall, squall_for_debugging,
+    Program, ProgramOutput, ScratchDir, build_debug_binary, build_release_binary,
+    external_directory,
 };
-use crate::{Error, root, say};
+use crate::{Error, print_line, root};
 
 /// A command and its expected result.
 #[derive(Debug)]
 struct Case {
     /// The arguments to `squall`, or the script to run. `{}` is replaced with the cases directory.
-    line: &'static str,
+    command_line: &'static str,
     /// The acceptable exit codes.
-    codes: &'static [i32],
+    exit_codes: &'static [i32],
     /// Strings that the output must contain. `|` separates alternatives.
-    says: &'static [&'static str],
+    expected_output: &'static [&'static str],
     /// Strings that the output must not contain.
-    never: &'static [&'static str],
+    forbidden_output: &'static [&'static str],
 }
 
 /// A group of cases that can be selected on the command line.
 struct Topic {
     name: &'static str,
     cases: &'static [Case],
-    run: fn(&Sandbox, &Case) -> Result<Finished, Error>,
+    run: fn(&Sandbox, &Case) -> Result<ProgramOutput, Error>,
 }
 
 const TOPICS: &[Topic] = &[
-    Topic { name: "check", cases: files::CASES, run: Sandbox::squall },
-    Topic { name: "nodes", cases: programs::CASES, run: Sandbox::squall },
-    Topic { name: "new", cases: programs::SHELL, run: Sandbox::shell },
+    Topic { name: "check", cases: files::CASES, run: Sandbox::run_squall },
+    Topic { name: "nodes", cases: programs::CASES, run: Sandbox::run_squall },
+    Topic { name: "new", cases: programs::SHELL, run: Sandbox::run_shell },
     Topic { name: "raft-kv", cases: members::CASES, run: members::run },
 ];
 
@@ -49,33 +50,34 @@ pub const NAMES: &[&str] = &["check", "nodes", "new", "raft-kv"];
 struct Sandbox {
     squall: PathBuf,
     cases: PathBuf,
-    scratch: Scratch,
+    scratch: ScratchDir,
 }
 
 impl Sandbox {
     /// Splits a command line into arguments and replaces `{}` with the cases directory. Text in
     /// single quotes is one argument.
-    fn words(&self, line: &str) -> Vec<String> {
-        let folder = self.cases.display().to_string();
+    fn split_args(&self, line: &str) -> Vec<String> {
+        let dir = self.cases.display().to_string();
         let parts = line.split('\'').enumerate();
         let words = parts.flat_map(|(at, part)| match at % 2 {
             0 => part.split_whitespace().map(str::to_owned).collect(),
             _ => vec![part.to_owned()],
         });
-        words.map(|word| word.replace("{}", &folder)).collect()
+        words.map(|word| word.replace("{}", &dir)).collect()
     }
 
-    fn squall(&self, case: &Case) -> Result<Finished, Error> {
-        let program = Program::new(&self.squall).args(self.words(case.line));
-        program.in_folder(self.scratch.path()).run()
+    fn run_squall(&self, case: &Case) -> Result<ProgramOutput, Error> {
+        let program = Program::new(&self.squall).args(self.split_args(case.command_line));
+        program.current_dir(self.scratch.path()).run()
     }
 
     /// Runs a shell command with `squall` on the `PATH`.
-    fn shell(&self, case: &Case) -> Result<Finished, Error> {
-        let folder = self.squall.parent().unwrap_or(Path::new("."));
+    fn run_shell(&self, case: &Case) -> Result<ProgramOutput, Error> {
+        let dir = self.squall.parent().unwrap_or(Path::new("."));
         let path = std::env::var("PATH").unwrap_or_default();
-        let program = Program::new("sh").args(["-c", case.line]).in_folder(self.scratch.path());
-        program.env("PATH", format!("{}:{path}", folder.display())).env("ROOT", root()).run()
+        let program =
+            Program::new("sh").args(["-c", case.command_line]).current_dir(self.scratch.path());
+        program.env("PATH", format!("{}:{path}", dir.display())).env("ROOT", root()).run()
     }
 
     fn path(&self) -> &Path {
@@ -85,30 +87,30 @@ impl Sandbox {
 
 impl Case {
     /// Describes how the result differs from the expected one, or returns `None` if it matches.
-    fn complaint(&self, ran: &Finished) -> Option<String> {
+    fn describe_mismatch(&self, ran: &ProgramOutput) -> Option<String> {
         let (code, all) = (ran.code.unwrap_or(-1), format!("{}{}", ran.stdout, ran.stderr));
         // Normalize whitespace, because the output may be wrapped anywhere.
         let all = all.split_whitespace().collect::<Vec<_>>().join(" ");
-        if !self.codes.contains(&code) {
+        if !self.exit_codes.contains(&code) {
             return Some(format!(
                 "exit code {code}, expected one of {:?}: {}",
-                self.codes,
-                shortened(&all)
+                self.exit_codes,
+                truncate(&all)
             ));
         }
         let is_said = |says: &&&str| !says.split('|').any(|spelling| all.contains(spelling));
-        if let Some(missing) = self.says.iter().find(is_said) {
-            return Some(format!("the output does not contain {missing:?}: {}", shortened(&all)));
+        if let Some(missing) = self.expected_output.iter().find(is_said) {
+            return Some(format!("the output does not contain {missing:?}: {}", truncate(&all)));
         }
-        let wrong = self.never.iter().find(|text| all.contains(**text));
-        wrong.map(|text| format!("the output unexpectedly contains {text:?}: {}", shortened(&all)))
+        let wrong = self.forbidden_output.iter().find(|text| all.contains(**text));
+        wrong.map(|text| format!("the output unexpectedly contains {text:?}: {}", truncate(&all)))
     }
 }
 
 /// The maximum number of output characters shown for a failed case.
 const SHOWN_MAX: usize = 400;
 
-fn shortened(text: &str) -> String {
+fn truncate(text: &str) -> String {
     text.chars().take(SHOWN_MAX).collect()
 }
 
@@ -119,20 +121,20 @@ fn shortened(text: &str) -> String {
 /// Fails if squall cannot be built or started, or if the cases directory is missing.
 pub fn run(topic: Option<&str>, is_quick: bool) -> Result<bool, Error> {
     let cases = external_directory("CASES_DIR", "cases")?;
-    let squall = if is_quick { squall_for_debugging()? } else { squall()? };
-    let place = Sandbox { squall, cases, scratch: Scratch::new("cases")? };
+    let squall = if is_quick { build_debug_binary()? } else { build_release_binary()? };
+    let place = Sandbox { squall, cases, scratch: ScratchDir::new("cases")? };
     let (mut count, mut right) = (0, 0);
     for topic in TOPICS.iter().filter(|it| topic.is_none_or(|name| name == it.name)) {
         for case in topic.cases {
-            let complaint = case.complaint(&(topic.run)(&place, case)?);
+            let complaint = case.describe_mismatch(&(topic.run)(&place, case)?);
             count += 1;
             right += usize::from(complaint.is_none());
-            say(&match complaint {
-                None => format!("ok     {} {}", topic.name, case.line),
-                Some(why) => format!("FAILED {} {}\n       {why}", topic.name, case.line),
+            print_line(&match complaint {
+                None => format!("ok     {} {}", topic.name, case.command_line),
+                Some(why) => format!("FAILED {} {}\n       {why}", topic.name, case.command_line),
             })?;
         }
     }
-    say(&format!("{right} of {count} cases passed"))?;
+    print_line(&format!("{right} of {count} cases passed"))?;
     Ok(right == count)
 }

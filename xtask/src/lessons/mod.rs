@@ -1,7 +1,7 @@
 //! Tests the course: its transcripts must match squall's output, and its programs must get the
 //! documented verdicts.
 //!
-//! - `shown`: every command in a lesson prints the output shown below it.
+//! - `transcripts`: every command in a lesson prints the output shown below it.
 //! - `programs`: every starter gets the result listed in `lesson.toml`, and every solution passes.
 //! - `variants`: every typical mistake gets its hint, lazy nodes are refused, and alternative
 //!   solutions pass.
@@ -9,7 +9,7 @@
 
 mod programs;
 pub mod sessions;
-mod shown;
+mod transcripts;
 mod variants;
 
 use std::collections::VecDeque;
@@ -20,8 +20,10 @@ use std::thread;
 
 use toml::Table;
 
-use crate::measure::{Finished, Program, Scratch, squall, squall_for_debugging};
-use crate::{Error, root, say, tell};
+use crate::measure::{
+    Program, ProgramOutput, ScratchDir, build_debug_binary, build_release_binary,
+};
+use crate::{Error, print_line, print_progress, root};
 
 /// A part of a lesson to test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,19 +54,19 @@ pub struct Options {
 
 /// A directory under `lessons/`.
 struct Lesson {
-    folder: PathBuf,
+    dir: PathBuf,
     name: String,
     /// The contents of `lesson.toml`.
-    facts: Table,
+    manifest: Table,
 }
 
 /// The reason why a check failed, or `None` if it passed.
-type Complaint = Option<String>;
+type CheckFailure = Option<String>;
 
 /// A named check that has not run yet.
 struct Check<'a> {
     name: String,
-    run: Box<dyn FnOnce() -> Result<Complaint, Error> + Send + 'a>,
+    run: Box<dyn FnOnce() -> Result<CheckFailure, Error> + Send + 'a>,
 }
 
 /// The environment variable that makes squall load lessons from a directory instead of using its
@@ -75,7 +77,7 @@ const PROJECTS_VARIABLE: &str = "SQUALL_PROJECTS_DIR";
 /// The binary and scratch directory used to test lessons.
 struct Sandbox {
     squall: PathBuf,
-    scratch: Scratch,
+    scratch: ScratchDir,
 }
 
 /// Runs the selected checks and returns whether they all passed.
@@ -85,11 +87,11 @@ struct Sandbox {
 pub fn run(order: &Options) -> Result<bool, Error> {
     let squall = match &order.squall {
         Some(squall) => squall.clone(),
-        None if order.is_quick => squall_for_debugging()?,
-        None => squall()?,
+        None if order.is_quick => build_debug_binary()?,
+        None => build_release_binary()?,
     };
-    let place = Sandbox { squall, scratch: Scratch::new("lessons")? };
-    let mut lessons = lessons(&root().join("lessons"))?;
+    let place = Sandbox { squall, scratch: ScratchDir::new("lessons")? };
+    let mut lessons = load_lessons(&root().join("lessons"))?;
     lessons.retain(|lesson| order.lesson.is_none_or(|number| number == lesson.number()));
     if lessons.is_empty() {
         return Err(Error::Usage("there is no lesson with this number".into()));
@@ -100,7 +102,7 @@ pub fn run(order: &Options) -> Result<bool, Error> {
         if wants(Part::Text) {
             checks.push_back(Check {
                 name: format!("{} text", lesson.name),
-                run: Box::new(|| shown::prove(&place, lesson, order.is_piece)),
+                run: Box::new(|| transcripts::check_transcript(&place, lesson, order.is_piece)),
             });
         }
         if wants(Part::Programs) {
@@ -110,21 +112,25 @@ pub fn run(order: &Options) -> Result<bool, Error> {
             checks.extend(variants::checks(&place, lesson, order.is_piece)?);
         }
     }
-    all(checks, thread::available_parallelism().map_or(1, Into::into))
+    run_checks(checks, thread::available_parallelism().map_or(1, Into::into))
 }
 
 /// Runs the checks on this many threads, and returns whether they all passed.
-fn all(checks: VecDeque<Check<'_>>, threads: usize) -> Result<bool, Error> {
+fn run_checks(checks: VecDeque<Check<'_>>, threads: usize) -> Result<bool, Error> {
     let count = checks.len();
     let (checks, bad) = (Mutex::new(checks), Mutex::new(0_usize));
     let next = || checks.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
     let work = || -> Result<(), Error> {
         while let Some(check) = next() {
             match (check.run)()? {
-                None => say(&format!("✓ {}", check.name))?,
+                None => print_line(&format!("✓ {}", check.name))?,
                 Some(why) => {
                     *bad.lock().unwrap_or_else(PoisonError::into_inner) += 1;
-                    say(&format!("✗ {}\n  {}", check.name, why.trim_end().replace('\n', "\n  ")))?;
+                    print_line(&format!(
+                        "✗ {}\n  {}",
+                        check.name,
+                        why.trim_end().replace('\n', "\n  ")
+                    ))?;
                 }
             }
         }
@@ -135,33 +141,33 @@ fn all(checks: VecDeque<Check<'_>>, threads: usize) -> Result<bool, Error> {
         workers.into_iter().try_for_each(|worker| worker.join().expect("checks do not panic"))
     })?;
     let bad = bad.into_inner().unwrap_or_else(PoisonError::into_inner);
-    say(&format!("{} of {count} checks passed", count - bad))?;
+    print_line(&format!("{} of {count} checks passed", count - bad))?;
     Ok(bad == 0)
 }
 
 /// Returns the lessons in a directory, sorted by number.
-fn lessons(home: &Path) -> Result<Vec<Lesson>, Error> {
+fn load_lessons(home: &Path) -> Result<Vec<Lesson>, Error> {
     let failed = |error| Error::Io(home.display().to_string(), error);
     let mut lessons = Vec::new();
     for entry in fs::read_dir(home).map_err(failed)? {
-        let folder = entry.map_err(failed)?.path();
-        if !folder.join("lesson.toml").exists() {
+        let dir = entry.map_err(failed)?.path();
+        if !dir.join("lesson.toml").exists() {
             continue;
         }
-        let name = folder.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let facts = read(&folder.join("lesson.toml"))?;
-        lessons.push(Lesson { name, facts: table(&facts, &folder)?, folder });
+        let name = dir.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let facts = read_file(&dir.join("lesson.toml"))?;
+        lessons.push(Lesson { name, manifest: parse_table(&facts, &dir)?, dir });
     }
     lessons.sort_by_key(Lesson::number);
     Ok(lessons)
 }
 
-fn read(path: &Path) -> Result<String, Error> {
+fn read_file(path: &Path) -> Result<String, Error> {
     fs::read_to_string(path).map_err(|error| Error::Io(path.display().to_string(), error))
 }
 
-fn table(text: &str, folder: &Path) -> Result<Table, Error> {
-    text.parse().map_err(|error| Error::Answer(format!("{}: {error}", folder.display())))
+fn parse_table(text: &str, dir: &Path) -> Result<Table, Error> {
+    text.parse().map_err(|error| Error::Answer(format!("{}: {error}", dir.display())))
 }
 
 impl Lesson {
@@ -171,24 +177,24 @@ impl Lesson {
     }
 
     /// Returns the named array of tables from `lesson.toml`.
-    fn list(&self, name: &str) -> Vec<&Table> {
-        let list = self.facts.get(name).and_then(toml::Value::as_array);
+    fn table_array(&self, name: &str) -> Vec<&Table> {
+        let list = self.manifest.get(name).and_then(toml::Value::as_array);
         list.into_iter().flatten().filter_map(toml::Value::as_table).collect()
     }
 }
 
 impl Sandbox {
     /// Returns `PATH` with squall's directory prepended.
-    fn path(&self) -> String {
-        let folder = self.squall.parent().unwrap_or(Path::new("."));
+    fn search_path(&self) -> String {
+        let dir = self.squall.parent().unwrap_or(Path::new("."));
         let path = std::env::var("PATH").unwrap_or_default();
-        format!("{}:{path}", folder.display())
+        format!("{}:{path}", dir.display())
     }
 
     /// Runs squall in the given directory.
-    fn squall(&self, words: &[&str], folder: &Path) -> Result<Finished, Error> {
+    fn run_squall(&self, words: &[&str], dir: &Path) -> Result<ProgramOutput, Error> {
         let lessons = root().join("lessons");
-        let program = Program::new(&self.squall).args(words).in_folder(folder);
+        let program = Program::new(&self.squall).args(words).current_dir(dir);
         // Clear `PYTHONUNBUFFERED`: learners do not set it, so their output is buffered until it is
         // flushed.
         program
@@ -199,21 +205,20 @@ impl Sandbox {
     }
 
     /// Creates a scratch directory with the given name.
-    fn folder(&self, name: &str) -> Result<PathBuf, Error> {
-        let folder = self.scratch.path().join(name);
-        fs::create_dir_all(&folder)
-            .map_err(|error| Error::Io(folder.display().to_string(), error))?;
-        Ok(folder)
+    fn create_dir(&self, name: &str) -> Result<PathBuf, Error> {
+        let dir = self.scratch.path().join(name);
+        fs::create_dir_all(&dir).map_err(|error| Error::Io(dir.display().to_string(), error))?;
+        Ok(dir)
     }
 }
 
 /// Reports a skipped check, once per distinct message. With `CI` set, it panics instead.
-fn skipped(what: &str) {
+fn report_skipped(what: &str) {
     assert!(std::env::var_os("CI").is_none(), "CI is set, so nothing may be skipped: {what}");
     static SAID: Mutex<Vec<String>> = Mutex::new(Vec::new());
     let mut said = SAID.lock().unwrap_or_else(PoisonError::into_inner);
     if !said.iter().any(|it| it == what) {
-        tell(&format!("skipped: {what}"));
+        print_progress(&format!("skipped: {what}"));
         said.push(what.to_owned());
     }
 }

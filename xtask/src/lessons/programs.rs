@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use serde_json::Value;
 use toml::Table;
 
-use super::{Check, Complaint, Lesson, Sandbox, read, skipped};
+use super::{Check, CheckFailure, Lesson, Sandbox, read_file, report_skipped};
 use crate::measure::Program;
 use crate::{Error, root};
 
@@ -21,31 +21,35 @@ const LANGUAGES: &[(&str, &str)] =
 pub(super) const REFUSED: &str = "refused";
 
 /// Returns the source code of a lesson's solution.
-pub(super) fn solution(lesson: &Lesson, language: &str) -> Result<String, Error> {
+pub(super) fn read_solution(lesson: &Lesson, language: &str) -> Result<String, Error> {
     let file = LANGUAGES.iter().find(|(name, _)| *name == language).map_or("", |(_, file)| file);
-    read(&lesson.folder.join("solution").join(language).join(base(file)))
+    read_file(&lesson.dir.join("solution").join(language).join(base_name(file)))
 }
 
 /// Returns the checks that run a lesson's starters and solutions at every star.
-pub(super) fn checks<'a>(place: &'a Sandbox, lesson: &'a Lesson, is_piece: bool) -> Vec<Check<'a>> {
+pub(super) fn checks<'a>(
+    sandbox: &'a Sandbox,
+    lesson: &'a Lesson,
+    is_piece: bool,
+) -> Vec<Check<'a>> {
     let mut checks = Vec::new();
     for (language, file) in LANGUAGES {
-        let has_it = lesson.folder.join("starter").join(language).is_dir();
+        let has_it = lesson.dir.join("starter").join(language).is_dir();
         if !has_it || (is_piece && *language != "python") {
             continue;
         }
         for part in ["starter", "solution"] {
-            let tried = Candidate { place, lesson, language, name: part };
+            let tried = Candidate { sandbox, lesson, language, name: part };
             let run = move || {
-                let source = lesson.folder.join(part).join(language).join(base(file));
-                let stars = lesson.list("star").into_iter().zip(1..);
+                let source = lesson.dir.join(part).join(language).join(base_name(file));
+                let stars = lesson.table_array("star").into_iter().zip(1..);
                 let stars = stars.filter(|(_, number)| !is_piece || *number == 2);
                 let expected = |star: &'a Table| match part {
-                    "starter" => text(star, "starter"),
+                    "starter" => string_field(star, "starter"),
                     _ => "held",
                 };
                 let stars: Vec<_> = stars.map(|(star, number)| (number, expected(star))).collect();
-                tried.prove(&read(&source)?, &stars)
+                tried.check_stars(&read_file(&source)?, &stars)
             };
             let name = format!("{} {part} {language}", lesson.name);
             checks.push(Check { name, run: Box::new(run) });
@@ -56,7 +60,7 @@ pub(super) fn checks<'a>(place: &'a Sandbox, lesson: &'a Lesson, is_piece: bool)
 
 /// A program under test.
 pub(super) struct Candidate<'a> {
-    pub(super) place: &'a Sandbox,
+    pub(super) sandbox: &'a Sandbox,
     pub(super) lesson: &'a Lesson,
     pub(super) language: &'a str,
     /// The program's name, used for its scratch directory.
@@ -66,36 +70,40 @@ pub(super) struct Candidate<'a> {
 impl Candidate<'_> {
     /// Checks `program` as the learner's solution at the given stars. Each star expects `held`,
     /// [`REFUSED`], or the symptom for which the learner must get a hint.
-    pub(super) fn prove(&self, program: &str, stars: &[(usize, &str)]) -> Result<Complaint, Error> {
-        let Self { place, lesson, language, name } = self;
+    pub(super) fn check_stars(
+        &self,
+        program: &str,
+        stars: &[(usize, &str)],
+    ) -> Result<CheckFailure, Error> {
+        let Self { sandbox, lesson, language, name } = self;
         if *language == "go" && Command::new("go").arg("version").output().is_err() {
-            skipped("Go programs, because Go is not installed");
+            report_skipped("Go programs, because Go is not installed");
             return Ok(None);
         }
-        let home = place.folder(&format!("try-{}-{name}-{language}", lesson.name))?;
+        let home = sandbox.create_dir(&format!("try-{}-{name}-{language}", lesson.name))?;
         let number = lesson.number().to_string();
         let start = ["learn", "start", &number, "--lang", language];
-        place.squall(&start, &home)?;
-        let folder = home.join(&lesson.name);
+        sandbox.run_squall(&start, &home)?;
+        let dir = home.join(&lesson.name);
         let file = LANGUAGES.iter().find(|(name, _)| name == language).map_or("", |(_, file)| file);
         // Take the lock before writing the program, because cargo only rebuilds files that are
         // newer than its last build.
-        let _turn = (*language == "rust").then(|| share_builds(&folder)).transpose()?;
-        let path = folder.join(file);
+        let _turn = (*language == "rust").then(|| share_target_dir(&dir)).transpose()?;
+        let path = dir.join(file);
         fs::write(&path, program).map_err(|error| Error::Io(path.display().to_string(), error))?;
         if *language == "typescript"
-            && let Some(why) = compile(place, &folder)?
+            && let Some(why) = compile_typescript(sandbox, &dir)?
         {
-            return Ok(why.complaint());
+            return Ok(why.into_check_failure());
         }
         let mut complaints = Vec::new();
         for (star, expected) in stars {
             let check = ["learn", "check", "--json", "--star", &star.to_string()];
-            let ran = place.squall(&check, &folder)?;
+            let ran = sandbox.run_squall(&check, &dir)?;
             let lines = ran.stdout.lines();
             let mut lines = lines.filter_map(|line| serde_json::from_str::<Value>(line).ok());
             let complaint = match lines.find(|line| line["type"] == "star") {
-                Some(judged) => self.complaint(&judged, expected),
+                Some(judged) => self.describe_mismatch(&judged, expected),
                 None => Some(format!("no result: {}{}", ran.stdout, ran.stderr)),
             };
             complaints.extend(complaint.map(|why| format!("{} {why}", "★".repeat(*star))));
@@ -104,7 +112,7 @@ impl Candidate<'_> {
         Ok((!complaints.is_empty()).then(|| complaints.join("\n")))
     }
 
-    fn complaint(&self, judged: &Value, expected: &str) -> Complaint {
+    fn describe_mismatch(&self, judged: &Value, expected: &str) -> CheckFailure {
         let verdict = judged["verdict"].as_str().unwrap_or_default();
         let signs: Vec<&str> =
             judged["signs"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
@@ -120,7 +128,9 @@ impl Candidate<'_> {
         }
         // The first symptom can differ between languages, so any of those listed is accepted.
         if let Some((first, others)) = expected.split_once(", ") {
-            return self.complaint(judged, first).and_then(|_| self.complaint(judged, others));
+            return self
+                .describe_mismatch(judged, first)
+                .and_then(|_| self.describe_mismatch(judged, others));
         }
         // `lost after kill` names the hint for the symptom `lost` when a kill has occurred.
         let sign = expected.split(" after ").next().unwrap_or_default();
@@ -130,42 +140,42 @@ impl Candidate<'_> {
                 signs.join(", ")
             ));
         }
-        let hints = self.lesson.facts.get("hints").and_then(toml::Value::as_table);
+        let hints = self.lesson.manifest.get("hints").and_then(toml::Value::as_table);
         let meant = hints.and_then(|hints| hints.get(expected)).and_then(toml::Value::as_str);
         let hint = judged["hint"].as_str();
         (meant.is_none() || hint != meant).then(|| format!("unexpected hint: {hint:?}"))
     }
 }
 
-pub(super) fn text<'t>(table: &'t Table, name: &str) -> &'t str {
+pub(super) fn string_field<'t>(table: &'t Table, name: &str) -> &'t str {
     table.get(name).and_then(toml::Value::as_str).unwrap_or_default()
 }
 
 /// Returns the file name without its directory, because lessons store programs in a flat layout.
-fn base(file: &str) -> &str {
+fn base_name(file: &str) -> &str {
     file.rsplit('/').next().unwrap_or(file)
 }
 
 /// Makes all Rust programs share one target directory. The returned lock serializes their builds,
 /// because every binary is named `node`.
-fn share_builds(folder: &Path) -> Result<MutexGuard<'static, ()>, Error> {
+fn share_target_dir(dir: &Path) -> Result<MutexGuard<'static, ()>, Error> {
     static TURN: Mutex<()> = Mutex::new(());
     let shared = root().join("target/lessons/rust");
     fs::create_dir_all(&shared)
-        .and_then(|()| std::os::unix::fs::symlink(&shared, folder.join("target")))
+        .and_then(|()| std::os::unix::fs::symlink(&shared, dir.join("target")))
         .map_err(|error| Error::Io(shared.display().to_string(), error))?;
     Ok(TURN.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// The reason why a program was not built.
-enum NotBuilt {
+enum BuildFailure {
     /// No compiler is available on this machine.
     NoCompiler,
     Wrong(String),
 }
 
-impl NotBuilt {
-    fn complaint(self) -> Complaint {
+impl BuildFailure {
+    fn into_check_failure(self) -> CheckFailure {
         match self {
             Self::NoCompiler => None,
             Self::Wrong(why) => Some(why),
@@ -174,35 +184,35 @@ impl NotBuilt {
 }
 
 /// Type-checks and compiles the TypeScript program in `folder`.
-fn compile(place: &Sandbox, folder: &Path) -> Result<Option<NotBuilt>, Error> {
-    let Some(modules) = modules(place)? else {
-        skipped("TypeScript programs, because npm could not install the compiler");
-        return Ok(Some(NotBuilt::NoCompiler));
+fn compile_typescript(place: &Sandbox, dir: &Path) -> Result<Option<BuildFailure>, Error> {
+    let Some(modules) = install_node_modules(place)? else {
+        report_skipped("TypeScript programs, because npm could not install the compiler");
+        return Ok(Some(BuildFailure::NoCompiler));
     };
-    let link = folder.join("node_modules");
+    let link = dir.join("node_modules");
     std::os::unix::fs::symlink(&modules, &link)
         .map_err(|error| Error::Io(link.display().to_string(), error))?;
-    let ran = Program::new("npm").args(["run", "--silent", "build"]).in_folder(folder).run()?;
-    Ok((ran.code != Some(0)).then(|| NotBuilt::Wrong(format!("{}{}", ran.stdout, ran.stderr))))
+    let ran = Program::new("npm").args(["run", "--silent", "build"]).current_dir(dir).run()?;
+    Ok((ran.code != Some(0)).then(|| BuildFailure::Wrong(format!("{}{}", ran.stdout, ran.stderr))))
 }
 
 /// Installs the dependencies in `package.json` once for all runs and returns their directory.
-fn modules(place: &Sandbox) -> Result<Option<PathBuf>, Error> {
+fn install_node_modules(place: &Sandbox) -> Result<Option<PathBuf>, Error> {
     static MODULES: OnceLock<Option<PathBuf>> = OnceLock::new();
     let home = root().join("target/lessons");
     fs::create_dir_all(&home).map_err(|error| Error::Io(home.display().to_string(), error))?;
     let install = || -> Option<PathBuf> {
-        let folder = home.join("echo");
-        if folder.join("node_modules/.bin/tsc").exists() {
-            return Some(folder.join("node_modules"));
+        let dir = home.join("echo");
+        if dir.join("node_modules/.bin/tsc").exists() {
+            return Some(dir.join("node_modules"));
         }
-        fs::remove_dir_all(&folder).ok();
+        fs::remove_dir_all(&dir).ok();
         let mut start = Command::new(&place.squall);
         start.args(["new", "typescript", "echo"]).current_dir(&home).output().ok()?;
         let mut install = Command::new("npm");
-        install.args(["install", "--silent", "--fetch-retries=0"]).current_dir(&folder);
+        install.args(["install", "--silent", "--fetch-retries=0"]).current_dir(&dir);
         let is_there = install.output().is_ok_and(|ended| ended.status.success());
-        is_there.then(|| folder.join("node_modules"))
+        is_there.then(|| dir.join("node_modules"))
     };
     Ok(MODULES.get_or_init(install).clone())
 }

@@ -2,8 +2,8 @@
 
 use toml::{Table, Value};
 
-use super::programs::{Candidate, REFUSED, solution, text};
-use super::{Check, Complaint, Lesson, Sandbox, read, table};
+use super::programs::{Candidate, REFUSED, read_solution, string_field};
+use super::{Check, CheckFailure, Lesson, Sandbox, parse_table, read_file};
 use crate::{Error, root};
 
 /// The lazy nodes in `tests/lazy`. Every lesson must reject each one or explain why it may
@@ -18,16 +18,16 @@ pub(super) fn checks<'a>(
     lesson: &'a Lesson,
     is_piece: bool,
 ) -> Result<Vec<Check<'a>>, Error> {
-    if lesson.list("star").is_empty() {
+    if lesson.table_array("star").is_empty() {
         return Ok(Vec::new());
     }
-    let listed = table(&read(&lesson.folder.join("mistakes.toml"))?, &lesson.folder)?;
+    let listed = parse_table(&read_file(&lesson.dir.join("mistakes.toml"))?, &lesson.dir)?;
     let mut checks = Vec::new();
     for kind in ["mistake", "correct"] {
         let entries = listed.get(kind).and_then(Value::as_array).into_iter().flatten();
         checks.extend(entries.filter_map(Value::as_table).cloned().map(|entry| Check {
-            name: format!("{} {kind} {}", lesson.name, text(&entry, "name")),
-            run: Box::new(move || prove(place, lesson, &entry, kind == "correct")),
+            name: format!("{} {kind} {}", lesson.name, string_field(&entry, "name")),
+            run: Box::new(move || check_variant(place, lesson, &entry, kind == "correct")),
         }));
     }
     if is_piece {
@@ -38,7 +38,8 @@ pub(super) fn checks<'a>(
         let is_exempt = entry.as_ref().and_then(Value::as_str).is_some_and(|why| !why.is_empty());
         let is_left_out = is_piece && entry.is_some();
         if !is_exempt && !is_left_out {
-            let run = move || prove_lazy(place, lesson, kind, entry.and_then(|it| it.as_integer()));
+            let run =
+                move || check_lazy_node(place, lesson, kind, entry.and_then(|it| it.as_integer()));
             checks.push(Check { name: format!("{} lazy {kind}", lesson.name), run: Box::new(run) });
         }
     }
@@ -46,16 +47,17 @@ pub(super) fn checks<'a>(
 }
 
 /// A mistake must miss its star and get its hint. An alternative solution must earn every star.
-fn prove(
-    place: &Sandbox,
+fn check_variant(
+    sandbox: &Sandbox,
     lesson: &Lesson,
     entry: &Table,
     is_correct: bool,
-) -> Result<Complaint, Error> {
-    let language = Some(text(entry, "language")).filter(|it| !it.is_empty()).unwrap_or("python");
-    let mut program = match text(entry, "program") {
-        "" => solution(lesson, language)?,
-        file => read(&lesson.folder.join(file))?,
+) -> Result<CheckFailure, Error> {
+    let language =
+        Some(string_field(entry, "language")).filter(|it| !it.is_empty()).unwrap_or("python");
+    let mut program = match string_field(entry, "program") {
+        "" => read_solution(lesson, language)?,
+        file => read_file(&lesson.dir.join(file))?,
     };
     for change in entry.get("changes").and_then(Value::as_array).into_iter().flatten() {
         let part = |at: usize| change.get(at).and_then(Value::as_str).unwrap_or_default();
@@ -66,27 +68,32 @@ fn prove(
         program = program.replace(old, new);
     }
     let stars: Vec<_> = if is_correct {
-        (1..=lesson.list("star").len()).map(|star| (star, "held")).collect()
+        (1..=lesson.table_array("star").len()).map(|star| (star, "held")).collect()
     } else {
         let star = entry.get("star").and_then(Value::as_integer);
-        vec![(star.and_then(|star| usize::try_from(star).ok()).unwrap_or(1), text(entry, "hint"))]
+        vec![(
+            star.and_then(|star| usize::try_from(star).ok()).unwrap_or(1),
+            string_field(entry, "hint"),
+        )]
     };
-    Candidate { place, lesson, language, name: text(entry, "name") }.prove(&program, &stars)
+    Candidate { sandbox, lesson, language, name: string_field(entry, "name") }
+        .check_stars(&program, &stars)
 }
 
-fn prove_lazy(
-    place: &Sandbox,
+fn check_lazy_node(
+    sandbox: &Sandbox,
     lesson: &Lesson,
     kind: &str,
     star: Option<i64>,
-) -> Result<Complaint, Error> {
+) -> Result<CheckFailure, Error> {
     let Some(star @ 1..=2) = star.and_then(|star| usize::try_from(star).ok()) else {
         return Ok(Some(format!("[lazy] needs {kind} = 1, 2 or a reason why it may pass")));
     };
-    let mut program = solution(lesson, "python")?;
+    let mut program = read_solution(lesson, "python")?;
     let Some(end) = program.rfind(RUN) else {
         return Ok(Some(format!("the solution does not contain {RUN}")));
     };
-    program.insert_str(end, &read(&root().join(format!("tests/lazy/{kind}.py")))?);
-    Candidate { place, lesson, language: "python", name: kind }.prove(&program, &[(star, REFUSED)])
+    program.insert_str(end, &read_file(&root().join(format!("tests/lazy/{kind}.py")))?);
+    Candidate { sandbox, lesson, language: "python", name: kind }
+        .check_stars(&program, &[(star, REFUSED)])
 }

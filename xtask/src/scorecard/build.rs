@@ -3,26 +3,26 @@
 use std::thread;
 
 use super::{Effort, Figure};
-use crate::measure::{Program, Scratch};
+use crate::measure::{Program, ScratchDir};
 use crate::{Error, root};
 
 /// Times `cargo build --release` in a clean clone, excluding downloads.
-pub(super) fn cold_release_build(_effort: Effort) -> Result<Figure, Error> {
-    cold(&["build", "--release", "--locked"])
+pub(super) fn cold_release_build_time(_effort: Effort) -> Result<Figure, Error> {
+    time_cold_cargo(&["build", "--release", "--locked"])
 }
 
 /// Times `cargo test --workspace` in a clean clone, excluding downloads.
-pub(super) fn cold_tests(_effort: Effort) -> Result<Figure, Error> {
-    cold(&["test", "--workspace", "--locked"])
+pub(super) fn cold_test_time(_effort: Effort) -> Result<Figure, Error> {
+    time_cold_cargo(&["test", "--workspace", "--locked"])
 }
 
 /// Times a `cargo` command with an empty target directory, in minutes.
-fn cold(arguments: &[&str]) -> Result<Figure, Error> {
-    let scratch = Scratch::new(arguments[0])?;
+fn time_cold_cargo(arguments: &[&str]) -> Result<Figure, Error> {
+    let scratch = ScratchDir::new(arguments[0])?;
     let (clone, target) = (scratch.path().join("clone"), scratch.path().join("target"));
     let from_here = [root().as_os_str(), clone.as_os_str()].map(ToOwned::to_owned);
     Program::new("git").args(["clone", "--quiet"]).args(from_here).run_checked()?;
-    let cargo = || Program::new("cargo").in_folder(&clone).env("CARGO_TARGET_DIR", &target);
+    let cargo = || Program::new("cargo").current_dir(&clone).env("CARGO_TARGET_DIR", &target);
     cargo().args(["fetch", "--locked"]).run_checked()?;
     let ran = cargo().args(arguments).run_checked()?;
     let cores = thread::available_parallelism().map_or(1, usize::from);

@@ -1,6 +1,6 @@
 //! Compares the chat server with ngircd and nats-server, using the `crowd` benchmark.
 
-use super::beside::Benchmark;
+use super::comparison::Benchmark;
 use super::{Effort, Figure};
 use crate::Error;
 use crate::measure::number_at;
@@ -8,23 +8,23 @@ use crate::measure::number_at;
 static BENCHMARK: Benchmark = Benchmark::new("crowd", ["1", "2"]);
 
 /// Returns the throughput relative to ngircd in a room of 100 clients.
-pub(super) fn beside_ngircd(effort: Effort) -> Result<Figure, Error> {
-    room(effort, "hundred", "ngircd")
+pub(super) fn throughput_vs_ngircd(effort: Effort) -> Result<Figure, Error> {
+    room_throughput_ratio(effort, "hundred", "ngircd")
 }
 
 /// Returns the throughput relative to nats-server in a room of 100 clients.
-pub(super) fn beside_nats(effort: Effort) -> Result<Figure, Error> {
-    room(effort, "hundred", "nats")
+pub(super) fn throughput_vs_nats(effort: Effort) -> Result<Figure, Error> {
+    room_throughput_ratio(effort, "hundred", "nats")
 }
 
 /// Returns the throughput relative to ngircd in a room of 1,000 clients.
-pub(super) fn thousand_beside_ngircd(effort: Effort) -> Result<Figure, Error> {
-    room(effort, "thousand", "ngircd")
+pub(super) fn large_room_throughput_vs_ngircd(effort: Effort) -> Result<Figure, Error> {
+    room_throughput_ratio(effort, "thousand", "ngircd")
 }
 
 /// Returns the p99 delivery latency with 1,000 readers.
-pub(super) fn delay(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BENCHMARK.said(effort)?;
+pub(super) fn delivery_latency(effort: Effort) -> Result<Figure, Error> {
+    let (said, load) = BENCHMARK.cached_output(effort)?;
     let irc = number_at(&said, "/thousand/p99_ms/1")?;
     let nats = number_at(&said, "/thousand/p99_ms/2")?;
     let note = format!("20 messages/s; ngircd {irc:.1} ms, nats-server {nats:.1} ms; {load}");
@@ -32,24 +32,24 @@ pub(super) fn delay(effort: Effort) -> Result<Figure, Error> {
 }
 
 /// Returns the p99 delivery latency with 10,000 readers.
-pub(super) fn delay_in_crowd(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BENCHMARK.said(effort)?;
+pub(super) fn large_room_delivery_latency(effort: Effort) -> Result<Figure, Error> {
+    let (said, load) = BENCHMARK.cached_output(effort)?;
     let nats = number_at(&said, "/crowd/p99_ms/1")?;
     let note = format!("4 messages/s; nats-server {nats:.1} ms; {load}");
     Ok(Figure { value: number_at(&said, "/crowd/p99_ms/0")?, note })
 }
 
 /// Returns the memory per idle connection.
-pub(super) fn idle(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BENCHMARK.said(effort)?;
+pub(super) fn idle_connection_memory(effort: Effort) -> Result<Figure, Error> {
+    let (said, load) = BENCHMARK.cached_output(effort)?;
     let few = number_at(&said, "/idle/hundred")? / 1e3;
     let note = format!("with 10,000 clients in one room; {few:.1} kB with 1,000; {load}");
     Ok(Figure { value: number_at(&said, "/idle/thousand")? / 1e3, note })
 }
 
 /// How long the slowest client of a killed member waits for its next message.
-pub(super) fn resume(effort: Effort) -> Result<Figure, Error> {
-    let (said, load) = BENCHMARK.said(effort)?;
+pub(super) fn failover_time(effort: Effort) -> Result<Figure, Error> {
+    let (said, load) = BENCHMARK.cached_output(effort)?;
     let [few, many] = ["hundred", "thousand"].map(|name| &said["resume"][name]);
     for report in [few, many] {
         let is_whole = report["gaps"] == 0 && report["repeats"] == 0;
@@ -62,8 +62,8 @@ pub(super) fn resume(effort: Effort) -> Result<Figure, Error> {
     Ok(Figure { value: number_at(&said, "/resume/hundred/seconds")?, note })
 }
 
-fn room(effort: Effort, size: &str, peer: &str) -> Result<Figure, Error> {
-    let (said, load) = BENCHMARK.said(effort)?;
+fn room_throughput_ratio(effort: Effort, size: &str, peer: &str) -> Result<Figure, Error> {
+    let (said, load) = BENCHMARK.cached_output(effort)?;
     let ours = number_at(&said, &format!("/{size}/deliveries/0"))?;
     let irc = number_at(&said, &format!("/{size}/deliveries/1"))?;
     let nats = number_at(&said, &format!("/{size}/deliveries/2"))?;

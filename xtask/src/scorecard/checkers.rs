@@ -6,7 +6,9 @@ use std::sync::Mutex;
 
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{self, Program, Scratch, benchmark, histories, load};
+use crate::measure::{
+    self, Program, ScratchDir, build_benchmark, describe_load_average, histories_dir,
+};
 
 /// The checker names that the program uses. Rows refer to them by index.
 const CHECKERS: [&str; 5] =
@@ -36,7 +38,7 @@ const LARGE: [usize; 3] = [0, 1, 8];
 
 /// Checks a case's history in memory and returns the milliseconds, megabytes and verdict.
 fn case_cost(name: &str) -> Result<(f64, f64, String), Error> {
-    let ran = Program::new(benchmark("cost")?).args(["case", name]).run_checked()?;
+    let ran = Program::new(build_benchmark("cost")?).args(["case", name]).run_checked()?;
     let wrong = || Error::Answer(format!("unexpected output for case {name}: {:?}", ran.stdout));
     let said: Vec<&str> = ran.stdout.trim().splitn(3, ' ').collect();
     let [ms, mb, verdict] = said[..] else { return Err(wrong()) };
@@ -54,10 +56,11 @@ fn case_cost(name: &str) -> Result<(f64, f64, String), Error> {
 }
 
 /// Returns the time to check a case, in seconds.
-pub(super) fn case<const CASE: usize>(_: Effort) -> Result<Figure, Error> {
+pub(super) fn case_time<const CASE: usize>(_: Effort) -> Result<Figure, Error> {
     let name = CASES[CASE];
     let (ms, mb, verdict) = case_cost(name)?;
-    let note = format!("`cost case {name}`: {verdict}, best of 3; {mb} MB; {}", load());
+    let note =
+        format!("`cost case {name}`: {verdict}, best of 3; {mb} MB; {}", describe_load_average());
     Ok(Figure { value: ms / 1_000.0, note })
 }
 
@@ -72,15 +75,18 @@ pub(super) fn case_memory(_: Effort) -> Result<Figure, Error> {
 }
 
 /// Returns the slowest checker's time for 1,000 operations, in milliseconds.
-pub(super) fn first_thousand(_: Effort) -> Result<Figure, Error> {
-    let cost = benchmark("cost")?;
+pub(super) fn small_history_time(_: Effort) -> Result<Figure, Error> {
+    let cost = build_benchmark("cost")?;
     let all = (0..RUNS).map(|_| Program::new(&cost).args(["1000"]).run_checked());
     let said: String = all.map(|ran| Ok(ran?.stdout)).collect::<Result<_, Error>>()?;
     let names: BTreeSet<&str> =
         said.lines().filter_map(|line| line.split_whitespace().next()).collect();
-    let times = names.iter().flat_map(|name| costs(&said, name)).map(|cost| cost.ms);
+    let times = names.iter().flat_map(|name| parse_costs(&said, name)).map(|cost| cost.ms);
     let (count, value) = times.fold((0, 0.0), |(count, most), ms| (count + 1, ms.max(most)));
-    let note = format!("`cost 1000`: slowest of {count} checkers, best of {RUNS}; {}", load());
+    let note = format!(
+        "`cost 1000`: slowest of {count} checkers, best of {RUNS}; {}",
+        describe_load_average()
+    );
     Ok(Figure { value, note })
 }
 
@@ -89,14 +95,14 @@ pub(super) fn first_thousand(_: Effort) -> Result<Figure, Error> {
 static FROM_FILE: Mutex<Option<(f64, u64)>> = Mutex::new(None);
 
 pub(super) fn seconds_from_file(_: Effort) -> Result<Figure, Error> {
-    from_file(|(seconds, _)| seconds)
+    file_cost_figure(|(seconds, _)| seconds)
 }
 
 pub(super) fn gigabytes_from_file(_: Effort) -> Result<Figure, Error> {
-    from_file(|(_, bytes)| bytes as f64 / 1e9)
+    file_cost_figure(|(_, bytes)| bytes as f64 / 1e9)
 }
 
-fn from_file(of: impl Fn((f64, u64)) -> f64) -> Result<Figure, Error> {
+fn file_cost_figure(of: impl Fn((f64, u64)) -> f64) -> Result<Figure, Error> {
     let mut known =
         FROM_FILE.lock().map_err(|_| Error::Answer("an earlier benchmark panicked".to_owned()))?;
     let found = match *known {
@@ -104,19 +110,19 @@ fn from_file(of: impl Fn((f64, u64)) -> f64) -> Result<Figure, Error> {
         None => *known.insert(cost_from_file("list-append")?),
     };
     let what = "`cost write list-append FILE; squall check FILE`: held";
-    let note = format!("{what}, best of {RUNS}; {}", load());
+    let note = format!("{what}, best of {RUNS}; {}", describe_load_average());
     Ok(Figure { value: of(found), note })
 }
 
 /// Runs `squall check` on a file with the case's history, and returns the best time in seconds and
 /// the peak memory in bytes.
 fn cost_from_file(case: &str) -> Result<(f64, u64), Error> {
-    let scratch = Scratch::new(case)?;
+    let scratch = ScratchDir::new(case)?;
     let path = scratch.path().join("history.jsonl");
     write_case(case, &path)?;
     let mut found = (f64::INFINITY, 0);
     for _ in 0..RUNS {
-        let squall = Program::new(measure::squall()?);
+        let squall = Program::new(measure::build_release_binary()?);
         let ran = squall.args(["check"]).args([&path]).run_checked()?;
         found.0 = ran.wall.as_secs_f64().min(found.0);
         found.1 = ran.resident_bytes_max.unwrap_or(0).max(found.1);
@@ -130,13 +136,13 @@ pub(super) fn write_transactions(path: &Path) -> Result<(), Error> {
 }
 
 fn write_case(case: &str, path: &Path) -> Result<(), Error> {
-    let write = Program::new(benchmark("cost")?).args(["write", case]);
+    let write = Program::new(build_benchmark("cost")?).args(["write", case]);
     write.args([path]).run_checked().map(drop)
 }
 
 /// Returns the peak memory of `squall check` on a file of a million register operations, in
 /// megabytes.
-pub(super) fn registers_from_file(_: Effort) -> Result<Figure, Error> {
+pub(super) fn register_file_memory(_: Effort) -> Result<Figure, Error> {
     let costs = [0, 1].map(|case| Ok((CASES[case], cost_from_file(CASES[case])?)));
     let costs: Vec<(&str, (f64, u64))> = costs.into_iter().collect::<Result<_, Error>>()?;
     let megabytes = |bytes: u64| bytes as f64 / 1e6;
@@ -145,17 +151,21 @@ pub(super) fn registers_from_file(_: Effort) -> Result<Figure, Error> {
     });
     let each: Vec<String> = each.collect();
     let value = costs.iter().map(|(_, (_, bytes))| megabytes(*bytes)).fold(0.0, f64::max);
-    let note =
-        format!("`cost write CASE FILE; squall check FILE`: {}; {}", each.join("; "), load());
+    let note = format!(
+        "`cost write CASE FILE; squall check FILE`: {}; {}",
+        each.join("; "),
+        describe_load_average()
+    );
     Ok(Figure { value, note })
 }
 
 /// Times `squall check` on the longest of Porcupine's invalid key-value histories, in seconds.
-pub(super) fn crowded_texts(_: Effort) -> Result<Figure, Error> {
-    let path = histories()?.join("kv/c50-bad.txt");
+pub(super) fn porcupine_kv_time(_: Effort) -> Result<Figure, Error> {
+    let path = histories_dir()?.join("kv/c50-bad.txt");
     let mut least = f64::INFINITY;
     for _ in 0..RUNS {
-        let ran = Program::new(measure::squall()?).args(["check"]).args([&path]).run()?;
+        let ran =
+            Program::new(measure::build_release_binary()?).args(["check"]).args([&path]).run()?;
         if ran.code != Some(1) {
             let said = ran.stdout + &ran.stderr;
             return Err(Error::Answer(format!(
@@ -165,34 +175,38 @@ pub(super) fn crowded_texts(_: Effort) -> Result<Figure, Error> {
         }
         least = ran.wall.as_secs_f64().min(least);
     }
-    let note = format!("`squall check kv/c50-bad.txt`: broken, best of {RUNS}; {}", load());
+    let note = format!(
+        "`squall check kv/c50-bad.txt`: broken, best of {RUNS}; {}",
+        describe_load_average()
+    );
     Ok(Figure { value: least, note })
 }
 
 /// Returns the total time to check all real-world histories with a known verdict, in milliseconds.
-pub(super) fn real_histories(_: Effort) -> Result<Figure, Error> {
+pub(super) fn real_histories_time(_: Effort) -> Result<Figure, Error> {
     let mut files = Vec::new();
-    let mut folders = vec![histories()?];
-    while let Some(folder) = folders.pop() {
-        let failed = |error| Error::Io(folder.display().to_string(), error);
-        for entry in std::fs::read_dir(&folder).map_err(failed)? {
+    let mut dirs = vec![histories_dir()?];
+    while let Some(dir) = dirs.pop() {
+        let failed = |error| Error::Io(dir.display().to_string(), error);
+        for entry in std::fs::read_dir(&dir).map_err(failed)? {
             let path = entry.map_err(failed)?.path();
             let is_history =
                 ["edn", "log", "txt"].iter().any(|&end| path.extension() == Some(end.as_ref()));
             if path.is_dir() {
-                folders.push(path);
+                dirs.push(path);
             } else if is_history {
                 files.push(path);
             }
         }
     }
-    let check = Program::new(measure::squall()?).args(["check", "--json", "--jobs", "1"]);
+    let check =
+        Program::new(measure::build_release_binary()?).args(["check", "--json", "--jobs", "1"]);
     let ran = check.args(&files).run()?;
     let times = ran.json_lines()?;
     let times = times.iter().filter_map(|line| line.pointer("/stats/check_ms")?.as_f64());
     let times: Vec<f64> = times.collect();
     let most = times.iter().copied().fold(0.0, f64::max);
-    let note = format!("{} files, slowest {most:.1} ms; {}", times.len(), load());
+    let note = format!("{} files, slowest {most:.1} ms; {}", times.len(), describe_load_average());
     Ok(Figure { value: times.iter().sum(), note })
 }
 
@@ -209,8 +223,8 @@ struct Cost {
 }
 
 /// Returns the largest factor by which a checker's time grows when the history doubles.
-pub(super) fn growth<const CHECKER: usize>(effort: Effort) -> Result<Figure, Error> {
-    let (costs, note) = measured(CHECKERS[CHECKER], effort)?;
+pub(super) fn growth_factor<const CHECKER: usize>(effort: Effort) -> Result<Figure, Error> {
+    let (costs, note) = measure_costs(CHECKERS[CHECKER], effort)?;
     let growth = costs.windows(2).map(|pair| {
         let doublings = (pair[1].operations / pair[0].operations).log2();
         // Times under a millisecond are too noisy to compare, so they are rounded up.
@@ -222,14 +236,14 @@ pub(super) fn growth<const CHECKER: usize>(effort: Effort) -> Result<Figure, Err
 /// Returns the longest time until a checker decides or gives up, in seconds, over all sizes. A
 /// hundred clients on one register allow 2^100 states, so the search has a budget. When that runs
 /// out, the verdict is `unknown` and states the reason.
-pub(super) fn patience<const CHECKER: usize>(effort: Effort) -> Result<Figure, Error> {
-    let (costs, note) = measured(CHECKERS[CHECKER], effort)?;
+pub(super) fn max_decision_time<const CHECKER: usize>(effort: Effort) -> Result<Figure, Error> {
+    let (costs, note) = measure_costs(CHECKERS[CHECKER], effort)?;
     let value = costs.iter().map(|cost| cost.ms / 1_000.0).fold(f64::NAN, f64::max);
     Ok(Figure { value, note })
 }
 
 /// Returns a checker's cost at each history size, and a note for the report.
-fn measured(checker: &str, effort: Effort) -> Result<(Vec<Cost>, String), Error> {
+fn measure_costs(checker: &str, effort: Effort) -> Result<(Vec<Cost>, String), Error> {
     let mut said = CACHED_OUTPUT
         .lock()
         .map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
@@ -238,24 +252,27 @@ fn measured(checker: &str, effort: Effort) -> Result<(Vec<Cost>, String), Error>
         Effort::Full => "10000 100000 1000000",
     };
     if said.is_none() {
-        let cost = benchmark("cost")?;
+        let cost = build_benchmark("cost")?;
         let all = (0..RUNS).map(|_| Program::new(&cost).args(sizes.split(' ')).run_checked());
         *said = Some(all.map(|ran| Ok(ran?.stdout)).collect::<Result<_, Error>>()?);
     }
-    let costs = costs(said.as_deref().unwrap_or_default(), checker);
+    let costs = parse_costs(said.as_deref().unwrap_or_default(), checker);
     let each = costs.iter().map(|cost| {
         let Cost { operations, ms, verdict } = cost;
         format!("{operations} operations {ms} ms {verdict}")
     });
     let command = format!("`cargo run --release -p squall-benchmarks --bin cost -- {sizes}`");
-    let note =
-        format!("{command}: {}; best of {RUNS}; {}", each.collect::<Vec<_>>().join(", "), load());
+    let note = format!(
+        "{command}: {}; best of {RUNS}; {}",
+        each.collect::<Vec<_>>().join(", "),
+        describe_load_average()
+    );
     Ok((costs, note))
 }
 
 /// Parses a checker's lines, of the form `name operations 12 ms verdict`, and keeps the best time
 /// for each size.
-fn costs(said: &str, checker: &str) -> Vec<Cost> {
+fn parse_costs(said: &str, checker: &str) -> Vec<Cost> {
     let mut costs: Vec<Cost> = Vec::new();
     for line in said.lines() {
         let [name, operations, ms, "ms", verdict] = line.split_whitespace().collect::<Vec<_>>()[..]
@@ -282,7 +299,7 @@ mod tests {
     fn rows_of_a_checker_are_found() {
         let said = "register  10000   51 ms  held\nread edn  10000  83 ms  1 MiB\nregister  20000  \
                     9 ms  unknown\nset-full 1 2 ms held\nregister  10000  40 ms  held\n";
-        let costs = costs(said, "register");
+        let costs = parse_costs(said, "register");
         let found = costs.iter().map(|cost| (cost.ms, &*cost.verdict)).collect::<Vec<_>>();
         assert_eq!(found, [(40.0, "held"), (9.0, "unknown")]);
     }

@@ -6,47 +6,55 @@ use serde_json::Value;
 
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Program, benchmark, load, number_at};
+use crate::measure::{Program, build_benchmark, describe_load_average, number_at};
 
 /// The program's cached output, with the machine's load at the time.
 static CACHED_OUTPUT: Mutex<Option<(Value, String)>> = Mutex::new(None);
 
 /// Returns the engine's throughput relative to a bare event heap that moves the same bytes.
-pub(super) fn ratio(effort: Effort) -> Result<Figure, Error> {
-    figure(effort, "ratio", |said| {
+pub(super) fn throughput_vs_bare_heap(effort: Effort) -> Result<Figure, Error> {
+    benchmark_figure(effort, "ratio", |said| {
         format!("bare heap {} messages/s, median of 5 pairs", said["bare_heap"])
     })
 }
 
 /// Returns the messages per second without a trace.
-pub(super) fn untraced(effort: Effort) -> Result<Figure, Error> {
-    figure(effort, "engine", |_| String::from("goal 5,000,000; hashing enabled, binary messages"))
+pub(super) fn untraced_throughput(effort: Effort) -> Result<Figure, Error> {
+    benchmark_figure(effort, "engine", |_| {
+        String::from("goal 5,000,000; hashing enabled, binary messages")
+    })
 }
 
 /// Returns the messages per second when the full trace is written.
-pub(super) fn traced(effort: Effort) -> Result<Figure, Error> {
-    figure(effort, "traced", |_| String::from("trace to a file, median of 5"))
+pub(super) fn traced_throughput(effort: Effort) -> Result<Figure, Error> {
+    benchmark_figure(effort, "traced", |_| String::from("trace to a file, median of 5"))
 }
 
 /// Returns the messages per second with JSON encoding.
-pub(super) fn json(effort: Effort) -> Result<Figure, Error> {
-    figure(effort, "json", |_| String::from("no trace, median of 5"))
+pub(super) fn json_throughput(effort: Effort) -> Result<Figure, Error> {
+    benchmark_figure(effort, "json", |_| String::from("no trace, median of 5"))
 }
 
 /// Returns the simulated seconds per real second for a nearly idle cluster.
-pub(super) fn idle(effort: Effort) -> Result<Figure, Error> {
-    figure(effort, "idle_seconds", |_| String::from("5 nodes, 1 message per node per second"))
+pub(super) fn idle_speedup(effort: Effort) -> Result<Figure, Error> {
+    benchmark_figure(effort, "idle_seconds", |_| {
+        String::from("5 nodes, 1 message per node per second")
+    })
 }
 
-fn figure(effort: Effort, name: &str, note: fn(&Value) -> String) -> Result<Figure, Error> {
+fn benchmark_figure(
+    effort: Effort,
+    name: &str,
+    note: fn(&Value) -> String,
+) -> Result<Figure, Error> {
     let mut said = CACHED_OUTPUT
         .lock()
         .map_err(|_| Error::Answer(String::from("an earlier benchmark panicked")))?;
     let quick = if effort == Effort::Quick { &["--quick"][..] } else { &[] };
     if said.is_none() {
-        let ran = Program::new(benchmark("engine")?).args(quick).run_checked()?;
+        let ran = Program::new(build_benchmark("engine")?).args(quick).run_checked()?;
         let value = ran.json_lines()?.pop().unwrap_or_default();
-        *said = Some((value, load()));
+        *said = Some((value, describe_load_average()));
     }
     let (said, load) = said.as_ref().expect("the cache was just filled");
     let command = "`cargo run --release -p squall-benchmarks --bin engine";

@@ -7,17 +7,19 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::trial::number;
+use super::trial::count_to_f64;
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Finished, Program, Scratch, load, squall};
+use crate::measure::{
+    Program, ProgramOutput, ScratchDir, build_release_binary, describe_load_average,
+};
 
 /// A language's starter, and the patch that makes it forward values.
 struct Language {
     name: &'static str,
     source: &'static str,
     /// Search-and-replace pairs to apply to the starter.
-    changes: &'static [[&'static str; 2]],
+    replacements: &'static [[&'static str; 2]],
     build: &'static str,
     program: &'static str,
 }
@@ -33,7 +35,7 @@ const LANGUAGES: &[Language] = &[
     Language {
         name: "python",
         source: "node.py",
-        changes: &[[
+        replacements: &[[
             "    node.reply(msg, {\"type\": \"broadcast_ok\"})",
             "    if msg.src in node.peers:
         return
@@ -46,21 +48,21 @@ const LANGUAGES: &[Language] = &[
     Language {
         name: "javascript",
         source: "node.js",
-        changes: SCRIPT,
+        replacements: SCRIPT,
         build: "true",
         program: "./node.js",
     },
     Language {
         name: "typescript",
         source: "node.ts",
-        changes: SCRIPT,
+        replacements: SCRIPT,
         build: "npm install && npm run build",
         program: "./node.js",
     },
     Language {
         name: "go",
         source: "main.go",
-        changes: &[
+        replacements: &[
             ["import \"node/squall\"", "import (\n\"math/rand\"\n\"node/squall\"\n)"],
             [
                 "node.Reply(msg, squall.Body{\"type\": \"broadcast_ok\"})",
@@ -77,7 +79,7 @@ const LANGUAGES: &[Language] = &[
     Language {
         name: "rust",
         source: "src/main.rs",
-        changes: &[
+        replacements: &[
             ["type Timer = Never;", "type Timer = i64;"],
             [
                 "let Input::Message {",
@@ -105,7 +107,7 @@ const LOAD: &str = "test --json -w broadcast --node-count 3 --rate 10 --time-lim
 const DOUBLED: usize = 200;
 
 /// Counts the runs whose hashes differ between two processes.
-pub(super) fn differing(_effort: Effort) -> Result<Figure, Error> {
+pub(super) fn count_diverged_runs(_effort: Effort) -> Result<Figure, Error> {
     let flags = format!("--recovery 2 --nemesis partition,kill --seeds 0..{DOUBLED}");
     let (mut all, mut notes) = (0, Vec::new());
     for language in LANGUAGES {
@@ -117,14 +119,14 @@ pub(super) fn differing(_effort: Effort) -> Result<Figure, Error> {
         notes.push(format!("{} {differing} of {DOUBLED}", language.name));
     }
     Ok(Figure {
-        value: number(all),
+        value: count_to_f64(all),
         note: format!("`squall {LOAD} {flags}`: {}", notes.join(", ")),
     })
 }
 
 /// Returns the slowest language's time for 50 seeds, in seconds, or infinity if a replay does not
 /// reproduce a failure.
-pub(super) fn finds_lost_values(_effort: Effort) -> Result<Figure, Error> {
+pub(super) fn slowest_sweep_time(_effort: Effort) -> Result<Figure, Error> {
     const FLAGS: &str = "--nemesis partition --seeds 0..50";
     let (mut slowest, mut notes) = (0.0_f64, Vec::new());
     for language in LANGUAGES {
@@ -136,60 +138,61 @@ pub(super) fn finds_lost_values(_effort: Effort) -> Result<Figure, Error> {
         slowest = slowest.max(if is_repeated { seconds } else { f64::INFINITY });
         notes.push(format!("{} {broken} broken in {seconds:.1} s", language.name));
     }
-    let note = format!("`squall {LOAD} {FLAGS}`: {}; {}", notes.join(", "), load());
+    let note =
+        format!("`squall {LOAD} {FLAGS}`: {}; {}", notes.join(", "), describe_load_average());
     Ok(Figure { value: slowest, note })
 }
 
 /// A language's test program, built in its own temporary directory.
 struct BuiltNode {
     program: &'static str,
-    scratch: Scratch,
+    scratch: ScratchDir,
 }
 
 impl BuiltNode {
     fn new(language: &Language) -> Result<Self, Error> {
-        let written = Self { program: language.program, scratch: Scratch::new("languages")? };
-        write(language, &squall()?, &written.folder())?;
+        let written = Self { program: language.program, scratch: ScratchDir::new("languages")? };
+        generate_and_build(language, &build_release_binary()?, &written.dir())?;
         Ok(written)
     }
 
-    fn folder(&self) -> PathBuf {
+    fn dir(&self) -> PathBuf {
         self.scratch.path().join("node")
     }
 
-    fn run(&self, line: &str) -> Result<Finished, Error> {
-        Program::new(squall()?).args(line.split(' ')).in_folder(&self.folder()).run()
+    fn run(&self, line: &str) -> Result<ProgramOutput, Error> {
+        Program::new(build_release_binary()?).args(line.split(' ')).current_dir(&self.dir()).run()
     }
 
     /// Runs a sweep and returns its duration in seconds and the result of each seed.
     fn sweep(&self, flags: &str) -> Result<(f64, Vec<Value>), Error> {
         let ran = self.run(&format!("{LOAD} --clock virtual --bin {} {flags}", self.program))?;
-        Ok((ran.wall.as_secs_f64(), seeds_of(&ran, &self.folder())?))
+        Ok((ran.wall.as_secs_f64(), read_sweep_results(&ran, &self.dir())?))
     }
 }
 
 /// Generates, patches and builds the program.
-fn write(language: &Language, squall: &Path, folder: &Path) -> Result<(), Error> {
+fn generate_and_build(language: &Language, squall: &Path, dir: &Path) -> Result<(), Error> {
     let new = Program::new(squall).args(["new", language.name, "broadcast", "--dir"]);
-    new.args([folder]).run_checked()?;
-    let path = folder.join(language.source);
+    new.args([dir]).run_checked()?;
+    let path = dir.join(language.source);
     let failed = |error| Error::Io(path.display().to_string(), error);
     let mut source = fs::read_to_string(&path).map_err(failed)?;
-    for [old, new] in language.changes {
+    for [old, new] in language.replacements {
         if !source.contains(old) {
             return Err(Error::Answer(format!("{} does not contain {old:?}", language.source)));
         }
         source = source.replace(old, new);
     }
     fs::write(&path, source).map_err(failed)?;
-    Program::new("sh").args(["-c", language.build]).in_folder(folder).run_checked().map(drop)
+    Program::new("sh").args(["-c", language.build]).current_dir(dir).run_checked().map(drop)
 }
 
 /// Returns the lines of the `sweep.jsonl` file that a sweep wrote in `folder`.
-fn seeds_of(ran: &Finished, folder: &Path) -> Result<Vec<Value>, Error> {
+fn read_sweep_results(ran: &ProgramOutput, dir: &Path) -> Result<Vec<Value>, Error> {
     let verdict = ran.json_lines()?.pop().unwrap_or_default();
     let path = verdict.pointer("/paths/sweep").and_then(Value::as_str);
     let path = path
         .ok_or_else(|| Error::Answer(format!("the output names no sweep file: {}", ran.stderr)))?;
-    super::trial::lines_of(&folder.join(path))
+    super::trial::read_json_lines(&dir.join(path))
 }

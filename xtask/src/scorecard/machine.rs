@@ -8,15 +8,15 @@ use crate::measure::Program;
 /// Returns the current commit, with `+changes` appended if any file other than the scorecard is
 /// modified.
 pub(super) fn commit() -> String {
-    let hash = line_of("git", &["rev-parse", "--short=10", "HEAD"]);
+    let hash = first_output_line("git", &["rev-parse", "--short=10", "HEAD"]);
     let changed = ["status", "--porcelain", "--", ".", ":!docs/scorecard.md"];
-    let is_clean = line_of("git", &changed).is_empty();
+    let is_clean = first_output_line("git", &changed).is_empty();
     if is_clean { hash } else { hash + "+changes" }
 }
 
 /// Returns today's date in UTC.
 pub(super) fn date() -> String {
-    line_of("date", &["-u", "+%Y-%m-%d"])
+    first_output_line("date", &["-u", "+%Y-%m-%d"])
 }
 
 /// Describes the processor, core count, operating system and compiler.
@@ -26,12 +26,12 @@ pub(super) fn description() -> String {
     let model = model.and_then(|line| line.split_once(':')).map_or("", |(_, model)| model.trim());
     let model = if model.is_empty() { std::env::consts::ARCH } else { model };
     let cores = thread::available_parallelism().map_or(1, usize::from);
-    let (system, rustc) = (std::env::consts::OS, line_of("rustc", &["--version"]));
+    let (system, rustc) = (std::env::consts::OS, first_output_line("rustc", &["--version"]));
     format!("{model}, {cores} cores, {system}, {rustc}")
 }
 
 /// Returns the first line of a program's output, or an empty string if it fails.
-fn line_of(program: &str, arguments: &[&str]) -> String {
+fn first_output_line(program: &str, arguments: &[&str]) -> String {
     let ran = Program::new(program).args(arguments).run_checked();
     ran.ok().and_then(|ran| ran.stdout.lines().next().map(String::from)).unwrap_or_default()
 }

@@ -1,19 +1,21 @@
 //! Benchmarks real `raft-kv` members against Redis (the `members` benchmark), and
-//! measures their log (the `append` benchmark).
+//! measures their log (the `log_append_throughput` benchmark).
 
 use serde_json::Value;
 
-use super::beside::Benchmark;
-use super::peers::versus;
+use super::comparison::Benchmark;
+use super::peers::build_versus;
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Program, benchmark, load, number_at, squall};
+use crate::measure::{
+    Program, build_benchmark, build_release_binary, describe_load_average, number_at,
+};
 
 static BENCHMARK: Benchmark = Benchmark::new("members", ["1", "3"]);
 
 /// Returns the write throughput relative to Redis.
-pub(super) fn beside_redis(effort: Effort) -> Result<Figure, Error> {
-    figure(effort, "ratio", |said| {
+pub(super) fn throughput_vs_redis(effort: Effort) -> Result<Figure, Error> {
+    benchmark_figure(effort, "ratio", |said| {
         let (ours, redis) = (&said["ours"], &said["redis"]);
         let [plain_ours, plain_redis] = [&said["benchmark"][0], &said["benchmark"][1]];
         format!(
@@ -25,31 +27,32 @@ pub(super) fn beside_redis(effort: Effort) -> Result<Figure, Error> {
 }
 
 /// Returns the failover time in milliseconds.
-pub(super) fn fail_over(effort: Effort) -> Result<Figure, Error> {
-    figure(effort, "fail_over_ms", |_| {
+pub(super) fn failover_time(effort: Effort) -> Result<Figure, Error> {
+    benchmark_figure(effort, "fail_over_ms", |_| {
         String::from("until another member accepts a write; median of 15")
     })
 }
 
 /// Returns a busy cluster's write throughput with the cluster page open, relative to its throughput
 /// without the page.
-pub(super) fn watched(effort: Effort) -> Result<Figure, Error> {
+pub(super) fn throughput_with_page_open(effort: Effort) -> Result<Figure, Error> {
     let seconds = if effort == Effort::Quick { "1" } else { "3" };
-    let program = Program::new(benchmark("watched")?);
-    let ran = program.args([squall()?.as_os_str(), seconds.as_ref()]).run_checked()?;
+    let program = Program::new(build_benchmark("watched")?);
+    let ran =
+        program.args([build_release_binary()?.as_os_str(), seconds.as_ref()]).run_checked()?;
     let said = ran.json_lines()?.pop().unwrap_or_default();
     let (alone, looks) = (&said["alone"], &said["looks"]);
     let note = format!(
         "{alone} writes/s without the page, which was polled {looks} times per second; median of \
          15 pairs; {}",
-        load()
+        describe_load_average()
     );
     Ok(Figure { value: number_at(&said, "/ratio")?, note })
 }
 
 /// Returns the CPU time per entry relative to the `raft` crate, for the worst batch size.
-pub(super) fn beside_raft(_effort: Effort) -> Result<Figure, Error> {
-    let ran = Program::new(versus()?).args(["replication"]).run_checked()?;
+pub(super) fn cpu_time_vs_raft_crate(_effort: Effort) -> Result<Figure, Error> {
+    let ran = Program::new(build_versus()?).args(["replication"]).run_checked()?;
     let said = ran.json_lines()?.pop().unwrap_or_default();
     let wrong = || Error::Answer(format!("the output contains no timings: {said}"));
     let (mut value, mut notes) = (0.0_f64, Vec::new());
@@ -57,20 +60,30 @@ pub(super) fn beside_raft(_effort: Effort) -> Result<Figure, Error> {
         value = value.max(number_at(costs, "/ratio")?);
         notes.push(format!("batch size {together}: {} vs. {} µs", costs["ours"], costs["raft"]));
     }
-    Ok(Figure { value, note: format!("`versus replication`: {}; {}", notes.join(", "), load()) })
+    Ok(Figure {
+        value,
+        note: format!("`versus replication`: {}; {}", notes.join(", "), describe_load_average()),
+    })
 }
 
 /// Returns the throughput of `squall-disk`'s log on real files, relative to plain writes.
-pub(super) fn append(_effort: Effort) -> Result<Figure, Error> {
-    let ran = Program::new(benchmark("append")?).run_checked()?;
+pub(super) fn log_append_throughput(_effort: Effort) -> Result<Figure, Error> {
+    let ran = Program::new(build_benchmark("append")?).run_checked()?;
     let said = ran.json_lines()?.pop().unwrap_or_default();
     let (ours, files) = (&said["ours"], &said["files"]);
-    let note = format!("{ours} syncs/s, plain file {files}; median of 15 pairs; {}", load());
+    let note = format!(
+        "{ours} syncs/s, plain file {files}; median of 15 pairs; {}",
+        describe_load_average()
+    );
     Ok(Figure { value: number_at(&said, "/ratio")?, note })
 }
 
-fn figure(effort: Effort, name: &str, note: fn(&Value) -> String) -> Result<Figure, Error> {
-    let (said, load) = BENCHMARK.said(effort)?;
+fn benchmark_figure(
+    effort: Effort,
+    name: &str,
+    note: fn(&Value) -> String,
+) -> Result<Figure, Error> {
+    let (said, load) = BENCHMARK.cached_output(effort)?;
     let note = format!("{}; {load}", note(&said));
     Ok(Figure { value: number_at(&said, &format!("/{name}"))?, note })
 }

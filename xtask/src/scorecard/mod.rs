@@ -3,13 +3,12 @@
 //! To add a row, add an entry to [`ROWS`] and a function to its topic's file. A new topic also
 //! needs a description in `topics.rs`. All claimed figures are measured here.
 
-mod beside;
 mod broadcast;
 mod build;
 mod chat;
 mod checkers;
+mod comparison;
 mod engine;
-mod first;
 mod languages;
 mod logs;
 mod machine;
@@ -17,6 +16,7 @@ mod members;
 mod peers;
 mod processes;
 mod queue;
+mod quickstart;
 mod release;
 mod report;
 mod rows;
@@ -25,19 +25,20 @@ mod seeds;
 mod services;
 mod simulators;
 mod store;
+mod systems;
 #[cfg(test)]
 mod tests;
 mod topics;
 mod transactions;
 mod trial;
-mod turns;
+mod virtual_time;
 mod workbench;
 
 use std::fmt;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use crate::{Error, say, tell};
+use crate::{Error, print_line, print_progress};
 
 pub use rows::ROWS;
 
@@ -95,7 +96,7 @@ enum Relation {
 impl Target {
     /// Requires a result less than `number`.
     #[must_use]
-    pub const fn less(number: f64, unit: &'static str) -> Self {
+    pub const fn less_than(number: f64, unit: &'static str) -> Self {
         Self { relation: Relation::Less, number, unit }
     }
 
@@ -113,7 +114,7 @@ impl Target {
 
     /// Requires a result greater than `number`.
     #[must_use]
-    pub const fn more(number: f64, unit: &'static str) -> Self {
+    pub const fn greater_than(number: f64, unit: &'static str) -> Self {
         Self { relation: Relation::More, number, unit }
     }
 
@@ -125,7 +126,7 @@ impl Target {
 
     /// Accepts any finite result, for figures that are only informational.
     #[must_use]
-    pub const fn shown(unit: &'static str) -> Self {
+    pub const fn informational(unit: &'static str) -> Self {
         Self { relation: Relation::Shown, number: 0.0, unit }
     }
 
@@ -153,7 +154,7 @@ impl fmt::Display for Target {
             Relation::Exactly => "=",
             Relation::Shown => return f.write_str("none"),
         };
-        write!(f, "{relation} {}", report::quantity(self.number, self.unit))
+        write!(f, "{relation} {}", report::format_quantity(self.number, self.unit))
     }
 }
 
@@ -169,7 +170,7 @@ pub struct Options {
 }
 
 impl Options {
-    fn is_about(&self, row: &Row) -> bool {
+    fn is_selected(&self, row: &Row) -> bool {
         self.topic.as_ref().is_none_or(|topic| topic == row.topic)
     }
 }
@@ -194,15 +195,15 @@ pub fn run(rows: &[Row], order: &Options) -> Result<bool, Error> {
         check_topic(rows, topic)?;
     }
     let mut outcomes = vec![Outcome::NotRun; rows.len()];
-    for (at, row) in rows.iter().enumerate().filter(|(_, row)| order.is_about(row)) {
-        outcomes[at] = outcome(row, order);
+    for (at, row) in rows.iter().enumerate().filter(|(_, row)| order.is_selected(row)) {
+        outcomes[at] = measure_row(row, order);
         // A full run takes over an hour, so save after each row in case it is interrupted.
         if let Some(path) = &order.out {
-            report::write(path, rows, &outcomes)?;
+            report::write_page(path, rows, &outcomes)?;
         }
     }
-    let asked = rows.iter().zip(&outcomes).filter(|(row, _)| order.is_about(row));
-    say(&report::table(asked))?;
+    let asked = rows.iter().zip(&outcomes).filter(|(row, _)| order.is_selected(row));
+    print_line(&report::render_table(asked))?;
     let is_short = |outcome: &Outcome| matches!(outcome, Outcome::Short(_) | Outcome::Failed(_));
     Ok(!outcomes.iter().any(is_short))
 }
@@ -217,11 +218,11 @@ fn check_topic(rows: &[Row], topic: &str) -> Result<(), Error> {
     Err(Error::Usage(format!("unknown topic {topic:?}; the topics are {known}")))
 }
 
-fn outcome(row: &Row, order: &Options) -> Outcome {
+fn measure_row(row: &Row, order: &Options) -> Outcome {
     if order.effort == Effort::Quick && row.quick.is_none() {
         return Outcome::NotRun;
     }
-    tell(&format!("{}: {} …", row.topic, row.figure));
+    print_progress(&format!("{}: {} …", row.topic, row.figure));
     let started = Instant::now();
     let measured = (row.measure)(order.effort);
     let spent = started.elapsed();

@@ -6,69 +6,69 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::trial::{Trial, how_many_held, number, test};
+use super::trial::{Trial, count_held, count_to_f64, run_test_cached};
 use super::{Effort, Figure};
-use crate::measure::{self, Median, Program, benchmark, load, number_at};
+use crate::measure::{self, Median, Program, build_benchmark, describe_load_average, number_at};
 use crate::{Error, root};
 
 /// Runs the `processes` benchmark with these arguments and returns its result.
-fn said(words: &[&str]) -> Result<Value, Error> {
-    let ran = Program::new(benchmark("processes")?).args(words).run_checked()?;
+fn run_benchmark(words: &[&str]) -> Result<Value, Error> {
+    let ran = Program::new(build_benchmark("processes")?).args(words).run_checked()?;
     let last = ran.stdout.lines().last().unwrap_or_default();
     serde_json::from_str(last).map_err(|error| Error::Answer(format!("{error}: {last:?}")))
 }
 
-fn note(word: &str, made_of: &str) -> String {
+fn format_note(word: &str, made_of: &str) -> String {
     let command = "`cargo run --release -p squall-benchmarks --bin processes --";
-    format!("{command} {word}`: {made_of}; {}", load())
+    format!("{command} {word}`: {made_of}; {}", describe_load_average())
 }
 
 /// Returns the messages per second routed between two processes, with tracing enabled.
-pub(super) fn routed(_effort: Effort) -> Result<Figure, Error> {
-    let value = number_at(&said(&["routed"])?, "/routed")?;
-    Ok(Figure { value, note: note("routed", "2 nodes, 3 s, trace written") })
+pub(super) fn routing_throughput(_effort: Effort) -> Result<Figure, Error> {
+    let value = number_at(&run_benchmark(&["routed"])?, "/routed")?;
+    Ok(Figure { value, note: format_note("routed", "2 nodes, 3 s, trace written") })
 }
 
 /// Returns the engine's overhead for a one-second run, in milliseconds.
-pub(super) fn overhead(_effort: Effort) -> Result<Figure, Error> {
-    let all = (0..3).map(|_| number_at(&said(&["echo"])?, "/overhead_ms"));
-    let Median { value, all } = Median::of(all.collect::<Result<_, Error>>()?)?;
-    Ok(Figure { value, note: note("echo", &format!("5 nodes, {all:?} ms")) })
+pub(super) fn engine_overhead(_effort: Effort) -> Result<Figure, Error> {
+    let all = (0..3).map(|_| number_at(&run_benchmark(&["echo"])?, "/overhead_ms"));
+    let Median { value, all } = Median::from_samples(all.collect::<Result<_, Error>>()?)?;
+    Ok(Figure { value, note: format_note("echo", &format!("5 nodes, {all:?} ms")) })
 }
 
 /// Returns the total overhead of a one-second `squall test`, in milliseconds.
-pub(super) fn overhead_of_test(_effort: Effort) -> Result<Figure, Error> {
+pub(super) fn test_overhead(_effort: Effort) -> Result<Figure, Error> {
     let trials = (1..=3).map(|seed| {
         let load = "--node-count 5 --time-limit 1 --seed";
-        test(&format!("-w echo --clock wall --bin squall {load} {seed} -- node echo"))
+        run_test_cached(&format!("-w echo --clock wall --bin squall {load} {seed} -- node echo"))
     });
     let trials = trials.collect::<Result<Vec<_>, Error>>()?;
     let all = trials.iter().map(|trial| ((trial.seconds() - 1.0) * 1_000.0).round());
-    let Median { value, all } = Median::of(all.collect())?;
-    Ok(trials[0].figure(value, &format!("seeds 1 to 3, {all:?} ms; {}", load())))
+    let Median { value, all } = Median::from_samples(all.collect())?;
+    Ok(trials[0].figure(value, &format!("seeds 1 to 3, {all:?} ms; {}", describe_load_average())))
 }
 
 /// Returns how much later deliveries are than a plain sleep, at p99 and in milliseconds.
-pub(super) fn late(_effort: Effort) -> Result<Figure, Error> {
-    let said = said(&["late", "25"])?;
+pub(super) fn delivery_lateness(_effort: Effort) -> Result<Figure, Error> {
+    let said = run_benchmark(&["late", "25"])?;
     let (late, slept) = (number_at(&said, "/late_p99_ms")?, number_at(&said, "/sleep_p99_ms")?);
     let count = number_at(&said, "/deliveries")?;
     let made_of =
         format!("p99 lateness: {late} ms for {count} deliveries, {slept} ms for 200 sleeps");
-    Ok(Figure { value: (late - slept).max(0.0), note: note("late 25", &made_of) })
+    Ok(Figure { value: (late - slept).max(0.0), note: format_note("late 25", &made_of) })
 }
 
 /// Returns the arguments that run Gossip Glomers challenges 3b and 3c with the given nodes.
-fn third(nodes: &str, node_args: &str, effort: Effort) -> [String; 2] {
+fn challenge_3_args(nodes: &str, node_args: &str, effort: Effort) -> [String; 2] {
     let load = "--node-count 5 --rate 10";
     ["", " --nemesis partition"].map(|faults| {
-        let limit = limit(20, effort);
+        let limit = time_limit_flags(20, effort);
         format!("-w broadcast --clock wall {nodes} {load} {limit}{faults} --seed 1{node_args}")
     })
 }
 
 /// Returns the time limit flags, with a shorter limit for quick runs.
-fn limit(seconds: u32, effort: Effort) -> String {
+fn time_limit_flags(seconds: u32, effort: Effort) -> String {
     match effort {
         Effort::Quick => String::from("--time-limit 3 --nemesis-interval 1 --recovery 2"),
         Effort::Full => format!("--time-limit {seconds}"),
@@ -76,46 +76,46 @@ fn limit(seconds: u32, effort: Effort) -> String {
 }
 
 /// Counts how many of challenges 3b and 3c the Python node passes.
-pub(super) fn python(effort: Effort) -> Result<Figure, Error> {
-    how_many_held(&third("--bin nodes/python/broadcast.py", "", effort))
+pub(super) fn python_challenges_passed(effort: Effort) -> Result<Figure, Error> {
+    count_held(&challenge_3_args("--bin nodes/python/broadcast.py", "", effort))
 }
 
 /// Counts how many of challenges 3b and 3c the built-in node passes as a process.
-pub(super) fn twin(effort: Effort) -> Result<Figure, Error> {
-    how_many_held(&third("--bin squall", " -- node broadcast", effort))
+pub(super) fn built_in_challenges_passed(effort: Effort) -> Result<Figure, Error> {
+    count_held(&challenge_3_args("--bin squall", " -- node broadcast", effort))
 }
 
 /// Counts how many of challenges 3b and 3c pass with Python and built-in nodes in one cluster.
-pub(super) fn mixed(effort: Effort) -> Result<Figure, Error> {
+pub(super) fn mixed_challenges_passed(effort: Effort) -> Result<Figure, Error> {
     let nodes =
         "--bin squall --bin n1=nodes/python/broadcast.py --bin n3=nodes/python/broadcast.py";
-    how_many_held(&third(nodes, " -- node broadcast", effort))
+    count_held(&challenge_3_args(nodes, " -- node broadcast", effort))
 }
 
 /// Counts the lines of the Python echo node.
 pub(super) fn python_echo_lines(_effort: Effort) -> Result<Figure, Error> {
-    lines("echo.py")
+    count_lines("echo.py")
 }
 
 /// Counts the lines of the Python broadcast node.
 pub(super) fn python_broadcast_lines(_effort: Effort) -> Result<Figure, Error> {
-    lines("broadcast.py")
+    count_lines("broadcast.py")
 }
 
 /// Counts all lines, including comments, so that the result matches `wc -l`.
-fn lines(file: &str) -> Result<Figure, Error> {
+fn count_lines(file: &str) -> Result<Figure, Error> {
     let path = format!("nodes/python/{file}");
     let text = fs::read_to_string(root().join(&path));
     let text = text.map_err(|error| Error::Io(path.clone(), error))?;
     let bare = text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
     let note = format!("`wc -l {path}`; {} excluding blank lines and comments", bare.count());
-    Ok(Figure { value: number(text.lines().count()), note })
+    Ok(Figure { value: count_to_f64(text.lines().count()), note })
 }
 
 /// Counts how many of challenges 1, 2, 3a, 3b and 3c the third-party nodes pass.
-pub(super) fn foreign(effort: Effort) -> Result<Figure, Error> {
+pub(super) fn third_party_challenges_passed(effort: Effort) -> Result<Figure, Error> {
     // Install into the target directory, so that later runs reuse the installation.
-    let squall = measure::squall()?;
+    let squall = measure::build_release_binary()?;
     let target = squall.ancestors().nth(2).map_or_else(|| root().join("target"), PathBuf::from);
     let script = Program::new(root().join(".ci/foreign-node.sh")).args([target.join("foreign")]);
     let installed = script.run_checked()?.stdout;
@@ -129,15 +129,18 @@ pub(super) fn foreign(effort: Effort) -> Result<Figure, Error> {
     };
     let (echo, unique_ids, broadcast) = (path("echo")?, path("unique-ids")?, path("broadcast")?);
     let second = "--rate 1000 --node-count 3 --availability total --nemesis partition --seed 1";
-    let [third_b, third_c] = third(&format!("--bin {broadcast}"), "", effort);
+    let [third_b, third_c] = challenge_3_args(&format!("--bin {broadcast}"), "", effort);
     let commands = [
-        format!("-w echo --bin {echo} --node-count 1 {} --seed 1", limit(10, effort)),
-        format!("-w unique-ids --bin {unique_ids} {} {second}", limit(30, effort)),
-        format!("-w broadcast --bin {broadcast} --node-count 1 {} --rate 10", limit(20, effort)),
+        format!("-w echo --bin {echo} --node-count 1 {} --seed 1", time_limit_flags(10, effort)),
+        format!("-w unique-ids --bin {unique_ids} {} {second}", time_limit_flags(30, effort)),
+        format!(
+            "-w broadcast --bin {broadcast} --node-count 1 {} --rate 10",
+            time_limit_flags(20, effort)
+        ),
         third_b,
         third_c,
     ];
-    let mut figure = how_many_held(&commands)?;
+    let mut figure = count_held(&commands)?;
     // Use a relative path in the note, so that its commands work on any machine.
     figure.note = figure.note.replace(&*target.to_string_lossy(), "target");
     figure.note = format!("`.ci/foreign-node.sh target/foreign`; {}", figure.note);
@@ -149,9 +152,11 @@ const HOSTILE: [&str; 7] =
 /// The time limit of runs with a hostile node.
 const HOSTILE_SECONDS: f64 = 1.0;
 
-fn hostile(mode: &str) -> Result<Arc<Trial>, Error> {
+fn run_hostile_node(mode: &str) -> Result<Arc<Trial>, Error> {
     let node = "-w echo --clock wall --bin tests/nodes/hostile.py --node-count 2";
-    test(&format!("{node} --time-limit {HOSTILE_SECONDS} --recovery 1 --seed 1 -- --mode {mode}"))
+    run_test_cached(&format!(
+        "{node} --time-limit {HOSTILE_SECONDS} --recovery 1 --seed 1 -- --mode {mode}"
+    ))
 }
 
 /// Returns squall's peak resident memory over all hostile nodes, in megabytes.
@@ -164,8 +169,8 @@ pub(super) fn hostile_memory(_effort: Effort) -> Result<Figure, Error> {
 }
 
 /// Returns the longest delay from the time limit to the verdict over all hostile nodes, in seconds.
-pub(super) fn hostile_patience(_effort: Effort) -> Result<Figure, Error> {
-    worst_hostile("s", |trial| match trial.word() {
+pub(super) fn hostile_verdict_delay(_effort: Effort) -> Result<Figure, Error> {
+    worst_hostile("s", |trial| match trial.verdict_name() {
         "no verdict" => Ok(f64::INFINITY),
         _ => Ok(trial.seconds() - HOSTILE_SECONDS),
     })
@@ -174,11 +179,11 @@ pub(super) fn hostile_patience(_effort: Effort) -> Result<Figure, Error> {
 fn worst_hostile(unit: &str, of: fn(&Trial) -> Result<f64, Error>) -> Result<Figure, Error> {
     let (mut value, mut notes) = (f64::NEG_INFINITY, Vec::new());
     for mode in HOSTILE {
-        let trial = hostile(mode)?;
+        let trial = run_hostile_node(mode)?;
         let amount = of(&trial)?;
         value = value.max(amount);
-        notes.push(format!("{mode} {amount:.1} {unit} {}", trial.word()));
+        notes.push(format!("{mode} {amount:.1} {unit} {}", trial.verdict_name()));
     }
-    let command = hostile("big-int")?.command.replace("big-int", "MODE");
+    let command = run_hostile_node("big-int")?.command.replace("big-int", "MODE");
     Ok(Figure { value, note: format!("`{command}`: {}", notes.join(", ")) })
 }

@@ -2,20 +2,20 @@
 
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Program, benchmark, number_at};
+use crate::measure::{Program, build_benchmark, number_at};
 
-/// Returns the p99 latency of reads answered with `reply_after`, in virtual milliseconds.
-pub(super) fn reply_after(_effort: Effort) -> Result<Figure, Error> {
-    read("reply_after")
+/// Returns the p99 latency of reads answered with `reply_after_latency`, in virtual milliseconds.
+pub(super) fn reply_after_latency(_effort: Effort) -> Result<Figure, Error> {
+    read_latency("reply_after")
 }
 
-/// Returns the p99 latency of reads answered with `reply`, in virtual milliseconds.
-pub(super) fn reply(_effort: Effort) -> Result<Figure, Error> {
-    read("reply")
+/// Returns the p99 latency of reads answered with `reply_latency`, in virtual milliseconds.
+pub(super) fn reply_latency(_effort: Effort) -> Result<Figure, Error> {
+    read_latency("reply")
 }
 
-fn read(verb: &str) -> Result<Figure, Error> {
-    let ran = Program::new(benchmark("release")?).run_checked()?;
+fn read_latency(verb: &str) -> Result<Figure, Error> {
+    let ran = Program::new(build_benchmark("release")?).run_checked()?;
     let said = ran.json_lines()?.pop().unwrap_or_default();
     let value = number_at(&said, &format!("/{verb}_p99_ms"))?;
     let command = "`cargo run --release -p squall-benchmarks --bin release`";

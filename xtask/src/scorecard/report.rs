@@ -39,7 +39,7 @@ struct Entry {
 
 /// Formats a number with its unit, using thousands separators and about three significant digits
 /// for small values.
-pub(super) fn quantity(value: f64, unit: &str) -> String {
+pub(super) fn format_quantity(value: f64, unit: &str) -> String {
     let size = value.abs();
     let whole = (value - value.round()).abs() < 1e-9;
     let digits = match size {
@@ -64,8 +64,8 @@ pub(super) fn quantity(value: f64, unit: &str) -> String {
     format!("{number}{space}{unit}")
 }
 
-fn cells(row: &Row, outcome: &Outcome) -> Cells {
-    let measured = |figure: &Figure| quantity(figure.value, row.target.unit);
+fn row_cells(row: &Row, outcome: &Outcome) -> Cells {
+    let measured = |figure: &Figure| format_quantity(figure.value, row.target.unit);
     let met = if matches!(row.target.relation, Relation::Shown) { EMPTY } else { "met" };
     let (result, status, note) = match outcome {
         Outcome::Held(figure) => (measured(figure), met, figure.note.clone()),
@@ -78,9 +78,9 @@ fn cells(row: &Row, outcome: &Outcome) -> Cells {
 }
 
 /// Formats the results as a table for the terminal, with aligned columns.
-pub(super) fn table<'r>(rows: impl Iterator<Item = (&'r Row, &'r Outcome)>) -> String {
+pub(super) fn render_table<'r>(rows: impl Iterator<Item = (&'r Row, &'r Outcome)>) -> String {
     let heading = ["topic", "metric", "result", "target", "status", ""].map(String::from);
-    let body = rows.map(|(row, outcome)| cells(row, outcome));
+    let body = rows.map(|(row, outcome)| row_cells(row, outcome));
     let lines = std::iter::once(heading).chain(body).collect::<Vec<_>>();
     let width = |column: usize| {
         let cells = lines.iter().map(|line| line[column].chars().count());
@@ -105,44 +105,57 @@ pub(super) fn table<'r>(rows: impl Iterator<Item = (&'r Row, &'r Outcome)>) -> S
 ///
 /// # Errors
 /// Fails if the file cannot be written.
-pub(super) fn write(path: &Path, rows: &[Row], outcomes: &[Outcome]) -> Result<(), Error> {
+pub(super) fn write_page(path: &Path, rows: &[Row], outcomes: &[Outcome]) -> Result<(), Error> {
     let path = root().join(path);
     let before = fs::read_to_string(&path).unwrap_or_default();
-    let stamp =
-        Stamp { commit: machine::commit(), date: machine::date(), machine: machine::description() };
-    let page = page(rows, outcomes, &stamp, &before);
+    let stamp = RunMetadata {
+        commit: machine::commit(),
+        date: machine::date(),
+        machine: machine::description(),
+    };
+    let page = render_page(rows, outcomes, &stamp, &before);
     fs::write(&path, page).map_err(|error| Error::Io(path.display().to_string(), error))
 }
 
 /// The commit, date and machine of a scorecard run.
-pub(super) struct Stamp {
+pub(super) struct RunMetadata {
     pub(super) commit: String,
     pub(super) date: String,
     pub(super) machine: String,
 }
 
 /// Renders `docs/scorecard.md`. Rows that were not run are copied from `before`, the previous page.
-pub(super) fn page(rows: &[Row], outcomes: &[Outcome], stamp: &Stamp, before: &str) -> String {
-    let Stamp { commit, date, machine } = stamp;
-    let previous = parse(before);
+pub(super) fn render_page(
+    rows: &[Row],
+    outcomes: &[Outcome],
+    stamp: &RunMetadata,
+    before: &str,
+) -> String {
+    let RunMetadata { commit, date, machine } = stamp;
+    let previous = parse_page(before);
     let entries: Vec<(&str, Entry)> = rows
         .iter()
         .zip(outcomes)
-        .map(|(row, outcome)| (row.topic, entry(row, outcome, commit, &previous)))
+        .map(|(row, outcome)| (row.topic, page_entry(row, outcome, commit, &previous)))
         .collect();
     let mut page = String::from(INTRODUCTION);
     page += &format!("\nLast updated on {date} at commit {commit}. Machine: {machine}.\n");
-    page += &missed_targets(&entries);
+    page += &render_missed_targets(&entries);
     for group in entries.chunk_by(|a, b| a.0 == b.0) {
-        page += &section(group[0].0, group);
+        page += &render_section(group[0].0, group);
     }
     page
 }
 
 /// Returns a row's new entry, or its previous one if the row was not run.
-fn entry(row: &Row, outcome: &Outcome, commit: &str, previous: &BTreeMap<String, Entry>) -> Entry {
+fn page_entry(
+    row: &Row,
+    outcome: &Outcome,
+    commit: &str,
+    previous: &BTreeMap<String, Entry>,
+) -> Entry {
     let [_, metric, result, target, status, _] =
-        cells(row, outcome).map(|cell| cell.replace('|', "/"));
+        row_cells(row, outcome).map(|cell| cell.replace('|', "/"));
     if !matches!(outcome, Outcome::NotRun) {
         return Entry { metric, result, target, status, commit: commit.into() };
     }
@@ -152,11 +165,11 @@ fn entry(row: &Row, outcome: &Outcome, commit: &str, previous: &BTreeMap<String,
 }
 
 /// Renders the summary of all rows that missed their target or could not be measured.
-fn missed_targets(entries: &[(&str, Entry)]) -> String {
+fn render_missed_targets(entries: &[(&str, Entry)]) -> String {
     let mut lines = String::new();
     for (topic, Entry { metric, result, target, status, .. }) in entries {
         if status == MISSED || status == FAILED {
-            let title = title(topic);
+            let title = topic_title(topic);
             let anchor = title.to_lowercase().replace(' ', "-");
             lines += &format!("| [{title}](#{anchor}) | {metric} | {result} | {target} |\n");
         }
@@ -170,9 +183,9 @@ fn missed_targets(entries: &[(&str, Entry)]) -> String {
 }
 
 /// Renders a topic's heading, method and results.
-fn section(topic: &str, entries: &[(&str, Entry)]) -> String {
-    let mut text = format!("\n## {}\n\n", title(topic));
-    if let Some(method) = topics::method(topic) {
+fn render_section(topic: &str, entries: &[(&str, Entry)]) -> String {
+    let mut text = format!("\n## {}\n\n", topic_title(topic));
+    if let Some(method) = topics::topic_doc(topic) {
         text += method.text;
         text += "\n\n";
     }
@@ -184,8 +197,8 @@ fn section(topic: &str, entries: &[(&str, Entry)]) -> String {
     text
 }
 
-fn title(topic: &str) -> &str {
-    match topics::method(topic) {
+fn topic_title(topic: &str) -> &str {
+    match topics::topic_doc(topic) {
         Some(method) => method.title,
         None => topic,
     }
@@ -193,7 +206,7 @@ fn title(topic: &str) -> &str {
 
 /// Returns a page's entries by metric. The summary of missed targets has only four columns, so its
 /// rows are skipped.
-fn parse(page: &str) -> BTreeMap<String, Entry> {
+fn parse_page(page: &str) -> BTreeMap<String, Entry> {
     let lines = page.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |"));
     let mut entries = BTreeMap::new();
     for line in lines {

@@ -1,66 +1,73 @@
-use super::report::{Stamp, page, quantity, table};
+use super::report::{RunMetadata, format_quantity, render_page, render_table};
 use super::*;
 
-fn two(_: Effort) -> Result<Figure, Error> {
+fn constant_measure(_: Effort) -> Result<Figure, Error> {
     Ok(Figure { value: 2.0, note: "2 of 2 | all".into() })
 }
 
-fn nothing(_: Effort) -> Result<Figure, Error> {
+fn failing_measure(_: Effort) -> Result<Figure, Error> {
     Err(Error::Program("not found".into()))
 }
 
 const fn row(figure: &'static str, target: Target) -> Row {
-    Row { topic: "a", figure, target, measure: two, quick: Some(Duration::from_secs(1)) }
+    Row {
+        topic: "a",
+        figure,
+        target,
+        measure: constant_measure,
+        quick: Some(Duration::from_secs(1)),
+    }
 }
 
-const HELD: Row = row("held", Target::less(4.0, "min"));
+const HELD: Row = row("held", Target::less_than(4.0, "min"));
 const SHORT: Row = row("short", Target::at_least(1_500_000.0, "messages/s"));
 const SLOW: Row = Row { quick: None, topic: "b", ..row("slow", Target::at_most(2.0, "s")) };
-const FAILS: Row = Row { measure: nothing, ..row("fails", Target::more(1.0, "")) };
+const FAILS: Row = Row { measure: failing_measure, ..row("fails", Target::greater_than(1.0, "")) };
 
-fn order(topic: Option<&str>, effort: Effort) -> Options {
+fn options(topic: Option<&str>, effort: Effort) -> Options {
     Options { topic: topic.map(String::from), effort, out: None }
 }
 
-fn outcomes(rows: &[Row], order: &Options) -> Vec<Outcome> {
-    rows.iter().map(|row| outcome(row, order)).collect()
+fn measure_rows(rows: &[Row], order: &Options) -> Vec<Outcome> {
+    rows.iter().map(|row| measure_row(row, order)).collect()
 }
 
 #[test]
 fn short_and_failed_rows_fail_the_whole() {
-    let quick = order(None, Effort::Quick);
+    let quick = options(None, Effort::Quick);
     assert!(run(&[HELD], &quick).expect("the options are valid"));
     assert!(!run(&[HELD, SHORT], &quick).expect("the options are valid"));
     assert!(!run(&[HELD, FAILS], &quick).expect("the options are valid"));
     // Rows that are not run do not affect the result.
     assert!(run(&[HELD, SLOW], &quick).expect("the options are valid"));
-    assert!(run(&[SHORT, SLOW], &order(Some("b"), Effort::Full)).expect("the options are valid"));
+    assert!(run(&[SHORT, SLOW], &options(Some("b"), Effort::Full)).expect("the options are valid"));
 }
 
 #[test]
 fn an_unknown_topic_lists_those_that_exist() {
-    let error = run(&[HELD, SLOW], &order(Some("c"), Effort::Full)).expect_err("c is not a topic");
+    let error =
+        run(&[HELD, SLOW], &options(Some("c"), Effort::Full)).expect_err("c is not a topic");
     assert_eq!(error.to_string(), "unknown topic \"c\"; the topics are a, b");
 }
 
 #[test]
 fn targets_are_met_or_not() {
     let met = |target: Target| [1.0, 2.0, 3.0].map(|value| target.is_met_by(value));
-    assert_eq!(met(Target::less(2.0, "")), [true, false, false]);
+    assert_eq!(met(Target::less_than(2.0, "")), [true, false, false]);
     assert_eq!(met(Target::at_most(2.0, "")), [true, true, false]);
     assert_eq!(met(Target::exactly(2.0, "")), [false, true, false]);
     assert_eq!(met(Target::at_least(2.0, "")), [false, true, true]);
-    assert_eq!(met(Target::more(2.0, "")), [false, false, true]);
-    assert!(!Target::less(2.0, "").is_met_by(f64::NAN));
+    assert_eq!(met(Target::greater_than(2.0, "")), [false, false, true]);
+    assert!(!Target::less_than(2.0, "").is_met_by(f64::NAN));
 }
 
 #[test]
 fn quantities_are_readable() {
-    assert_eq!(quantity(1_234_567.8, "messages/s"), "1,234,568 messages/s");
-    assert_eq!(quantity(3.4567, "min"), "3.46 min");
-    assert_eq!(quantity(4.0, "min"), "4 min");
-    assert_eq!(quantity(0.0432, "s"), "0.043 s");
-    assert_eq!(quantity(-123.4, "%"), "-123%");
+    assert_eq!(format_quantity(1_234_567.8, "messages/s"), "1,234,568 messages/s");
+    assert_eq!(format_quantity(3.4567, "min"), "3.46 min");
+    assert_eq!(format_quantity(4.0, "min"), "4 min");
+    assert_eq!(format_quantity(0.0432, "s"), "0.043 s");
+    assert_eq!(format_quantity(-123.4, "%"), "-123%");
 }
 
 #[test]
@@ -79,15 +86,15 @@ fn rows_have_names_of_their_own_and_topics_stay_together() {
 
 #[test]
 fn what_is_only_shown_takes_any_number() {
-    assert!(Target::shown("").is_met_by(-1.0));
-    assert!(!Target::shown("").is_met_by(f64::NAN));
-    assert_eq!(Target::shown("s").to_string(), "none");
+    assert!(Target::informational("").is_met_by(-1.0));
+    assert!(!Target::informational("").is_met_by(f64::NAN));
+    assert_eq!(Target::informational("s").to_string(), "none");
 }
 
 #[test]
 fn the_table_is_aligned() {
     let rows = [HELD, SHORT, SLOW, FAILS];
-    let table = table(rows.iter().zip(&outcomes(&rows, &order(None, Effort::Quick))));
+    let table = render_table(rows.iter().zip(&measure_rows(&rows, &options(None, Effort::Quick))));
     let expected = "\
 topic  metric  result        target                  status
 a      held    2 min         < 4 min                 met      2 of 2 | all
@@ -97,44 +104,45 @@ a      fails   –             > 1                     failed   not found";
     assert_eq!(table, expected);
 }
 
-fn stamp(commit: &str) -> Stamp {
-    Stamp { commit: commit.into(), date: "2026-01-02".into(), machine: "a machine".into() }
+fn run_metadata(commit: &str) -> RunMetadata {
+    RunMetadata { commit: commit.into(), date: "2026-01-02".into(), machine: "a machine".into() }
 }
 
 #[test]
 fn a_row_that_was_not_run_keeps_its_previous_result() {
     let rows = [HELD, SLOW];
-    let full = outcomes(&rows, &order(None, Effort::Full));
-    let first = page(&rows, &full, &stamp("first"), "");
+    let full = measure_rows(&rows, &options(None, Effort::Full));
+    let first = render_page(&rows, &full, &run_metadata("first"), "");
     let kept = "| slow | 2 s | ≤ 2 s | met | first |";
     assert!(first.contains(kept), "{first}");
     assert!(first.contains("## Missed targets\n\nNone.\n"), "{first}");
-    let quick = outcomes(&rows, &order(None, Effort::Quick));
-    let second = page(&rows, &quick, &stamp("second"), &first);
+    let quick = measure_rows(&rows, &options(None, Effort::Quick));
+    let second = render_page(&rows, &quick, &run_metadata("second"), &first);
     assert!(second.contains("| held | 2 min | < 4 min | met | second |"), "{second}");
     assert!(second.contains(kept), "{second}");
-    let stricter = [Row { target: Target::less(1.0, "s"), ..SLOW }];
-    let third = page(&stricter, &[Outcome::NotRun], &stamp("third"), &first);
+    let stricter = [Row { target: Target::less_than(1.0, "s"), ..SLOW }];
+    let third = render_page(&stricter, &[Outcome::NotRun], &run_metadata("third"), &first);
     assert!(third.contains("| slow | – | < 1 s | not run | – |"), "{third}");
 }
 
 #[test]
 fn the_page_survives_a_round_trip() {
-    let rows = [HELD, SHORT, FAILS, row("shown", Target::shown("s")), SLOW];
-    let quick = outcomes(&rows, &order(None, Effort::Quick));
-    let first = page(&rows, &quick, &stamp("first"), "");
+    let rows = [HELD, SHORT, FAILS, row("shown", Target::informational("s")), SLOW];
+    let quick = measure_rows(&rows, &options(None, Effort::Quick));
+    let first = render_page(&rows, &quick, &run_metadata("first"), "");
     let missed = "| [a](#a) | short | 2 messages/s | ≥ 1,500,000 messages/s |\n\
                   | [a](#a) | fails | – | > 1 |\n\n";
     assert!(first.contains(missed), "{first}");
     let not_run = vec![Outcome::NotRun; rows.len()];
-    assert_eq!(page(&rows, &not_run, &stamp("first"), &first), first);
+    assert_eq!(render_page(&rows, &not_run, &run_metadata("first"), &first), first);
 }
 
 #[test]
 fn the_published_page_matches_the_generator() {
     let path = crate::root().join("docs/scorecard.md");
     let published = std::fs::read_to_string(path).expect("the page exists");
-    let generated = page(&ROWS, &vec![Outcome::NotRun; ROWS.len()], &stamp("now"), &published);
+    let generated =
+        render_page(&ROWS, &vec![Outcome::NotRun; ROWS.len()], &run_metadata("now"), &published);
     let is_stable = |line: &&str| !line.starts_with("Last updated");
     let published: Vec<&str> = published.lines().filter(is_stable).collect();
     let generated: Vec<&str> = generated.lines().filter(is_stable).collect();
@@ -144,6 +152,6 @@ fn the_published_page_matches_the_generator() {
 #[test]
 fn every_topic_has_a_method() {
     for row in ROWS.iter() {
-        assert!(topics::method(row.topic).is_some(), "{} is missing from topics.rs", row.topic);
+        assert!(topics::topic_doc(row.topic).is_some(), "{} is missing from topics.rs", row.topic);
     }
 }

@@ -5,7 +5,9 @@ use std::sync::Mutex;
 
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Program, Scratch, benchmark, load, squall};
+use crate::measure::{
+    Program, ScratchDir, build_benchmark, build_release_binary, describe_load_average,
+};
 
 /// The names of the histories in the `cost` benchmark.
 const RIGHT: &str = "list-append";
@@ -29,16 +31,16 @@ struct Cost {
 static COSTS: Mutex<Option<Vec<Cost>>> = Mutex::new(None);
 
 /// Returns the worst time for an invalid history, relative to the valid one.
-pub(super) fn time(effort: Effort) -> Result<Figure, Error> {
-    greatest(effort, |cost| cost.seconds, |cost| format!("{:.1} s", cost.seconds))
+pub(super) fn worst_time_ratio(effort: Effort) -> Result<Figure, Error> {
+    worst_ratio(effort, |cost| cost.seconds, |cost| format!("{:.1} s", cost.seconds))
 }
 
 /// Returns the worst peak memory for an invalid history, relative to the valid one.
-pub(super) fn memory(effort: Effort) -> Result<Figure, Error> {
-    greatest(effort, |cost| cost.bytes, |cost| format!("{:.2} GB", cost.bytes / 1e9))
+pub(super) fn worst_memory_ratio(effort: Effort) -> Result<Figure, Error> {
+    worst_ratio(effort, |cost| cost.bytes, |cost| format!("{:.2} GB", cost.bytes / 1e9))
 }
 
-fn greatest(
+fn worst_ratio(
     effort: Effort,
     of: impl Fn(&Cost) -> f64,
     shown: impl Fn(&Cost) -> String,
@@ -47,7 +49,7 @@ fn greatest(
         COSTS.lock().map_err(|_| Error::Answer("an earlier benchmark panicked".to_owned()))?;
     let costs = match &*known {
         Some(costs) => costs,
-        None => known.insert(measured(effort)?),
+        None => known.insert(measure_costs(effort)?),
     };
     let ratios = costs[1..].iter().map(|cost| of(cost) / of(&costs[0]));
     let value = ratios.fold(f64::NAN, f64::max);
@@ -55,27 +57,28 @@ fn greatest(
     let each: Vec<String> =
         names.zip(costs).map(|(name, cost)| format!("{name} {}", shown(cost))).collect();
     let what = "`cost write NAME FILE; squall check FILE`";
-    let note = format!("{what}: {}; best of {RUNS}; {}", each.join(", "), load());
+    let note = format!("{what}: {}; best of {RUNS}; {}", each.join(", "), describe_load_average());
     Ok(Figure { value, note })
 }
 
-fn measured(effort: Effort) -> Result<Vec<Cost>, Error> {
+fn measure_costs(effort: Effort) -> Result<Vec<Cost>, Error> {
     let operations = match effort {
         Effort::Quick => "100000",
         Effort::Full => "1000000",
     };
-    let scratch = Scratch::new("transactions")?;
+    let scratch = ScratchDir::new("transactions")?;
     let names: Vec<&str> = [RIGHT].into_iter().chain(BROKEN).collect();
     let path = |name: &str| scratch.path().join(name).with_extension("jsonl");
     for name in &names {
-        let write = Program::new(benchmark("cost")?).args(["write", name]);
+        let write = Program::new(build_benchmark("cost")?).args(["write", name]);
         write.args([path(name)]).args([operations]).run_checked()?;
     }
     let mut costs = vec![Cost { seconds: f64::INFINITY, bytes: 0.0 }; names.len()];
     // Interleave the runs, so that changes in machine speed affect all histories equally.
     for _ in 0..RUNS {
         for (name, cost) in names.iter().zip(&mut costs) {
-            let ran = Program::new(squall()?).args(["check"]).args([path(name)]).run()?;
+            let ran =
+                Program::new(build_release_binary()?).args(["check"]).args([path(name)]).run()?;
             if ran.code != Some(i32::from(*name != RIGHT)) {
                 return Err(Error::Answer(format!(
                     "unexpected verdict for {name}: {}",

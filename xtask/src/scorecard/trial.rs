@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::Figure;
-use crate::measure::{self, Program, Scratch, number_at};
+use crate::measure::{self, Program, ScratchDir, number_at};
 use crate::{Error, root};
 
 /// The result of one `squall test` command.
@@ -34,7 +34,7 @@ static TRIALS: Mutex<BTreeMap<String, Arc<Trial>>> = Mutex::new(BTreeMap::new())
 ///
 /// # Errors
 /// Fails if squall cannot be run or prints no result.
-pub(super) fn test(arguments: &str) -> Result<Arc<Trial>, Error> {
+pub(super) fn run_test_cached(arguments: &str) -> Result<Arc<Trial>, Error> {
     let known = TRIALS.lock().unwrap_or_else(PoisonError::into_inner).get(arguments).cloned();
     if let Some(trial) = known {
         return Ok(trial);
@@ -46,7 +46,7 @@ pub(super) fn test(arguments: &str) -> Result<Arc<Trial>, Error> {
 }
 
 fn run(arguments: &str) -> Result<Trial, Error> {
-    let (squall, scratch) = (measure::squall()?, Scratch::new("trial")?);
+    let (squall, scratch) = (measure::build_release_binary()?, ScratchDir::new("trial")?);
     let store = scratch.path().join("store");
     let path_of = |word: &str| if word == "squall" { squall.clone() } else { word.into() };
     let program = Program::new(&squall).args(["test", "--json", "--store"]).args([&store]);
@@ -59,7 +59,7 @@ fn run(arguments: &str) -> Result<Trial, Error> {
     }
     let verdict: Value = serde_json::from_str(last).unwrap_or_default();
     let seeds = match verdict.pointer("/paths/sweep").and_then(Value::as_str) {
-        Some(path) => lines_of(&root().join(path))?,
+        Some(path) => read_json_lines(&root().join(path))?,
         None => Vec::new(),
     };
     let (wall, resident_bytes_max, threads_max) =
@@ -68,7 +68,7 @@ fn run(arguments: &str) -> Result<Trial, Error> {
 }
 
 /// Reads and parses a JSON Lines file.
-pub(super) fn lines_of(path: &Path) -> Result<Vec<Value>, Error> {
+pub(super) fn read_json_lines(path: &Path) -> Result<Vec<Value>, Error> {
     let text = fs::read_to_string(path);
     let text = text.map_err(|error| Error::Io(path.display().to_string(), error))?;
     let parsed = text.lines().map(|line| {
@@ -80,12 +80,12 @@ pub(super) fn lines_of(path: &Path) -> Result<Vec<Value>, Error> {
 
 impl Trial {
     /// Returns the verdict, such as `held`.
-    pub(super) fn word(&self) -> &str {
+    pub(super) fn verdict_name(&self) -> &str {
         self.verdict["verdict"].as_str().unwrap_or("no verdict")
     }
 
     /// Returns the number of seeds per verdict.
-    pub(super) fn words(&self) -> BTreeMap<&str, usize> {
+    pub(super) fn verdict_counts(&self) -> BTreeMap<&str, usize> {
         let mut words = BTreeMap::new();
         for seed in &self.seeds {
             *words.entry(seed["verdict"].as_str().unwrap_or("no verdict")).or_default() += 1;
@@ -94,13 +94,13 @@ impl Trial {
     }
 
     /// Returns the number of seeds with the given verdict.
-    pub(super) fn count(&self, word: &str) -> usize {
-        self.words().get(word).copied().unwrap_or(0)
+    pub(super) fn seeds_with_verdict(&self, word: &str) -> usize {
+        self.verdict_counts().get(word).copied().unwrap_or(0)
     }
 
     /// Formats the number of seeds per verdict for a note.
-    pub(super) fn counts(&self) -> String {
-        let words = self.words();
+    pub(super) fn format_verdict_counts(&self) -> String {
+        let words = self.verdict_counts();
         let counts = words.iter().map(|(word, count)| format!("{word} {count}"));
         counts.collect::<Vec<_>>().join(", ")
     }
@@ -114,7 +114,7 @@ impl Trial {
     ///
     /// # Errors
     /// Fails if a seed lacks the metric.
-    pub(super) fn figures(&self, name: &str) -> Result<Vec<f64>, Error> {
+    pub(super) fn metric_per_seed(&self, name: &str) -> Result<Vec<f64>, Error> {
         let pointer = format!("/figures/{name}");
         self.seeds.iter().map(|seed| number_at(seed, &pointer)).collect()
     }
@@ -123,7 +123,7 @@ impl Trial {
     ///
     /// # Errors
     /// Fails if the value is missing or not a number.
-    pub(super) fn number(&self, pointer: &str) -> Result<f64, Error> {
+    pub(super) fn result_at(&self, pointer: &str) -> Result<f64, Error> {
         number_at(&self.verdict, &format!("/results{pointer}"))
     }
 
@@ -137,22 +137,22 @@ impl Trial {
 ///
 /// # Errors
 /// Fails if a command cannot be run.
-pub(super) fn how_many_held(commands: &[String]) -> Result<Figure, Error> {
+pub(super) fn count_held(commands: &[String]) -> Result<Figure, Error> {
     let (mut value, mut notes) = (0.0, Vec::new());
     for arguments in commands {
-        let trial = test(arguments)?;
-        value += if trial.word() == "held" { 1.0 } else { 0.0 };
-        notes.push(format!("`{}`: {}", trial.command, trial.word()));
+        let trial = run_test_cached(arguments)?;
+        value += if trial.verdict_name() == "held" { 1.0 } else { 0.0 };
+        notes.push(format!("`{}`: {}", trial.command, trial.verdict_name()));
     }
     Ok(Figure { value, note: notes.join("; ") })
 }
 
 /// Converts a count to `f64`.
-pub(super) fn number(count: usize) -> f64 {
+pub(super) fn count_to_f64(count: usize) -> f64 {
     count as f64
 }
 
 /// Returns `part` as a percentage of `whole`, or NaN if both are zero.
 pub(super) fn percent(part: usize, whole: usize) -> f64 {
-    100.0 * number(part) / number(whole)
+    100.0 * count_to_f64(part) / count_to_f64(whole)
 }

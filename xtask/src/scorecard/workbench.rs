@@ -2,31 +2,32 @@
 
 use std::sync::Arc;
 
-use super::trial::{Trial, how_many_held, test};
+use super::trial::{Trial, count_held, run_test_cached};
 use super::{Effort, Figure};
 use crate::Error;
-use crate::measure::{Median, Program, Scratch, load, squall};
+use crate::measure::{Median, Program, ScratchDir, build_release_binary, describe_load_average};
 
 /// Runs 1,000 nearly idle processes, so that the measurements reflect squall's own overhead.
-fn thousand() -> Result<Arc<Trial>, Error> {
+fn run_thousand_processes() -> Result<Arc<Trial>, Error> {
     let load = "--node-count 1000 --rate 100 --time-limit 5 --recovery 1 --seed 1";
-    test(&format!("-w echo --clock wall --bin squall {load} -- node echo"))
+    run_test_cached(&format!("-w echo --clock wall --bin squall {load} -- node echo"))
 }
 
 /// Returns squall's peak resident memory in megabytes.
-pub(super) fn memory(_effort: Effort) -> Result<Figure, Error> {
-    let trial = thousand()?;
-    let bytes = trial.resident_bytes_max.ok_or_else(no_proc)?;
-    Ok(trial.figure(bytes as f64 / 1e6, trial.word()))
+pub(super) fn peak_memory(_effort: Effort) -> Result<Figure, Error> {
+    let trial = run_thousand_processes()?;
+    let bytes = trial.resident_bytes_max.ok_or_else(proc_unavailable_error)?;
+    Ok(trial.figure(bytes as f64 / 1e6, trial.verdict_name()))
 }
 
 /// Returns squall's peak thread count.
-pub(super) fn threads(_effort: Effort) -> Result<Figure, Error> {
-    let trial = thousand()?;
-    Ok(trial.figure(trial.threads_max.ok_or_else(no_proc)? as f64, trial.word()))
+pub(super) fn peak_threads(_effort: Effort) -> Result<Figure, Error> {
+    let trial = run_thousand_processes()?;
+    Ok(trial
+        .figure(trial.threads_max.ok_or_else(proc_unavailable_error)? as f64, trial.verdict_name()))
 }
 
-fn no_proc() -> Error {
+fn proc_unavailable_error() -> Error {
     Error::Answer(String::from("/proc is not available"))
 }
 
@@ -34,8 +35,8 @@ const MANY: &str = "-w echo --node-count 5 --rate 5000 --time-limit 10 --seed";
 
 /// Returns the time until the trace, history and results are written, in seconds, as reported by
 /// squall.
-pub(super) fn traced(_effort: Effort) -> Result<Figure, Error> {
-    let (squall, scratch) = (squall()?, Scratch::new("traced")?);
+pub(super) fn trace_write_time(_effort: Effort) -> Result<Figure, Error> {
+    let (squall, scratch) = (build_release_binary()?, ScratchDir::new("traced")?);
     let took = |seed: u32| {
         let program = Program::new(&squall).args(["test"]).args(MANY.split(' '));
         let program = program.args([seed.to_string()]).args(["--store"]).args([scratch.path()]);
@@ -46,33 +47,42 @@ pub(super) fn traced(_effort: Effort) -> Result<Figure, Error> {
             Error::Answer(format!("the output does not include the elapsed time: {said}"))
         })
     };
-    let Median { value, all } = Median::of((1..=5).map(took).collect::<Result<_, _>>()?)?;
-    Ok(Figure { value, note: format!("`squall test {MANY} 1` to 5: {all:?} s; {}", load()) })
+    let Median { value, all } = Median::from_samples((1..=5).map(took).collect::<Result<_, _>>()?)?;
+    Ok(Figure {
+        value,
+        note: format!("`squall test {MANY} 1` to 5: {all:?} s; {}", describe_load_average()),
+    })
 }
 
 /// Returns the total run time in seconds, including drawing the diagrams.
-pub(super) fn drawn(_effort: Effort) -> Result<Figure, Error> {
-    let trials = (1..=5).map(|seed| test(&format!("{MANY} {seed}")));
+pub(super) fn total_time_with_diagrams(_effort: Effort) -> Result<Figure, Error> {
+    let trials = (1..=5).map(|seed| run_test_cached(&format!("{MANY} {seed}")));
     let trials = trials.collect::<Result<Vec<_>, Error>>()?;
-    let Median { value, .. } = Median::of(trials.iter().map(|trial| trial.seconds()).collect())?;
-    let messages = trials[0].number("/net/all/msg-count")?;
-    Ok(trials[0].figure(value, &format!("median of 5 seeds, {messages} messages; {}", load())))
+    let Median { value, .. } =
+        Median::from_samples(trials.iter().map(|trial| trial.seconds()).collect())?;
+    let messages = trials[0].result_at("/net/all/msg-count")?;
+    Ok(trials[0].figure(
+        value,
+        &format!("median of 5 seeds, {messages} messages; {}", describe_load_average()),
+    ))
 }
 
 /// Returns the speedup of virtual time over real time.
-pub(super) fn virtually(_effort: Effort) -> Result<Figure, Error> {
+pub(super) fn virtual_time_speedup(_effort: Effort) -> Result<Figure, Error> {
     let load = "-w lin-kv --node-count 5 --rate 100 --time-limit 20 --seed 1";
-    let (fast, real) =
-        (test(load)?, test(&format!("{load} --clock wall --bin squall -- node lin-kv"))?);
+    let (fast, real) = (
+        run_test_cached(load)?,
+        run_test_cached(&format!("{load} --clock wall --bin squall -- node lin-kv"))?,
+    );
     let (fast_s, real_s) = (fast.seconds(), real.seconds());
     Ok(real.figure(real_s / fast_s, &format!("{real_s:.1} s, and {fast_s:.2} s without --bin")))
 }
 
 /// Runs challenge 3d, the most demanding one, with 25 processes.
-pub(super) fn spread(_effort: Effort) -> Result<Figure, Error> {
+pub(super) fn run_challenge_3d(_effort: Effort) -> Result<Figure, Error> {
     let load = "--node-count 25 --rate 100 --latency 100 --time-limit 20 --seed 1";
     let limits = "--assert msgs-per-op<30 --assert stable-p50<400ms --assert stable-max<600ms";
-    how_many_held(&[format!(
+    count_held(&[format!(
         "-w broadcast --clock wall --bin squall {load} {limits} -- node broadcast"
     )])
 }

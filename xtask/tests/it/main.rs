@@ -13,7 +13,7 @@ use crate::tree::{Finding, Tree};
 /// Runs every rule on the working tree.
 #[test]
 fn the_repository_keeps_its_rules() {
-    let tree = Tree::of_this_repository();
+    let tree = Tree::load_repository();
     let of_rule = |rule: &Rule| {
         let name = rule.name;
         (rule.check)(&tree).into_iter().map(move |finding| format!("{finding}  [{name}]"))

@@ -40,7 +40,7 @@ pub(crate) struct TestModule {
 
 impl TestModule {
     /// Returns `true` if the file at `path` belongs to this module.
-    pub(crate) fn holds(&self, path: &str) -> bool {
+    pub(crate) fn contains(&self, path: &str) -> bool {
         path.strip_prefix(&self.prefix).is_some_and(|rest| rest == ".rs" || rest.starts_with('/'))
     }
 }
@@ -48,7 +48,7 @@ impl TestModule {
 impl Source {
     /// Scans a file for comments, strings and test items.
     pub(crate) fn new(path: &str, text: &str) -> Self {
-        let (uncommented, code) = blank_out(text);
+        let (uncommented, code) = strip_comments_and_strings(text);
         let tests = test_items(&code);
         // The top-level `tests` and `benches` directories hold ordinary programs.
         let is_test =
@@ -76,12 +76,12 @@ impl Source {
     }
 
     /// Returns the number of lines of the given kind.
-    pub(crate) fn count(&self, kind: LineKind) -> usize {
+    pub(crate) fn count_lines(&self, kind: LineKind) -> usize {
         self.lines().filter(|(_, of, _)| *of == kind).count()
     }
 
     /// Returns the 1-based line number of a byte offset.
-    pub(crate) fn line_of(&self, place: usize) -> usize {
+    pub(crate) fn line_number(&self, place: usize) -> usize {
         self.text[..place].matches('\n').count() + 1
     }
 
@@ -91,24 +91,24 @@ impl Source {
     }
 
     /// Returns the byte offsets of all whole-word matches of a word or path in the code.
-    pub(crate) fn places_of<'s>(&'s self, word: &'s str) -> impl Iterator<Item = usize> + 's {
-        places_in(&self.code, word)
+    pub(crate) fn word_offsets<'s>(&'s self, word: &'s str) -> impl Iterator<Item = usize> + 's {
+        find_word(&self.code, word)
     }
 
-    /// Like [`Source::places_of`], but skips test code.
-    pub(crate) fn production_places_of<'s>(
+    /// Like [`Source::word_offsets`], but skips test code.
+    pub(crate) fn production_word_offsets<'s>(
         &'s self,
         word: &'s str,
     ) -> impl Iterator<Item = usize> + 's {
-        self.places_of(word).filter(|&place| !self.is_test_at(place))
+        self.word_offsets(word).filter(|&place| !self.is_test_at(place))
     }
 
     /// Returns the test-only, out-of-line modules that this file declares.
-    pub(crate) fn modules_of_tests(&self) -> Vec<TestModule> {
-        let (folder, name) = self.path.rsplit_once('/').unwrap_or(("", &self.path));
+    pub(crate) fn test_modules(&self) -> Vec<TestModule> {
+        let (dir, name) = self.path.rsplit_once('/').unwrap_or(("", &self.path));
         let inside = match name {
-            "lib.rs" | "main.rs" | "mod.rs" => String::from(folder),
-            _ => format!("{folder}/{}", name.trim_end_matches(".rs")),
+            "lib.rs" | "main.rs" | "mod.rs" => String::from(dir),
+            _ => format!("{dir}/{}", name.trim_end_matches(".rs")),
         };
         let items = self.tests.iter().map(|range| self.code[range.clone()].trim_end());
         let modules = items.filter_map(|item| item.strip_suffix(';')?.rsplit_once("mod "));
@@ -119,7 +119,7 @@ impl Source {
 }
 
 /// Returns the byte offsets of all whole-word matches of `word` in `text`.
-pub(crate) fn places_in<'s>(text: &'s str, word: &'s str) -> impl Iterator<Item = usize> + 's {
+pub(crate) fn find_word<'s>(text: &'s str, word: &'s str) -> impl Iterator<Item = usize> + 's {
     let part_of_word = |c: char| c.is_alphanumeric() || c == '_';
     text.match_indices(word).map(|(place, _)| place).filter(move |&place| {
         let before = text[..place].chars().next_back().is_some_and(part_of_word);
@@ -135,7 +135,7 @@ fn test_items(code: &str) -> Vec<Range<usize>> {
     let mut items = Vec::new();
     for attribute in ["#[cfg(test)]", "#[cfg(all(test", "#[test]"] {
         for (start, _) in code.match_indices(attribute) {
-            let after = closing(code, start + 1).map_or(code.len(), |end| end + 1);
+            let after = find_closing_bracket(code, start + 1).map_or(code.len(), |end| end + 1);
             items.push(start..item_end(code, after));
         }
     }
@@ -149,8 +149,8 @@ fn item_end(code: &str, from: usize) -> usize {
     while let Some(byte) = code.as_bytes().get(at) {
         match byte {
             b';' => return at + 1,
-            b'{' => return closing(code, at).map_or(code.len(), |end| end + 1),
-            b'(' | b'[' => at = closing(code, at).unwrap_or(code.len()),
+            b'{' => return find_closing_bracket(code, at).map_or(code.len(), |end| end + 1),
+            b'(' | b'[' => at = find_closing_bracket(code, at).unwrap_or(code.len()),
             _ => {}
         }
         at += 1;
@@ -159,7 +159,7 @@ fn item_end(code: &str, from: usize) -> usize {
 }
 
 /// Returns the offset of the bracket that closes the one at `open`.
-fn closing(code: &str, open: usize) -> Option<usize> {
+fn find_closing_bracket(code: &str, open: usize) -> Option<usize> {
     let mut depth = 0_usize;
     for (offset, byte) in code.as_bytes()[open..].iter().enumerate() {
         match byte {
@@ -178,7 +178,7 @@ fn closing(code: &str, open: usize) -> Option<usize> {
 
 /// Returns two copies of `text`: one without comments, and one without comments or string contents.
 /// Omitted bytes other than line breaks become spaces, which preserves offsets.
-fn blank_out(text: &str) -> (String, String) {
+fn strip_comments_and_strings(text: &str) -> (String, String) {
     let bytes = text.as_bytes();
     let mut uncommented = bytes.to_vec();
     let mut code = bytes.to_vec();
@@ -188,18 +188,20 @@ fn blank_out(text: &str) -> (String, String) {
             [b'/', b'/', ..] => (find(bytes, at, b"\n"), true),
             [b'/', b'*', ..] => (comment_end(bytes, at), true),
             [b'"', ..] => (string_end(bytes, at), false),
-            [b'r', b'"' | b'#', ..] if starts_word(bytes, at) => match raw_end(bytes, at) {
-                Some(end) => (end, false),
-                None => (at, false),
-            },
+            [b'r', b'"' | b'#', ..] if is_word_start(bytes, at) => {
+                match raw_string_end(bytes, at) {
+                    Some(end) => (end, false),
+                    None => (at, false),
+                }
+            }
             [b'\'', ..] => (char_end(bytes, at), false),
             _ => (at, false),
         };
         if comment {
-            blank(&mut uncommented[at..end]);
-            blank(&mut code[at..end]);
+            fill_with_spaces(&mut uncommented[at..end]);
+            fill_with_spaces(&mut code[at..end]);
         } else if end > at + 1 {
-            blank(&mut code[at + 1..end - 1]);
+            fill_with_spaces(&mut code[at + 1..end - 1]);
         }
         at = end.max(at + 1);
     }
@@ -207,7 +209,7 @@ fn blank_out(text: &str) -> (String, String) {
     (text_of(uncommented), text_of(code))
 }
 
-fn blank(bytes: &mut [u8]) {
+fn fill_with_spaces(bytes: &mut [u8]) {
     for byte in bytes.iter_mut().filter(|byte| **byte != b'\n') {
         *byte = b' ';
     }
@@ -219,7 +221,7 @@ fn find(bytes: &[u8], from: usize, what: &[u8]) -> usize {
     found.map_or(bytes.len(), |offset| from + offset)
 }
 
-fn starts_word(bytes: &[u8], at: usize) -> bool {
+fn is_word_start(bytes: &[u8], at: usize) -> bool {
     let before = at.checked_sub(1).map(|before| bytes[before]);
     // `br"…"` and `cr"…"` are raw strings too.
     let before = match before {
@@ -260,7 +262,7 @@ fn string_end(bytes: &[u8], from: usize) -> usize {
 
 /// Returns the end offset of a raw string such as `r"…"` or `r#"…"#`, or `None` for a raw
 /// identifier such as `r#type`.
-fn raw_end(bytes: &[u8], from: usize) -> Option<usize> {
+fn raw_string_end(bytes: &[u8], from: usize) -> Option<usize> {
     let marks = bytes[from + 1..].iter().take_while(|byte| **byte == b'#').count();
     let open = from + 1 + marks;
     if bytes.get(open) != Some(&b'"') {
@@ -291,28 +293,28 @@ fn char_end(bytes: &[u8], from: usize) -> usize {
 mod tests {
     use super::*;
 
-    fn kinds(text: &str) -> Vec<LineKind> {
+    fn line_kinds(text: &str) -> Vec<LineKind> {
         Source::new("crates/x/src/a.rs", text).lines().map(|(_, kind, _)| kind).collect()
     }
 
-    fn code(text: &str) -> String {
+    fn stripped_code(text: &str) -> String {
         Source::new("a.rs", text).code
     }
 
     #[test]
     fn comments_and_strings_are_no_code() {
-        assert_eq!(code("a(); // b"), "a();     ");
-        assert_eq!(code("a(/* b /* c */ */);"), "a(               );");
-        assert_eq!(code(r#"a("// \" b");"#), "a(\"       \");");
-        assert_eq!(code("r#\"b\"c\"#;"), "r      #;");
-        assert_eq!(code("r#type;"), "r#type;");
-        assert_eq!(code("br\"b\";x"), "br  \";x");
+        assert_eq!(stripped_code("a(); // b"), "a();     ");
+        assert_eq!(stripped_code("a(/* b /* c */ */);"), "a(               );");
+        assert_eq!(stripped_code(r#"a("// \" b");"#), "a(\"       \");");
+        assert_eq!(stripped_code("r#\"b\"c\"#;"), "r      #;");
+        assert_eq!(stripped_code("r#type;"), "r#type;");
+        assert_eq!(stripped_code("br\"b\";x"), "br  \";x");
     }
 
     #[test]
     fn quotes_of_characters_and_lifetimes_open_no_string() {
-        assert_eq!(code("f('\"', 'x', '\\'', 'é');"), "f(' ', ' ', '  ', '  ');");
-        assert_eq!(code("fn f<'a>(x: &'a str) {}"), "fn f<'a>(x: &'a str) {}");
+        assert_eq!(stripped_code("f('\"', 'x', '\\'', 'é');"), "f(' ', ' ', '  ', '  ');");
+        assert_eq!(stripped_code("fn f<'a>(x: &'a str) {}"), "fn f<'a>(x: &'a str) {}");
     }
 
     #[test]
@@ -320,29 +322,35 @@ mod tests {
         use LineKind::{Blank, Comment, Production, Test};
         let text = "//! A\n\nfn f() {}\n#[cfg(test)]\nmod tests {\n    fn g() {}\n}\nfn h() {}\n";
         let expected = [Comment, Blank, Production, Test, Test, Test, Test, Production];
-        assert_eq!(kinds(text), expected);
-        assert_eq!(kinds("let a = \"\n// no comment\n\";\n"), [Production; 3]);
+        assert_eq!(line_kinds(text), expected);
+        assert_eq!(line_kinds("let a = \"\n// no comment\n\";\n"), [Production; 3]);
     }
 
     #[test]
     fn a_test_item_ends_where_it_ends() {
         use LineKind::{Production, Test};
-        assert_eq!(kinds("#[cfg(test)]\nuse a::{b, c};\nfn f() {}\n"), [Test, Test, Production]);
-        assert_eq!(kinds("#[test]\nfn f(a: [u8; 2]) {\n}\nfn g() {}\n")[2..], [Test, Production]);
+        assert_eq!(
+            line_kinds("#[cfg(test)]\nuse a::{b, c};\nfn f() {}\n"),
+            [Test, Test, Production]
+        );
+        assert_eq!(
+            line_kinds("#[test]\nfn f(a: [u8; 2]) {\n}\nfn g() {}\n")[2..],
+            [Test, Production]
+        );
     }
 
     #[test]
     fn modules_of_tests_are_found() {
         let lib = Source::new("crates/x/src/lib.rs", "#[cfg(test)]\nmod oracle;\nmod real;\n");
-        let [module] = &lib.modules_of_tests()[..] else { panic!("expected one module") };
-        assert!(module.holds("crates/x/src/oracle.rs"));
-        assert!(module.holds("crates/x/src/oracle/deep.rs"));
-        assert!(!module.holds("crates/x/src/real.rs"));
+        let [module] = &lib.test_modules()[..] else { panic!("expected one module") };
+        assert!(module.contains("crates/x/src/oracle.rs"));
+        assert!(module.contains("crates/x/src/oracle/deep.rs"));
+        assert!(!module.contains("crates/x/src/real.rs"));
     }
 
     #[test]
     fn words_are_whole_words() {
         let source = Source::new("a.rs", "HashMap MyHashMap HashMapping a.HashMap");
-        assert_eq!(source.places_of("HashMap").collect::<Vec<_>>(), [0, 32]);
+        assert_eq!(source.word_offsets("HashMap").collect::<Vec<_>>(), [0, 32]);
     }
 }

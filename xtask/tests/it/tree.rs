@@ -31,36 +31,36 @@ pub(crate) struct Finding {
     /// The 1-based line number, if any.
     pub(crate) line: Option<usize>,
     /// A message that describes the problem and how to fix it.
-    pub(crate) text: String,
+    pub(crate) message: String,
 }
 
 impl Finding {
     /// Creates a finding for an entire file.
-    pub(crate) fn about(path: &str, text: impl Into<String>) -> Self {
-        Self { path: path.into(), line: None, text: text.into() }
+    pub(crate) fn for_file(path: &str, text: impl Into<String>) -> Self {
+        Self { path: path.into(), line: None, message: text.into() }
     }
 
     /// Creates a finding for a 1-based line number.
-    pub(crate) fn at(path: &str, line: usize, text: impl Into<String>) -> Self {
-        Self { line: Some(line), ..Self::about(path, text) }
+    pub(crate) fn at_line(path: &str, line: usize, text: impl Into<String>) -> Self {
+        Self { line: Some(line), ..Self::for_file(path, text) }
     }
 }
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.line {
-            Some(line) => write!(f, "{}:{line}: {}", self.path, self.text),
-            None => write!(f, "{}: {}", self.path, self.text),
+            Some(line) => write!(f, "{}:{line}: {}", self.path, self.message),
+            None => write!(f, "{}: {}", self.path, self.message),
         }
     }
 }
 
 impl Tree {
     /// Loads all tracked files of this repository, and all untracked files that are not ignored.
-    pub(crate) fn of_this_repository() -> Self {
+    pub(crate) fn load_repository() -> Self {
         let root = xtask::root();
         let mut tree = Self::default();
-        for path in committed(&root).unwrap_or_else(|| walked(&root)) {
+        for path in list_git_files(&root).unwrap_or_else(|| walk_files(&root)) {
             let full = root.join(&path);
             // Git still lists a deleted file until the deletion is staged.
             let Ok(bytes) = fs::read(&full) else { continue };
@@ -89,9 +89,9 @@ impl Tree {
     }
 
     /// Returns `true` if `path` is a file or a non-empty directory.
-    pub(crate) fn has(&self, path: &str) -> bool {
-        let folder = format!("{}/", path.trim_end_matches('/'));
-        self.files.contains_key(path) || self.files.keys().any(|file| file.starts_with(&folder))
+    pub(crate) fn contains(&self, path: &str) -> bool {
+        let dir = format!("{}/", path.trim_end_matches('/'));
+        self.files.contains_key(path) || self.files.keys().any(|file| file.starts_with(&dir))
     }
 
     /// Returns an iterator over all files, sorted by path.
@@ -104,16 +104,16 @@ impl Tree {
         self.sources.get_or_init(|| {
             let rust = self.files().filter(|(path, _)| path.ends_with(".rs"));
             let mut sources = rust.map(|(path, text)| Source::new(path, text)).collect::<Vec<_>>();
-            let tests = sources.iter().flat_map(Source::modules_of_tests).collect::<Vec<_>>();
+            let tests = sources.iter().flat_map(Source::test_modules).collect::<Vec<_>>();
             for source in &mut sources {
-                source.is_test |= tests.iter().any(|module| module.holds(&source.path));
+                source.is_test |= tests.iter().any(|module| module.contains(&source.path));
             }
             sources
         })
     }
 }
 
-fn committed(root: &Path) -> Option<Vec<String>> {
+fn list_git_files(root: &Path) -> Option<Vec<String>> {
     let mut git = Command::new("git");
     git.arg("-C").arg(root).args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]);
     let listed = git.output().ok().filter(|output| output.status.success())?;
@@ -123,13 +123,13 @@ fn committed(root: &Path) -> Option<Vec<String>> {
 }
 
 /// Lists all files except build output. Used when Git is unavailable, as in a source archive.
-fn walked(root: &Path) -> Vec<String> {
+fn walk_files(root: &Path) -> Vec<String> {
     let mut paths = Vec::new();
-    let mut folders = vec![PathBuf::new()];
-    while let Some(folder) = folders.pop() {
-        let Ok(entries) = fs::read_dir(root.join(&folder)) else { continue };
+    let mut dirs = vec![PathBuf::new()];
+    while let Some(dir) = dirs.pop() {
+        let Ok(entries) = fs::read_dir(root.join(&dir)) else { continue };
         for entry in entries.flatten() {
-            let path = folder.join(entry.file_name());
+            let path = dir.join(entry.file_name());
             let name = entry.file_name();
             let generated = [".git", "target", "node_modules", "__pycache__", ".ruff_cache"];
             // Only the top-level `store` holds saved runs. The others are source directories.
@@ -137,7 +137,7 @@ fn walked(root: &Path) -> Vec<String> {
                 continue;
             }
             match entry.file_type() {
-                Ok(kind) if kind.is_dir() => folders.push(path),
+                Ok(kind) if kind.is_dir() => dirs.push(path),
                 _ => paths.push(path.to_string_lossy().replace('\\', "/")),
             }
         }

@@ -4,7 +4,7 @@ mod features;
 
 use std::path::Path;
 
-use xtask::measure::{Program, Scratch, instructions, latest_results, median_wall};
+use xtask::measure::{Program, ScratchDir, count_instructions, latest_results, median_wall_time};
 
 fn shell(script: &str) -> Program {
     Program::new("sh").args(["-c", script])
@@ -36,8 +36,8 @@ fn nothing_is_on_standard_input() {
 
 #[test]
 fn folder_and_environment_are_as_asked() {
-    let scratch = Scratch::new("folder").expect("the scratch directory can be created");
-    let ran = shell("pwd; echo $WORD").in_folder(scratch.path()).env("WORD", "said");
+    let scratch = ScratchDir::new("folder").expect("the scratch directory can be created");
+    let ran = shell("pwd; echo $WORD").current_dir(scratch.path()).env("WORD", "said");
     let ran = ran.run_checked().expect("the script succeeds");
     let lines = ran.stdout.lines().collect::<Vec<_>>();
     assert_eq!(Path::new(lines[0]).canonicalize().ok(), scratch.path().canonicalize().ok());
@@ -49,7 +49,7 @@ fn folder_and_environment_are_as_asked() {
 
 #[test]
 fn wall_time_is_that_of_the_program() {
-    let median = median_wall(3, || shell("sleep 0.05")).expect("sleep succeeds");
+    let median = median_wall_time(3, || shell("sleep 0.05")).expect("sleep succeeds");
     assert_eq!(median.all.len(), 3);
     assert!(median.value >= 0.05, "{median:?}");
 }
@@ -80,10 +80,10 @@ fn json_lines_are_read() {
 
 #[test]
 fn results_of_the_newest_run_are_read() {
-    let scratch = Scratch::new("results").expect("the scratch directory can be created");
+    let scratch = ScratchDir::new("results").expect("the scratch directory can be created");
     assert!(latest_results(scratch.path()).is_err());
     let make = "mkdir -p store/latest; echo '{\"verdict\":\"held\"}' > store/latest/results.json";
-    shell(make).in_folder(scratch.path()).run_checked().expect("the script succeeds");
+    shell(make).current_dir(scratch.path()).run_checked().expect("the script succeeds");
     let results = latest_results(scratch.path()).expect("the results exist");
     assert_eq!(results["verdict"], "held");
 }
@@ -92,9 +92,9 @@ fn results_of_the_newest_run_are_read() {
 #[test]
 #[ignore = "needs valgrind"]
 fn instructions_are_counted() {
-    let first = instructions(Path::new("/bin/true"), &[]).expect("/bin/true succeeds");
+    let first = count_instructions(Path::new("/bin/true"), &[]).expect("/bin/true succeeds");
     let first = first.expect("valgrind is installed");
-    let again = instructions(Path::new("/bin/true"), &[]).expect("/bin/true succeeds");
+    let again = count_instructions(Path::new("/bin/true"), &[]).expect("/bin/true succeeds");
     let again = again.expect("valgrind is still installed");
     assert!(first > 1_000, "{first}");
     assert!(first.abs_diff(again) * 1_000 <= first, "{first} and {again}");

@@ -16,8 +16,8 @@ const BATCHES: u32 = 300;
 const RECORDS: usize = 64;
 const RECORD: [u8; 500] = [7; 500];
 
-fn of_ours(folder: &Path) -> f64 {
-    let mut store = Store::new(FileDevice::open(folder).expect("the directory can be created"));
+fn measure_batched_log(dir: &Path) -> f64 {
+    let mut store = Store::new(FileDevice::open(dir).expect("the directory can be created"));
     let begin = Instant::now();
     for _ in 0..BATCHES {
         for _ in 0..RECORDS {
@@ -29,9 +29,9 @@ fn of_ours(folder: &Path) -> f64 {
     f64::from(BATCHES) / begin.elapsed().as_secs_f64()
 }
 
-fn of_files(folder: &Path) -> f64 {
-    fs::create_dir_all(folder).expect("the directory can be created");
-    let mut file = File::create(folder.join("plain")).expect("the file can be opened");
+fn measure_plain_files(dir: &Path) -> f64 {
+    fs::create_dir_all(dir).expect("the directory can be created");
+    let mut file = File::create(dir.join("plain")).expect("the file can be opened");
     let begin = Instant::now();
     for _ in 0..BATCHES {
         file.write_all(&RECORD.repeat(RECORDS)).expect("the disk has free space");
@@ -47,13 +47,13 @@ fn median(mut all: Vec<f64>) -> f64 {
 
 fn main() {
     let scratch = tempfile::tempdir().expect("a temporary directory");
-    let folder = scratch.path().join("files");
+    let dir = scratch.path().join("files");
     let pair = |n: usize| {
-        let (ours, files) = (folder.join(format!("ours-{n}")), folder.join(format!("files-{n}")));
+        let (ours, files) = (dir.join(format!("ours-{n}")), dir.join(format!("files-{n}")));
         // Alternate which side runs first.
-        let late = (n % 2 == 1).then(|| of_files(&files));
-        let of_ours = of_ours(&ours);
-        (of_ours, late.unwrap_or_else(|| of_files(&files)))
+        let late = (n % 2 == 1).then(|| measure_plain_files(&files));
+        let of_ours = measure_batched_log(&ours);
+        (of_ours, late.unwrap_or_else(|| measure_plain_files(&files)))
     };
     let pairs: Vec<_> = (0..PAIRS).map(pair).collect();
     let ratio = median(pairs.iter().map(|(ours, files)| ours / files).collect());

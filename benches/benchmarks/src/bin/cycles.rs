@@ -1,5 +1,5 @@
-//! Benchmarks the queue's beanstalk port against `beanstalkd`, which must be installed. Usage:
-//! `cycles SQUALL [SECONDS [PART]]`, where `SQUALL` is the path of the binary.
+//! Benchmarks the queue's beanstalk port against `start_beanstalkd`, which must be installed.
+//! Usage: `cycles SQUALL [SECONDS [PART]]`, where `SQUALL` is the path of the binary.
 //!
 //! Prints one JSON object. A cycle puts, reserves and deletes a 100-byte job. Both servers sync a
 //! job before acknowledging it (`-f 0`), and squall also syncs reservations. The last part fills
@@ -40,21 +40,21 @@ impl Drop for Servers {
 }
 
 /// Returns `count` unused local addresses.
-fn addresses(count: usize) -> Vec<SocketAddr> {
+fn free_addresses(count: usize) -> Vec<SocketAddr> {
     let open = || TcpListener::bind("127.0.0.1:0").expect("a free port");
     let held: Vec<_> = (0..count).map(|_| open()).collect();
     held.iter().map(|it| it.local_addr().expect("the listener is bound")).collect()
 }
 
-fn start(command: &mut Command) -> Child {
+fn spawn_server(command: &mut Command) -> Child {
     let command = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.spawn().expect("the server starts")
 }
 
 /// Starts `count` queue members. Clients connect to the leader.
-fn members(squall: &Path, count: usize, data: &Path) -> Servers {
+fn start_members(squall: &Path, count: usize, data: &Path) -> Servers {
     // Reserve all ports at once, or the same port might be returned twice.
-    let free = addresses(3 * count);
+    let free = free_addresses(3 * count);
     let (peers, doors) = free.split_at(count);
     let name = |at: usize| format!("n{at}");
     let all = peers.iter().enumerate().map(|(at, peer)| format!("{}={peer}", name(at)));
@@ -64,7 +64,7 @@ fn members(squall: &Path, count: usize, data: &Path) -> Servers {
         let mut command = Command::new(squall);
         command.env("MAX_PENDING", (2 * MANY).to_string());
         command.args(["run", "queue", "--me", &name(at), "--members", &all, "--listen", &listen]);
-        start(command.arg("--data").arg(data))
+        spawn_server(command.arg("--data").arg(data))
     };
     let children = (0..count).map(child).collect();
     let begin = Instant::now();
@@ -74,9 +74,9 @@ fn members(squall: &Path, count: usize, data: &Path) -> Servers {
         let took = |at: usize| {
             let address = doors[2 * at + 1];
             let mut client = Client::connect(address)?;
-            (0..20).all(|_| client.cycle()).then_some(())?;
+            (0..20).all(|_| client.put_reserve_delete()).then_some(())?;
             let begin = Instant::now();
-            (0..50).all(|_| client.cycle()).then(|| (begin.elapsed(), address))
+            (0..50).all(|_| client.put_reserve_delete()).then(|| (begin.elapsed(), address))
         };
         let all: Option<Vec<_>> = (0..count).map(took).collect();
         if let Some((_, address)) = all.and_then(|all| all.into_iter().min()) {
@@ -88,12 +88,12 @@ fn members(squall: &Path, count: usize, data: &Path) -> Servers {
 }
 
 /// Starts beanstalkd with a sync interval of `sync_ms`; 0 syncs before every response.
-fn beanstalkd(data: &Path, sync_ms: &str) -> Servers {
+fn start_beanstalkd(data: &Path, sync_ms: &str) -> Servers {
     fs::create_dir_all(data).expect("the directory can be created");
-    let address = addresses(1)[0];
+    let address = free_addresses(1)[0];
     let mut command = Command::new("beanstalkd");
     command.args(["-l", "127.0.0.1", "-p", &address.port().to_string(), "-f", sync_ms, "-b"]);
-    let child = start(command.arg(data));
+    let child = spawn_server(command.arg(data));
     let begin = Instant::now();
     while TcpStream::connect(address).is_err() {
         assert!(begin.elapsed() < TIMEOUT, "timed out waiting for beanstalkd to start");
@@ -113,7 +113,7 @@ impl Client {
     }
 
     /// Sends a request and returns the words of the response line. Any job body is discarded.
-    fn ask(&mut self, request: &[u8]) -> Option<Vec<String>> {
+    fn request(&mut self, request: &[u8]) -> Option<Vec<String>> {
         self.0.get_mut().write_all(request).ok()?;
         let mut line = String::new();
         self.0.read_line(&mut line).ok()?;
@@ -126,25 +126,25 @@ impl Client {
     }
 
     /// Puts a job, then reserves and deletes the next one.
-    fn cycle(&mut self) -> bool {
+    fn put_reserve_delete(&mut self) -> bool {
         let put = [b"put 1 0 60 100\r\n", &BODY[..], b"\r\n"].concat();
-        let done = self.ask(&put).filter(|words| words[0] == "INSERTED").and_then(|_| {
-            let words = self.ask(b"reserve\r\n").filter(|words| words[0] == "RESERVED")?;
-            self.ask(format!("delete {}\r\n", words[1]).as_bytes())
+        let done = self.request(&put).filter(|words| words[0] == "INSERTED").and_then(|_| {
+            let words = self.request(b"reserve\r\n").filter(|words| words[0] == "RESERVED")?;
+            self.request(format!("delete {}\r\n", words[1]).as_bytes())
         });
         done.is_some_and(|words| words[0] == "DELETED")
     }
 }
 
 /// Returns the cycles per second.
-fn load(address: SocketAddr, clients: usize, length: Duration) -> f64 {
+fn measure_cycle_rate(address: SocketAddr, clients: usize, length: Duration) -> f64 {
     let stop = AtomicBool::new(false);
     let count: u32 = thread::scope(|scope| {
         let work = || {
             let mut client = Client::connect(address).expect("the server is running");
             let mut count = 0;
             while !stop.load(Ordering::Relaxed) {
-                assert!(client.cycle(), "a cycle failed");
+                assert!(client.put_reserve_delete(), "a cycle failed");
                 count += 1;
             }
             count
@@ -158,7 +158,7 @@ fn load(address: SocketAddr, clients: usize, length: Duration) -> f64 {
 }
 
 /// Puts `count` jobs, in batches.
-fn fill(address: SocketAddr, count: usize) {
+fn fill_queue(address: SocketAddr, count: usize) {
     let put = [b"put 1000 0 60 100\r\n", &BODY[..], b"\r\n"].concat();
     let mut client = Client::connect(address).expect("the server is running");
     for _ in 0..count / BATCH {
@@ -172,7 +172,7 @@ fn fill(address: SocketAddr, count: usize) {
 }
 
 /// Returns a process's resident memory in bytes.
-fn memory(child: &Child) -> f64 {
+fn resident_bytes(child: &Child) -> f64 {
     let status = fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kilobytes = line.and_then(|line| line.split_whitespace().next()?.parse::<f64>().ok());
@@ -181,21 +181,26 @@ fn memory(child: &Child) -> f64 {
 
 /// Returns the memory per job with a million waiting jobs, and the cycle rate relative to a second
 /// server with a tenth as many. The servers take turns, because disk speed drifts.
-fn crowd([few, many]: [Servers; 2], length: Duration) -> (f64, f64) {
-    let before = memory(&many.children[0]);
-    fill(few.address, MANY / 10);
-    fill(many.address, MANY);
-    let pair = |_| load(many.address, 64, length) / load(few.address, 64, length);
+fn measure_large_room([few, many]: [Servers; 2], length: Duration) -> (f64, f64) {
+    let before = resident_bytes(&many.children[0]);
+    fill_queue(few.address, MANY / 10);
+    fill_queue(many.address, MANY);
+    let pair = |_| {
+        measure_cycle_rate(many.address, 64, length) / measure_cycle_rate(few.address, 64, length)
+    };
     let rate = median((0..PAIRS).map(pair).collect());
-    ((memory(&many.children[0]) - before) / MANY as f64, rate)
+    ((resident_bytes(&many.children[0]) - before) / MANY as f64, rate)
 }
 
 /// Measures both implementations with a million waiting jobs.
-fn crowds(squall: &Path, data: &Path, length: Duration) -> [String; 2] {
-    let ours = crowd(["few", "many"].map(|name| members(squall, 1, &data.join(name))), length);
+fn compare_backlogs(squall: &Path, data: &Path, length: Duration) -> [String; 2] {
+    let ours = measure_large_room(
+        ["few", "many"].map(|name| start_members(squall, 1, &data.join(name))),
+        length,
+    );
     // Sync only once a second, because syncing a million jobs one by one would take too long.
-    let theirs = ["their-few", "their-many"].map(|name| beanstalkd(&data.join(name), "1000"));
-    let theirs = crowd(theirs, length);
+    let theirs = ["their-few", "their-many"].map(|name| start_beanstalkd(&data.join(name), "1000"));
+    let theirs = measure_large_room(theirs, length);
     let ratio = ours.0 / theirs.0;
     [
         format!("\"memory\":[{ratio:.3},{:.0},{:.0}]", ours.0, theirs.0),
@@ -217,15 +222,20 @@ fn main() {
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let data: PathBuf = scratch.path().join("files");
     let is_asked = |part: &str| args.get(2).is_none_or(|asked| asked == part);
-    let peer = beanstalkd(&data.join("beanstalkd"), "0");
+    let peer = start_beanstalkd(&data.join("beanstalkd"), "0");
     let mut said = Vec::new();
     for (name, count, clients) in [("alone", 1, 64), ("alone_one_client", 1, 1), ("three", 3, 64)] {
         if !is_asked(name) {
             continue;
         }
-        let ours = members(Path::new(squall), count, &data.join(name));
+        let ours = start_members(Path::new(squall), count, &data.join(name));
         let length = Duration::from_secs(seconds);
-        let pair = |_| (load(ours.address, clients, length), load(peer.address, clients, length));
+        let pair = |_| {
+            (
+                measure_cycle_rate(ours.address, clients, length),
+                measure_cycle_rate(peer.address, clients, length),
+            )
+        };
         let pairs: Vec<_> = (0..PAIRS).map(pair).collect();
         let ratio = median(pairs.iter().map(|(ours, theirs)| ours / theirs).collect());
         let ours = median(pairs.iter().map(|(ours, _)| *ours).collect());
@@ -233,7 +243,7 @@ fn main() {
         said.push(format!("\"{name}\":[{ratio:.3},{ours:.0},{theirs:.0}]"));
     }
     if is_asked("crowd") {
-        said.extend(crowds(Path::new(squall), &data, Duration::from_secs(seconds)));
+        said.extend(compare_backlogs(Path::new(squall), &data, Duration::from_secs(seconds)));
     }
     println!("{{{}}}", said.join(","));
     drop(peer);

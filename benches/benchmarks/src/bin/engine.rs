@@ -86,7 +86,7 @@ struct Pinger {
 }
 
 impl Pinger {
-    fn say(&self, ctx: &mut Ctx<'_, Self>, n: u64) {
+    fn send_ping(&self, ctx: &mut Ctx<'_, Self>, n: u64) {
         let next = ActorId((ctx.me().0 + 1) % NODES);
         let ping = if self.is_json { Ping::Json(n) } else { Ping::Binary(n) };
         ctx.send(next, &ping);
@@ -105,13 +105,13 @@ impl Node for Pinger {
         match input {
             Input::Start => match self.tick {
                 Some(tick) => ctx.arm(tick, Tick),
-                None => (0..self.window).for_each(|n| self.say(ctx, n)),
+                None => (0..self.window).for_each(|n| self.send_ping(ctx, n)),
             },
             Input::Message { body: Ping::Binary(n) | Ping::Json(n), .. } if self.tick.is_none() => {
-                self.say(ctx, n + 1);
+                self.send_ping(ctx, n + 1);
             }
             Input::Timer(Tick) => {
-                self.say(ctx, 0);
+                self.send_ping(ctx, 0);
                 ctx.arm(Duration::from_secs(1), Tick);
             }
             _ => {}
@@ -119,7 +119,7 @@ impl Node for Pinger {
     }
 }
 
-fn plan(latency_us: u64) -> Arc<Plan> {
+fn build_plan(latency_us: u64) -> Arc<Plan> {
     Arc::new(Plan {
         format: "squall-plan".to_owned(),
         v: 1,
@@ -140,8 +140,8 @@ fn plan(latency_us: u64) -> Arc<Plan> {
     })
 }
 
-fn world(node: &Pinger, latency_us: u64) -> World {
-    let plan = plan(latency_us);
+fn build_world(node: &Pinger, latency_us: u64) -> World {
+    let plan = build_plan(latency_us);
     let members: Vec<_> = plan.nodes.iter().map(|name| (name.as_str(), Role::Node)).collect();
     let mut world =
         World::new(Arc::clone(&plan), &members, Bounds::WORKBENCH).expect("the plan is valid");
@@ -153,12 +153,12 @@ fn world(node: &Pinger, latency_us: u64) -> World {
         let rules = Rules::default();
         let host =
             InProcess::new(me, Arc::clone(&roster), Arc::clone(&ids), factory, rules).cloneable();
-        world.settle(me, Box::new(host));
+        world.assign_host(me, Box::new(host));
     }
     world
 }
 
-fn header() -> Header {
+fn trace_header() -> Header {
     Header {
         v: TRACE_VERSION,
         kind: "trace".into(),
@@ -173,23 +173,23 @@ fn header() -> Header {
 }
 
 /// Returns the messages per second of wall time under full load.
-fn saturated(is_json: bool, messages: u64, trace: Option<Box<dyn std::io::Write>>) -> f64 {
+fn measure_saturated(is_json: bool, messages: u64, trace: Option<Box<dyn std::io::Write>>) -> f64 {
     let node = Pinger { is_json, window: WINDOW, tick: None };
-    let mut world = world(&node, 500);
+    let mut world = build_world(&node, 500);
     if let Some(sink) = trace {
-        world.record(sink, &header());
+        world.record(sink, &trace_header());
     }
     world.boot();
     let begun = Instant::now();
     let before = world.events();
     while world.events() - before < messages {
-        world.turn();
+        world.handle_next_event();
     }
     messages as f64 / begun.elapsed().as_secs_f64()
 }
 
 /// A message in the bare loop.
-struct Bare {
+struct BaselineMessage {
     time: u64,
     seq: u64,
     src: u32,
@@ -197,39 +197,40 @@ struct Bare {
     body: Arc<[u8]>,
 }
 
-impl Ord for Bare {
+impl Ord for BaselineMessage {
     fn cmp(&self, other: &Self) -> Ordering {
         (other.time, other.seq).cmp(&(self.time, self.seq))
     }
 }
 
-impl PartialOrd for Bare {
+impl PartialOrd for BaselineMessage {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for Bare {
+impl PartialEq for BaselineMessage {
     fn eq(&self, other: &Self) -> bool {
         self.cmp(other) == Ordering::Equal
     }
 }
 
-impl Eq for Bare {}
+impl Eq for BaselineMessage {}
 
 /// The baseline, which does the minimum work of any engine. It keeps messages of the same size in a
 /// heap ordered by time, encodes and decodes each one, and delays it by a random amount.
-fn heap_loop(messages: u64) -> f64 {
-    let mut heap: BinaryHeap<Bare> = BinaryHeap::new();
+fn measure_heap_loop(messages: u64) -> f64 {
+    let mut heap: BinaryHeap<BaselineMessage> = BinaryHeap::new();
     let mut random = Random::new(1);
     let mut scratch = Vec::new();
-    let mut send = |heap: &mut BinaryHeap<Bare>, (now, seq): (u64, u64), src: u32, n: u64| {
-        scratch.clear();
-        Ping::Binary(n).encode(&mut scratch);
-        let body = Arc::from(&scratch[..]);
-        let time = now + random.below(1_000_000);
-        heap.push(Bare { time, seq, src, dest: (src + 1) % NODES, body });
-    };
+    let mut send =
+        |heap: &mut BinaryHeap<BaselineMessage>, (now, seq): (u64, u64), src: u32, n: u64| {
+            scratch.clear();
+            Ping::Binary(n).encode(&mut scratch);
+            let body = Arc::from(&scratch[..]);
+            let time = now + random.below(1_000_000);
+            heap.push(BaselineMessage { time, seq, src, dest: (src + 1) % NODES, body });
+        };
     let window = u64::from(NODES) * WINDOW;
     for seq in 0..window {
         send(&mut heap, (0, seq), u32::try_from(seq).expect("few") % NODES, seq);
@@ -237,7 +238,7 @@ fn heap_loop(messages: u64) -> f64 {
     let begun = Instant::now();
     let mut sum = 0_u64;
     for seq in window..window + messages {
-        let Some(Bare { time, src, dest, body, .. }) = heap.pop() else { break };
+        let Some(BaselineMessage { time, src, dest, body, .. }) = heap.pop() else { break };
         let Ok(Ping::Binary(n) | Ping::Json(n)) = Ping::decode("ping", Form::Binary, &body) else {
             break;
         };
@@ -249,9 +250,9 @@ fn heap_loop(messages: u64) -> f64 {
 }
 
 /// Returns the simulated seconds per second of wall time, at one message per node per second.
-fn idle(seconds: u64) -> f64 {
+fn measure_idle_memory(seconds: u64) -> f64 {
     let node = Pinger { is_json: false, window: 0, tick: Some(Duration::from_millis(1)) };
-    let mut world = world(&node, 500);
+    let mut world = build_world(&node, 500);
     world.boot();
     let begun = Instant::now();
     world.run_until(seconds * 1_000_000_000);
@@ -270,15 +271,15 @@ fn main() {
         let messages = messages.parse().expect("the message count must be a number");
         let sink = || Some(Box::new(std::io::sink()) as Box<dyn std::io::Write>);
         let rate = match load.as_str() {
-            "heap" => heap_loop(messages),
-            "traced" => saturated(false, messages, sink()),
+            "heap" => measure_heap_loop(messages),
+            "traced" => measure_saturated(false, messages, sink()),
             "file" => {
                 let path = std::env::args().nth(3).expect("the file load requires a path");
                 let file = std::fs::File::create(path).expect("the file can be opened");
-                saturated(false, messages, Some(Box::new(file)))
+                measure_saturated(false, messages, Some(Box::new(file)))
             }
-            "json" => saturated(true, messages, None),
-            _ => saturated(false, messages, None),
+            "json" => measure_saturated(true, messages, None),
+            _ => measure_saturated(false, messages, None),
         };
         println!("{rate:.0}");
         return;
@@ -286,18 +287,19 @@ fn main() {
     let is_quick = std::env::args().any(|arg| arg == "--quick");
     let messages = if is_quick { 400_000 } else { 3_000_000 };
     // Alternate the baseline and the engine, so that both run under the same machine load.
-    let mut pairs: Vec<(f64, f64)> =
-        (0..5).map(|_| (heap_loop(messages), saturated(false, messages, None))).collect();
+    let mut pairs: Vec<(f64, f64)> = (0..5)
+        .map(|_| (measure_heap_loop(messages), measure_saturated(false, messages, None)))
+        .collect();
     pairs.sort_by(|a, b| (a.1 / a.0).total_cmp(&(b.1 / b.0)));
     let (bare, engine) = pairs[pairs.len() / 2];
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let path = scratch.path().join("files");
     let traced = median(|| {
         let file = std::fs::File::create(&path).expect("a temporary file");
-        saturated(false, messages / 2, Some(Box::new(BufWriter::new(file))))
+        measure_saturated(false, messages / 2, Some(Box::new(BufWriter::new(file))))
     });
-    let json = median(|| saturated(true, messages / 2, None));
-    let idle = median(|| idle(if is_quick { 20_000 } else { 200_000 }));
+    let json = median(|| measure_saturated(true, messages / 2, None));
+    let idle = median(|| measure_idle_memory(if is_quick { 20_000 } else { 200_000 }));
     println!(
         "{{\"bare_heap\":{bare:.0},\"engine\":{engine:.0},\"ratio\":{:.3},\"traced\":{traced:.0},\
          \"json\":{json:.0},\"idle_seconds\":{idle:.0}}}",

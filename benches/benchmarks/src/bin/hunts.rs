@@ -24,7 +24,7 @@ const SEED: u64 = 64;
 const SEEDS: u64 = 10;
 
 /// A built-in node with one rule disabled.
-struct Mistake {
+struct InjectedBug {
     workload: &'static str,
     node: &'static str,
     rule: String,
@@ -36,18 +36,18 @@ fn main() -> Result<(), Box<dyn Error>> {
     let squall = args.first().ok_or("usage: hunts SQUALL [COUNT] [SECONDS] [hunt|sweep]")?;
     let count = args.get(1).map_or(Ok(40), |it| it.parse())?;
     let seconds = args.get(2).map_or(Ok(30), |it| it.parse())?;
-    let mut mistakes = mistakes()?;
+    let mut mistakes = injected_bugs()?;
     Random::new(SEED).shuffle(&mut mistakes);
     println!("{} of {} mistakes", mistakes.len().min(count), mistakes.len());
     mistakes.truncate(count);
-    let searches: [(&str, Search); 2] = [("hunt", hunt), ("sweep", sweep)];
+    let searches: [(&str, SearchFn); 2] = [("hunt", run_hunt), ("sweep", run_sweep)];
     for (name, search) in searches.iter().filter(|it| args.get(3).is_none_or(|only| only == it.0)) {
         let mut found = 0;
         for mistake in &mistakes {
             let begun = Instant::now();
             let result = search(squall, mistake, seconds)?;
             found += usize::from(result.is_some());
-            let Mistake { workload, node, rule, .. } = mistake;
+            let InjectedBug { workload, node, rule, .. } = mistake;
             let (took, result) =
                 (begun.elapsed().as_secs_f64(), result.unwrap_or("not found".into()));
             println!("{name} {workload} {node} {rule}: {took:.1} s, {result}");
@@ -58,7 +58,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 /// Returns the rules of all built-in nodes, and those of Raft that have a plan in `tests/plans`.
-fn mistakes() -> Result<Vec<Mistake>, Box<dyn Error>> {
+fn injected_bugs() -> Result<Vec<InjectedBug>, Box<dyn Error>> {
     let mut all = Vec::new();
     for (workload, node, rule) in rules() {
         let words: Vec<&str> = rule.flags.split_whitespace().collect();
@@ -67,7 +67,7 @@ fn mistakes() -> Result<Vec<Mistake>, Box<dyn Error>> {
         let is_own =
             |flag: &str| WORKLOAD_FLAGS.contains(&flag) || (has_twins && flag == "--node-count");
         let flags = words.chunks(2).filter(|pair| is_own(pair[0])).flatten().copied().collect();
-        all.push(Mistake { workload, node, rule: rule.name.to_owned(), flags });
+        all.push(InjectedBug { workload, node, rule: rule.name.to_owned(), flags });
     }
     let plans = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/plans").read_dir()?;
     let mut names: Vec<_> = plans.flatten().flat_map(|it| it.file_name().into_string()).collect();
@@ -75,7 +75,7 @@ fn mistakes() -> Result<Vec<Mistake>, Box<dyn Error>> {
     let of_raft = names.iter().filter_map(|it| it.strip_prefix("raft_")?.strip_suffix(".json"));
     // That plan uses a law-breaker instead of `--without`.
     for rule in of_raft.filter(|rule| *rule != "no-checksums") {
-        all.push(Mistake {
+        all.push(InjectedBug {
             workload: "lin-kv",
             node: "raft",
             rule: rule.into(),
@@ -86,11 +86,15 @@ fn mistakes() -> Result<Vec<Mistake>, Box<dyn Error>> {
 }
 
 /// A search that describes its finding, if it makes one within the time in seconds.
-type Search = fn(&str, &Mistake, u64) -> Result<Option<String>, Box<dyn Error>>;
+type SearchFn = fn(&str, &InjectedBug, u64) -> Result<Option<String>, Box<dyn Error>>;
 
-fn hunt(squall: &str, mistake: &Mistake, seconds: u64) -> Result<Option<String>, Box<dyn Error>> {
+fn run_hunt(
+    squall: &str,
+    mistake: &InjectedBug,
+    seconds: u64,
+) -> Result<Option<String>, Box<dyn Error>> {
     let flags = format!("--budget {seconds} --seed {SEED} --json");
-    let output = run(squall, ("hunt", &flags), mistake)?;
+    let output = run_squall(squall, ("hunt", &flags), mistake)?;
     let lines = String::from_utf8(output.stdout)?;
     let mut lines = lines.lines().flat_map(serde_json::from_str::<Value>);
     Ok(lines.find(|line| line["type"] == "counterexample").map(|line| {
@@ -98,20 +102,28 @@ fn hunt(squall: &str, mistake: &Mistake, seconds: u64) -> Result<Option<String>,
     }))
 }
 
-fn sweep(squall: &str, mistake: &Mistake, seconds: u64) -> Result<Option<String>, Box<dyn Error>> {
+fn run_sweep(
+    squall: &str,
+    mistake: &InjectedBug,
+    seconds: u64,
+) -> Result<Option<String>, Box<dyn Error>> {
     let begun = Instant::now();
     let firsts = (0..).map(|chunk| chunk * SEEDS);
     for first in firsts.take_while(|_| begun.elapsed().as_secs() < seconds) {
         let seeds = format!("{first}..{}", first + SEEDS);
         let flags = format!("--nemesis partition,kill --no-shrink --seeds {seeds}");
-        if matches!(run(squall, ("test", &flags), mistake)?.status.code(), Some(1 | 76)) {
+        if matches!(run_squall(squall, ("test", &flags), mistake)?.status.code(), Some(1 | 76)) {
             return Ok(Some(format!("seeds {seeds}")));
         }
     }
     Ok(None)
 }
 
-fn run(squall: &str, (verb, flags): (&str, &str), it: &Mistake) -> Result<Output, Box<dyn Error>> {
+fn run_squall(
+    squall: &str,
+    (verb, flags): (&str, &str),
+    it: &InjectedBug,
+) -> Result<Output, Box<dyn Error>> {
     let store = tempfile::TempDir::new()?;
     let mut command = Command::new(squall);
     command

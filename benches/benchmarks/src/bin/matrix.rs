@@ -10,8 +10,8 @@ use std::sync::atomic::AtomicBool;
 use std::thread::available_parallelism;
 use std::time::Instant;
 
-use squall_workbench::nodes::{Embedded, NODES};
-use squall_workbench::{Settings, Summary, Word, sweep};
+use squall_workbench::nodes::{BuiltInNode, NODES};
+use squall_workbench::{RunVerdict, Settings, Summary, sweep};
 use squall_world::faults::{self, FAULTS, Fault};
 
 /// The faults that are also injected in combination.
@@ -44,9 +44,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     for node in NODES.iter().filter(|node| !FRAGILE.contains(&node.name)) {
         let mut cells = Vec::new();
         for (name, faults, count) in &columns {
-            let summary = run(node, faults, *count)?;
-            let idle = summary.count(Word::NotExercised);
-            let bad = summary.total() - summary.count(Word::Held) - idle;
+            let summary = run_squall(node, faults, *count)?;
+            let idle = summary.count(RunVerdict::NotExercised);
+            let bad = summary.total() - summary.count(RunVerdict::Held) - idle;
             cells.push(if idle == 0 { bad.to_string() } else { format!("{bad} ({idle} idle)") });
             if bad > 0 {
                 eprintln!("{} under {name}: {:?}", node.name, summary.words);
@@ -61,8 +61,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     if is_good { Ok(()) } else { Err("at least one node failed".into()) }
 }
 
-fn run(node: &'static Embedded, faults: &[&'static Fault], seeds: u64) -> Result<Summary, String> {
-    let settings = Settings { faults: faults.to_vec(), ..Settings::embedded(node) };
+fn run_squall(
+    node: &'static BuiltInNode,
+    faults: &[&'static Fault],
+    seeds: u64,
+) -> Result<Summary, String> {
+    let settings = Settings { faults: faults.to_vec(), ..Settings::for_built_in(node) };
     let (jobs, mut summary) = (available_parallelism().map_or(1, usize::from), Summary::default());
     sweep(&settings, 0..seeds, jobs, &AtomicBool::new(false), |row| summary.add(&row))
         .map_err(|error| error.to_string())?;

@@ -15,9 +15,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use squall_raft_kv::client::Answer;
+use squall_raft_kv::client::RedisReply;
 
-use self::servers::{Server, addresses, ask, load, median, need_redis, redis, until};
+use self::servers::{
+    Server, free_addresses, measure_write_rate, median, require_redis, send_command, start_redis,
+    wait_until,
+};
 
 const PAIRS: usize = 5;
 const KILLS: usize = 15;
@@ -39,15 +42,15 @@ impl Members<'_> {
         Server::start(command.arg("--data").arg(&self.data), clients)
     }
 
-    fn leader(&self) -> usize {
-        let leads = |server: &Server| match ask(server.address, &[b"INFO"]) {
-            Some(Answer::Value(Some(text))) => {
+    fn leader_index(&self) -> usize {
+        let leads = |server: &Server| match send_command(server.address, &[b"INFO"]) {
+            Some(RedisReply::Value(Some(text))) => {
                 String::from_utf8_lossy(&text).contains("raft_role:leader")
             }
             _ => false,
         };
         let mut found = None;
-        until(|| {
+        wait_until(|| {
             found = self.servers.iter().position(leads);
             found.is_some()
         });
@@ -56,7 +59,7 @@ impl Members<'_> {
 }
 
 /// Returns the SET requests per second, as measured by `redis-benchmark`.
-fn benchmark(address: SocketAddr) -> f64 {
+fn run_redis_benchmark(address: SocketAddr) -> f64 {
     let mut command = Command::new("redis-benchmark");
     command.args(["-p", &address.port().to_string(), "-t", "set", "-n", "50000", "--csv"]);
     let output = command.output().expect("redis-benchmark is installed");
@@ -67,17 +70,17 @@ fn benchmark(address: SocketAddr) -> f64 {
 }
 
 /// Returns the milliseconds from killing the leader to the next successful write.
-fn fail_over(members: &mut Members<'_>) -> f64 {
-    let leader = members.leader();
+fn measure_failover(members: &mut Members<'_>) -> f64 {
+    let leader = members.leader_index();
     members.servers[leader].kill();
     let begin = Instant::now();
     let other = members.servers[(leader + 1) % members.servers.len()].address;
     let set: [&[u8]; 3] = [b"SET", b"k", b"v"];
-    until(|| ask(other, &set) == Some(Answer::Text("OK".to_owned())));
+    wait_until(|| send_command(other, &set) == Some(RedisReply::Text("OK".to_owned())));
     let took = begin.elapsed().as_secs_f64() * 1e3;
     members.servers[leader] = members.start(leader, members.servers[leader].address);
     let back = members.servers[leader].address;
-    until(|| ask(back, &set) == Some(Answer::Text("OK".to_owned())));
+    wait_until(|| send_command(back, &set) == Some(RedisReply::Text("OK".to_owned())));
     took
 }
 
@@ -87,30 +90,33 @@ fn main() -> Result<(), String> {
         println!("usage: members SQUALL [SECONDS]");
         return Ok(());
     };
-    need_redis()?;
+    require_redis()?;
     let seconds = args.get(1).and_then(|text| text.parse().ok()).unwrap_or(3);
     let length = Duration::from_secs(seconds);
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let data = scratch.path().join("files");
-    let (peers, clients) = (addresses(3), addresses(3));
+    let (peers, clients) = (free_addresses(3), free_addresses(3));
     let mut members = Members { squall: Path::new(squall), data, peers, servers: Vec::new() };
     for (at, &address) in clients.iter().enumerate() {
         let server = members.start(at, address);
         members.servers.push(server);
     }
-    let leader = members.leader();
-    let redis = redis(&members.data, 3);
+    let leader = members.leader_index();
+    let redis = start_redis(&members.data, 3);
     let pairs: Vec<_> = (0..PAIRS)
         .map(|_| {
-            (load(|_| clients[leader], false, length), load(|_| redis[0].address, true, length))
+            (
+                measure_write_rate(|_| clients[leader], false, length),
+                measure_write_rate(|_| redis[0].address, true, length),
+            )
         })
         .collect();
-    let plain = (benchmark(clients[leader]), benchmark(redis[0].address));
+    let plain = (run_redis_benchmark(clients[leader]), run_redis_benchmark(redis[0].address));
     drop(redis);
     let ratio = median(pairs.iter().map(|(ours, theirs)| ours / theirs).collect());
     let ours = median(pairs.iter().map(|(ours, _)| *ours).collect());
     let theirs = median(pairs.iter().map(|(_, theirs)| *theirs).collect());
-    let fail_over = median((0..KILLS).map(|_| fail_over(&mut members)).collect());
+    let fail_over = median((0..KILLS).map(|_| measure_failover(&mut members)).collect());
     println!(
         "{{\"ratio\":{ratio:.3},\"ours\":{ours:.0},\"redis\":{theirs:.0},\
          \"fail_over_ms\":{fail_over:.0},\"benchmark\":[{:.0},{:.0}]}}",

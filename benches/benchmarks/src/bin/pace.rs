@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use squall_workbench::nodes::NODES;
-use squall_workbench::{Settings, Word, build, judge, plan};
+use squall_workbench::{RunVerdict, Settings, build, check_run, plan};
 use squall_world::faults;
 
 /// The same faults that `cargo xtask soak raft` uses.
@@ -28,7 +28,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         time_limit_ms: 2_000,
         faults: FAULTS.iter().filter_map(|name| faults::find(name)).collect(),
         fault_interval_ms: 500,
-        ..Settings::embedded(raft)
+        ..Settings::for_built_in(raft)
     };
     // Interleave the two variants, so that both run under the same machine load.
     let mut spent = [0.0; 2];
@@ -38,9 +38,9 @@ fn main() -> Result<(), Box<dyn Error>> {
             let begun = Instant::now();
             let mut world = build(&plan)?;
             world.compare_claims(is_compared);
-            let word = judge(&plan, world.run()).word;
+            let word = check_run(&plan, world.run()).word;
             *spent += begun.elapsed().as_secs_f64();
-            if word == Word::Broken {
+            if word == RunVerdict::Broken {
                 return Err(format!("seed {seed} is broken").into());
             }
         }

@@ -18,43 +18,44 @@ use std::time::{Duration, Instant};
 use squall_history::trace::{Header, Role, TRACE_VERSION};
 use squall_node::{ActorId, Bytes, Form, Lineage, Moment, Outgoing, Token};
 use squall_world::{
-    Births, Bounds, ClockKind, DiskPlan, GENERATOR, Guard, Host, HostInput, Life, NetworkPlan,
-    OpsPlan, Output, Outputs, Phase, PhasesPlan, Place, Plan, ProcessSpec, Processes, Progress,
-    Report, Shape, World, guard_main,
+    Bounds, ClockKind, DiskPlan, GENERATOR, Guard, Host, HostIdentity, HostInput, LifecycleChange,
+    NetworkPlan, OpsPlan, Output, Outputs, Phase, PhasesPlan, Plan, ProcessSpec, Processes,
+    Progress, Report, Shape, SpawnMode, World, guard_main,
 };
 
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).collect();
     match words.first().map(String::as_str) {
-        Some("node") => node().expect("the pipes are open"),
+        Some("node") => run_node().expect("the pipes are open"),
         Some("guard") => guard_main(io::stdin().lock()),
-        Some("routed") => routed(),
-        Some("echo") => echo(),
-        Some("late") => late(words.get(1).and_then(|n| n.parse().ok()).unwrap_or(25)),
+        Some("routed") => measure_routing(),
+        Some("echo") => measure_echo_overhead(),
+        Some("late") => measure_lateness(words.get(1).and_then(|n| n.parse().ok()).unwrap_or(25)),
         _ => println!("usage: processes routed|echo|late [N]"),
     }
 }
 
 /// Measures two nodes that pass 256 messages back and forth.
-fn routed() {
+fn measure_routing() {
     let seconds = 3;
-    let report = run(2, 0, Duration::from_secs(seconds), r#"{"type":"go","msg_id":2,"n":256}"#);
+    let report =
+        run_squall(2, 0, Duration::from_secs(seconds), r#"{"type":"go","msg_id":2,"n":256}"#);
     println!("{{\"routed\":{}}}", report.net.servers.recv / seconds);
 }
 
 /// Measures the overhead of a one-second run in which five nodes each handle one echo request.
-fn echo() {
+fn measure_echo_overhead() {
     let begin = Instant::now();
     let body = r#"{"type":"echo","msg_id":2,"echo":"hi"}"#;
-    let report = run(5, 0, Duration::from_secs(1), body);
+    let report = run_squall(5, 0, Duration::from_secs(1), body);
     let overhead = begin.elapsed() - Duration::from_secs(1);
-    let (overhead, messages) = (milliseconds(overhead), report.net.all.recv);
+    let (overhead, messages) = (to_millis(overhead), report.net.all.recv);
     println!("{{\"overhead_ms\":{overhead:.3},\"messages\":{messages}}}");
 }
 
 /// Compares the lateness of deliveries with that of a plain sleep. Each node keeps four messages in
 /// flight, with latencies of up to 20 ms.
-fn late(nodes: usize) {
+fn measure_lateness(nodes: usize) {
     let mut slept = Vec::new();
     for _ in 0..200 {
         let begin = Instant::now();
@@ -63,11 +64,11 @@ fn late(nodes: usize) {
     }
     slept.sort();
     let body = r#"{"type":"go","msg_id":2,"n":4}"#;
-    let mut report = run(nodes, 10_000, Duration::from_secs(3), body);
+    let mut report = run_squall(nodes, 10_000, Duration::from_secs(3), body);
     report.late_ns.sort_unstable();
     let of = |at: usize| Duration::from_nanos(report.late_ns[report.late_ns.len() * at / 1_000]);
-    let [p50, p99, p999] = [500, 990, 999].map(|at| milliseconds(of(at)));
-    let (slept, n) = ([100, 198].map(|at| milliseconds(slept[at])), report.late_ns.len());
+    let [p50, p99, p999] = [500, 990, 999].map(|at| to_millis(of(at)));
+    let (slept, n) = ([100, 198].map(|at| to_millis(slept[at])), report.late_ns.len());
     println!(
         "{{\"sleep_p50_ms\":{:.3},\"sleep_p99_ms\":{:.3},\"deliveries\":{n},\
          \"late_p50_ms\":{p50:.3},\"late_p99_ms\":{p99:.3},\"late_p999_ms\":{p999:.3}}}",
@@ -75,55 +76,55 @@ fn late(nodes: usize) {
     );
 }
 
-fn milliseconds(duration: Duration) -> f64 {
+fn to_millis(duration: Duration) -> f64 {
     duration.as_secs_f64() * 1_000.0
 }
 
-fn run(nodes: usize, latency_us: u64, limit: Duration, ask: &str) -> Report {
+fn run_squall(nodes: usize, latency_us: u64, limit: Duration, ask: &str) -> Report {
     let names: Vec<String> = (0..nodes).map(|n| format!("n{n}")).collect();
     let mut members: Vec<_> = names.iter().map(|name| (name.as_str(), Role::Node)).collect();
     members.push(("nemesis", Role::Fault));
-    let plan = Arc::new(plan(&names, latency_us));
+    let plan = Arc::new(build_plan(&names, latency_us));
     let mut world = World::new(plan, &members, Bounds::WORKBENCH).expect("a plan without faults");
     let scratch = tempfile::tempdir().expect("a temporary directory");
-    let folder = scratch.path().join("files");
-    std::fs::create_dir_all(&folder).expect("a directory for temporary files");
-    let trace = File::create(folder.join("trace.jsonl")).expect("the file can be opened");
-    world.record(Box::new(trace), &header());
+    let dir = scratch.path().join("files");
+    std::fs::create_dir_all(&dir).expect("a directory for temporary files");
+    let trace = File::create(dir.join("trace.jsonl")).expect("the file can be opened");
+    world.record(Box::new(trace), &trace_header());
     let program = std::env::current_exe().expect("the executable's path is known");
     let mut guard = std::process::Command::new(&program);
     guard.arg("guard");
     let guard = Guard::spawn(guard).expect("the guard process starts");
-    let processes = Processes::new(Some(guard), Births::Alone).expect("a thread");
+    let processes = Processes::new(Some(guard), SpawnMode::Alone).expect("a thread");
     for (at, name) in names.iter().enumerate() {
         let actor = ActorId(u32::try_from(at).expect("the node count is small"));
-        let place = Place {
+        let place = HostIdentity {
             actor,
             name: Arc::from(&**name),
             doorbell: world.doorbell(),
-            place: world.next_place(),
+            place: world.next_host_index(),
         };
         let spec = ProcessSpec {
             program: program.clone(),
             args: vec!["node".into()],
             directory: None,
-            data: folder.join(name),
+            data: dir.join(name),
             seed: 1,
             env: Vec::new(),
         };
-        let log = File::create(folder.join(format!("{name}.log"))).expect("the file can be opened");
-        world.settle(actor, Box::new(processes.host(spec, place, Box::new(log))));
+        let log = File::create(dir.join(format!("{name}.log"))).expect("the file can be opened");
+        world.assign_host(actor, Box::new(processes.create_host(spec, place, Box::new(log))));
     }
-    world.settle_clients(Box::new(Client { names, limit, ask: ask.to_owned() }));
+    world.assign_client_host(Box::new(Client { names, limit, request: ask.to_owned() }));
     let report = world.run();
-    processes.end();
+    processes.shutdown();
     for (_, finding) in &report.findings {
         println!("{finding}");
     }
     report
 }
 
-fn plan(names: &[String], latency_us: u64) -> Plan {
+fn build_plan(names: &[String], latency_us: u64) -> Plan {
     Plan {
         format: "squall-plan".into(),
         v: 1,
@@ -144,7 +145,7 @@ fn plan(names: &[String], latency_us: u64) -> Plan {
     }
 }
 
-fn header() -> Header {
+fn trace_header() -> Header {
     Header {
         v: TRACE_VERSION,
         kind: "trace".into(),
@@ -162,7 +163,7 @@ fn header() -> Header {
 struct Client {
     names: Vec<String>,
     limit: Duration,
-    ask: String,
+    request: String,
 }
 
 impl Client {
@@ -204,7 +205,7 @@ impl Host for Client {
                 }
             }
             HostInput::Message { envelope, name: "init_ok", .. } => {
-                self.send(envelope.src, &self.ask, at, out);
+                self.send(envelope.src, &self.request, at, out);
             }
             HostInput::Timer { .. } => out.list.push(Output::Done),
             _ => {}
@@ -212,7 +213,7 @@ impl Host for Client {
         Progress::Quiescent
     }
 
-    fn life(&mut self, _: Moment, _: ActorId, _: Life, _: &mut Outputs) -> Progress {
+    fn life(&mut self, _: Moment, _: ActorId, _: LifecycleChange, _: &mut Outputs) -> Progress {
         Progress::Quiescent
     }
 
@@ -222,7 +223,7 @@ impl Host for Client {
 }
 
 /// A minimal node that forwards every message to the next node.
-fn node() -> io::Result<()> {
+fn run_node() -> io::Result<()> {
     let (mut buffer, mut pending, mut out) = (vec![0; 1 << 16], Vec::new(), Vec::new());
     let (mut me, mut next) = (String::new(), String::new());
     loop {
@@ -243,7 +244,7 @@ fn node() -> io::Result<()> {
                 say(&mut out, &next, r#"{"type":"ping","n":1}"#)?;
             } else if has("\"init\"") {
                 let text = String::from_utf8_lossy(line).into_owned();
-                me = cut(&text, "\"node_id\":\"").to_owned();
+                me = text_after(&text, "\"node_id\":\"").to_owned();
                 let all: Vec<&str> =
                     text.rsplit('[').next().unwrap_or_default().split('"').collect();
                 let at = all.iter().position(|name| *name == me).unwrap_or_default();
@@ -252,7 +253,8 @@ fn node() -> io::Result<()> {
                 writeln!(out, r#"{{"src":"{me}","dest":"c0","body":{body}}}"#)?;
             } else if has("\"go\"") {
                 let text = String::from_utf8_lossy(line).into_owned();
-                let count: usize = cut(&text, "\"n\":").trim_end_matches('}').parse().unwrap_or(1);
+                let count: usize =
+                    text_after(&text, "\"n\":").trim_end_matches('}').parse().unwrap_or(1);
                 for _ in 0..count {
                     say(&mut out, &next, r#"{"type":"ping","n":1}"#)?;
                 }
@@ -268,7 +270,7 @@ fn node() -> io::Result<()> {
 }
 
 /// Returns the text after `mark`, up to the next quote or the end of the string.
-fn cut<'a>(text: &'a str, mark: &str) -> &'a str {
+fn text_after<'a>(text: &'a str, mark: &str) -> &'a str {
     let rest = text.split_once(mark).map_or("", |(_, rest)| rest);
     rest.split('"').next().unwrap_or_default()
 }

@@ -25,7 +25,7 @@ const SECONDS: u64 = 60;
 
 /// A request or its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Word {
+enum BenchMessage {
     Write,
     /// A read that is answered with `reply`.
     Read,
@@ -34,14 +34,14 @@ enum Word {
     Ok,
 }
 
-const WORDS: [(Word, &str); 4] = [
-    (Word::Write, "write"),
-    (Word::Read, "read"),
-    (Word::ReadDurable, "read-durable"),
-    (Word::Ok, "ok"),
+const WORDS: [(BenchMessage, &str); 4] = [
+    (BenchMessage::Write, "write"),
+    (BenchMessage::Read, "read"),
+    (BenchMessage::ReadDurable, "read-durable"),
+    (BenchMessage::Ok, "ok"),
 ];
 
-impl Wire for Word {
+impl Wire for BenchMessage {
     fn name(&self) -> Cow<'static, str> {
         let found = WORDS.iter().find(|(word, _)| word == self);
         Cow::Borrowed(found.expect("every variant is in WORDS").1)
@@ -62,47 +62,47 @@ impl Wire for Word {
 }
 
 /// The latencies in nanoseconds, by request type.
-type Latencies = Arc<Mutex<BTreeMap<Word, Vec<u64>>>>;
+type Latencies = Arc<Mutex<BTreeMap<BenchMessage, Vec<u64>>>>;
 
 /// A node that acts as either the server or its client.
 #[derive(Clone)]
-struct Member {
-    asked: u64,
+struct BenchNode {
+    requests_sent: u64,
     latencies: Latencies,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Ask;
+struct RequestTimer;
 
-impl Node for Member {
-    type Message = Word;
-    type Timer = Ask;
-    type Pending = (Word, Instant);
+impl Node for BenchNode {
+    type Message = BenchMessage;
+    type Timer = RequestTimer;
+    type Pending = (BenchMessage, Instant);
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
-            Input::Start if ctx.me() != SERVER => ctx.arm(BETWEEN, Ask),
-            Input::Timer(Ask) => {
-                self.asked += 1;
-                let word = match (self.asked % 10, self.asked % 2) {
-                    (0, _) => Word::Write,
-                    (_, 0) => Word::Read,
-                    _ => Word::ReadDurable,
+            Input::Start if ctx.me() != SERVER => ctx.arm(BETWEEN, RequestTimer),
+            Input::Timer(RequestTimer) => {
+                self.requests_sent += 1;
+                let word = match (self.requests_sent % 10, self.requests_sent % 2) {
+                    (0, _) => BenchMessage::Write,
+                    (_, 0) => BenchMessage::Read,
+                    _ => BenchMessage::ReadDurable,
                 };
                 let policy = Policy::once(Duration::from_secs(1));
                 ctx.call(SERVER, &word, policy, (word, ctx.now()));
-                ctx.arm(BETWEEN, Ask);
+                ctx.arm(BETWEEN, RequestTimer);
             }
-            Input::Message { from, body: Word::Write } => {
+            Input::Message { from, body: BenchMessage::Write } => {
                 ctx.disk()
-                    .put("value", &self.asked.to_le_bytes())
+                    .put("value", &self.requests_sent.to_le_bytes())
                     .expect("an in-memory disk does not fail");
-                ctx.reply(from, &Word::Ok);
+                ctx.reply(from, &BenchMessage::Ok);
             }
-            Input::Message { from, body: Word::Read } => ctx.reply(from, &Word::Ok),
-            Input::Message { from, body: Word::ReadDurable } => {
+            Input::Message { from, body: BenchMessage::Read } => ctx.reply(from, &BenchMessage::Ok),
+            Input::Message { from, body: BenchMessage::ReadDurable } => {
                 let durable = ctx.durable();
-                ctx.reply_after(durable, from, &Word::Ok);
+                ctx.reply_after(durable, from, &BenchMessage::Ok);
             }
             Input::Reply { pending: (word, begun), outcome: Outcome::Ok { .. } } => {
                 let took = ctx.now().0 - begun.0;
@@ -139,9 +139,10 @@ fn main() {
     let latencies = Latencies::default();
     for me in [SERVER, ActorId(1)] {
         let latencies = Arc::clone(&latencies);
-        let factory = Arc::new(move || Member { asked: 0, latencies: Arc::clone(&latencies) });
+        let factory =
+            Arc::new(move || BenchNode { requests_sent: 0, latencies: Arc::clone(&latencies) });
         let (roster, ids) = (Arc::clone(&roster), Arc::clone(&ids));
-        world.settle(me, Box::new(InProcess::new(me, roster, ids, factory, Rules::default())));
+        world.assign_host(me, Box::new(InProcess::new(me, roster, ids, factory, Rules::default())));
     }
     world.boot();
     world.run_until(SECONDS * 1_000_000_000);
@@ -152,7 +153,7 @@ fn main() {
         (all.len(), all.get(all.len() * 99 / 100).map_or(f64::NAN, |&ns| ns as f64 / 1e6))
     };
     let ((reads, reply), (_, after), (writes, _)) =
-        (p99(Word::Read), p99(Word::ReadDurable), p99(Word::Write));
+        (p99(BenchMessage::Read), p99(BenchMessage::ReadDurable), p99(BenchMessage::Write));
     println!(
         "{{\"reply_p99_ms\":{reply:.3},\"reply_after_p99_ms\":{after:.3},\"reads\":{reads},\
          \"writes\":{writes}}}"

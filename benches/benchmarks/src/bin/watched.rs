@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(33);
 /// A running cluster that is killed on drop.
 struct Cluster {
     child: Child,
-    page: String,
+    page_address: String,
     /// The access key that the page requires.
     key: String,
     clients: Vec<SocketAddr>,
@@ -39,10 +39,10 @@ impl Cluster {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().expect("squall starts");
         let output = BufReader::new(child.stdout.take().expect("stdout is piped"));
-        let (mut page, mut key, mut clients) = (String::new(), String::new(), Vec::new());
+        let (mut page_address, mut key, mut clients) = (String::new(), String::new(), Vec::new());
         for line in output.lines().map_while(Result::ok) {
             if let Some((address, rest)) = line.split_once("/?key=") {
-                page = address.trim_start_matches("http://").to_owned();
+                page_address = address.trim_start_matches("http://").to_owned();
                 key = rest.split(' ').next().unwrap_or_default().to_owned();
             }
             if let Some((_, rest)) = line.split_once("redis-cli -p ") {
@@ -53,15 +53,16 @@ impl Cluster {
                 break;
             }
         }
-        Self { child, page, key, clients }
+        Self { child, page_address, key, clients }
     }
 
     /// Fetches all rows after the first `rows`, and returns the new total.
-    fn look(&self, rows: usize) -> usize {
-        let mut stream = TcpStream::connect(&self.page).expect("the page accepts connections");
-        let Self { page, key, .. } = self;
+    fn poll_page(&self, rows: usize) -> usize {
+        let mut stream =
+            TcpStream::connect(&self.page_address).expect("the page accepts connections");
+        let Self { page_address, key, .. } = self;
         let request = format!(
-            "GET /rows?rows={rows} HTTP/1.1\r\nhost: {page}\r\nx-squall-key: {key}\r\n\
+            "GET /rows?rows={rows} HTTP/1.1\r\nhost: {page_address}\r\nx-squall-key: {key}\r\n\
              connection: close\r\n\r\n"
         );
         let mut answer = String::new();
@@ -80,7 +81,7 @@ impl Drop for Cluster {
 }
 
 /// Returns the writes per second and the number of times that the page was polled.
-fn load(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
+fn measure_cycle_rate(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
     let stop = AtomicBool::new(false);
     let is_over = || stop.load(Ordering::Relaxed);
     thread::scope(|scope| {
@@ -90,7 +91,7 @@ fn load(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
             let key = format!("key:{number}");
             let mut count = 0_u32;
             while !is_over() {
-                client.ask(&[b"SET", key.as_bytes(), &[b'x'; 100]]).expect("the server responds");
+                client.call(&[b"SET", key.as_bytes(), &[b'x'; 100]]).expect("the server responds");
                 count += 1;
             }
             count
@@ -98,7 +99,7 @@ fn load(cluster: &Cluster, is_watched: bool, length: Duration) -> (f64, u32) {
         let watch = || {
             let (mut rows, mut looks) = (0, 0);
             while is_watched && !is_over() {
-                rows = cluster.look(rows);
+                rows = cluster.poll_page(rows);
                 looks += 1;
                 thread::sleep(POLL_INTERVAL);
             }
@@ -131,11 +132,14 @@ fn main() {
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let data = scratch.path().join("files");
     let cluster = Cluster::start(squall, &data.display().to_string());
-    load(&cluster, true, length);
+    measure_cycle_rate(&cluster, true, length);
     let pair = |number: usize| {
         // Alternate the order, because the second run benefits from warm caches.
         let first = number.is_multiple_of(2);
-        let (one, other) = (load(&cluster, first, length), load(&cluster, !first, length));
+        let (one, other) = (
+            measure_cycle_rate(&cluster, first, length),
+            measure_cycle_rate(&cluster, !first, length),
+        );
         if first { (one, other) } else { (other, one) }
     };
     let pairs: Vec<_> = (0..PAIRS).map(pair).collect();

@@ -7,7 +7,7 @@ use squall_history::jsonl;
 
 pub(crate) fn run() {
     let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
-    let outcome = linear::named("fifo")
+    let outcome = linear::find_spec("fifo")
         .expect("the specification exists")
         .check(&history, &linear::Options::register());
     println!("{}", outcome.verdict.as_str());

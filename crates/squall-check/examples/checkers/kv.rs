@@ -7,7 +7,7 @@ use squall_history::jsonl;
 
 pub(crate) fn run() {
     let history = jsonl::read(HISTORY.as_bytes()).expect("the history is valid").history;
-    let outcome = linear::named("kv")
+    let outcome = linear::find_spec("kv")
         .expect("the specification exists")
         .check(&history, &linear::Options { is_keyed: true, ..linear::Options::register() });
     println!("{}", outcome.verdict.as_str());

@@ -496,7 +496,7 @@ pub struct OpRef {
 impl OpRef {
     /// Summarizes an operation for display.
     #[must_use]
-    pub fn of(operation: &Operation<'_>) -> Self {
+    pub fn from_operation(operation: &Operation<'_>) -> Self {
         let last = operation.last_event();
         let is_empty = |value: &Value| {
             value.is_nil() || value.as_pair().is_some_and(|(_, inner)| inner.is_nil())
@@ -510,7 +510,7 @@ impl OpRef {
             process: operation.invocation.process.to_value(),
             f: operation.f().to_owned(),
             outcome: operation.outcome(),
-            text: (if says_more { operation.invocation } else { last }).text(),
+            text: (if says_more { operation.invocation } else { last }).summary(),
         }
     }
 
@@ -529,7 +529,7 @@ impl OpRef {
 }
 
 /// Formats an operation's client for use in a title, such as `client 3`.
-pub(crate) fn client(operation: &Operation<'_>) -> String {
+pub(crate) fn format_client(operation: &Operation<'_>) -> String {
     format!("client {}", operation.invocation.process.to_value().to_edn())
 }
 
@@ -572,7 +572,7 @@ impl Anomaly {
 
     /// Creates an anomaly about the subject `(name, value)`, such as a key or job. The operations
     /// are sorted and deduplicated.
-    pub(crate) fn about<'h>(
+    pub(crate) fn with_subject<'h>(
         class: &'static Class,
         title: String,
         (name, value): (&'static str, &Value),
@@ -581,7 +581,7 @@ impl Anomaly {
         let mut ops: Vec<&Operation<'_>> = ops.into_iter().collect();
         sort::by_key(&mut ops[..], |op| op.start);
         ops.dedup_by_key(|op| op.start);
-        let ops = ops.into_iter().map(OpRef::of).collect();
+        let ops = ops.into_iter().map(OpRef::from_operation).collect();
         let details = [("type", Value::keyword(class.name)), (name, value.clone())];
         Self::new(class, title, ops).with_details(Value::record(details))
     }
@@ -692,7 +692,7 @@ impl Core {
 
     /// Extracts the core's events from `history`.
     #[must_use]
-    pub fn of(&self, history: &History) -> History {
+    pub fn extract_from(&self, history: &History) -> History {
         let wanted: std::collections::BTreeSet<u64> =
             self.ops.iter().flat_map(|op| [op.index, op.invoke]).collect();
         let is_in = |event: &&Event| event.process.is_client() && wanted.contains(&event.index);

@@ -20,8 +20,8 @@ pub fn in_force(faults: &[FaultSpan], begin_ns: u64, end_ns: u64) -> bool {
 /// If the run was cut off, returns an open-ended span from the start of the first pending
 /// operation, since the outcome of that operation and of later ones is unknown.
 #[must_use]
-pub fn cut_off(history: &History) -> Option<FaultSpan> {
-    if history.is_whole() {
+pub fn truncation_span(history: &History) -> Option<FaultSpan> {
+    if history.is_complete() {
         return None;
     }
     let operations = history.operations();
@@ -44,8 +44,8 @@ const START_NS: u64 = 2_000_000_000;
 /// | `start` | `stop` |
 /// | `pause` | `resume` |
 /// | anything else | `reset-…`, `heal-…`; the latter also ends `start-X` |
-pub(crate) fn recorded(history: &History) -> Vec<FaultSpan> {
-    let mut spans: Vec<FaultSpan> = cut_off(history).into_iter().collect();
+pub(crate) fn recorded_fault_spans(history: &History) -> Vec<FaultSpan> {
+    let mut spans: Vec<FaultSpan> = truncation_span(history).into_iter().collect();
     let mut open: Vec<(&str, u64)> = Vec::new();
     // Like every nemesis operation, one that ends a fault is recorded twice.
     let mut ended_by = "";
@@ -57,7 +57,7 @@ pub(crate) fn recorded(history: &History) -> Vec<FaultSpan> {
         let late_ns = if f == "start" { START_NS } else { 0 };
         let end_ns = event.time.saturating_add(late_ns);
         let open_count = open.len();
-        for (_, begin_ns) in open.extract_if(.., |(begin, _)| ends(f, begin)) {
+        for (_, begin_ns) in open.extract_if(.., |(begin, _)| ends_fault(f, begin)) {
             spans.push(FaultSpan { begin_ns, end_ns });
         }
         if open.len() < open_count {
@@ -65,7 +65,8 @@ pub(crate) fn recorded(history: &History) -> Vec<FaultSpan> {
         } else if event.value.as_list().is_some_and(<[Value]>::is_empty) {
             // The fault affected no nodes.
             open.retain(|(begin, _)| *begin != f);
-        } else if f != ended_by && !only_ends(f) && open.iter().all(|(begin, _)| *begin != f) {
+        } else if f != ended_by && !is_recovery_only(f) && open.iter().all(|(begin, _)| *begin != f)
+        {
             open.push((f, event.time));
             ended_by = "";
         }
@@ -76,7 +77,7 @@ pub(crate) fn recorded(history: &History) -> Vec<FaultSpan> {
 }
 
 /// Returns whether the nemesis operation `f` ends a fault started by `begin`.
-fn ends(f: &str, begin: &str) -> bool {
+fn ends_fault(f: &str, begin: &str) -> bool {
     const OF_NODES: [&str; 4] = ["kill", "crash", "stop", "pause"];
     match f {
         "start" => OF_NODES[..3].contains(&begin),
@@ -90,13 +91,13 @@ fn ends(f: &str, begin: &str) -> bool {
 }
 
 /// Returns whether the nemesis operation `f` can only end faults, never start one.
-fn only_ends(f: &str) -> bool {
+fn is_recovery_only(f: &str) -> bool {
     f == "resume" || ["stop-", "reset", "heal"].iter().any(|begin| f.starts_with(begin))
 }
 
 /// Returns whether a fault was active during the operation. A pending operation lasts until the end
 /// of the run.
-pub(crate) fn in_force_during(faults: &[FaultSpan], operation: &Operation<'_>) -> bool {
+pub(crate) fn has_fault_during(faults: &[FaultSpan], operation: &Operation<'_>) -> bool {
     let end_ns = operation.completion.map_or(u64::MAX, |completion| completion.time);
     in_force(faults, operation.invocation.time, end_ns)
 }

@@ -6,20 +6,20 @@ use std::hash::{BuildHasherDefault, Hasher};
 use squall_history::Value;
 
 /// A hash map with a deterministic hasher. It is never iterated.
-pub(crate) type FixedMap<K, V> = HashMap<K, V, BuildHasherDefault<FixedHasher>>;
+pub(crate) type DeterministicMap<K, V> = HashMap<K, V, BuildHasherDefault<DeterministicHasher>>;
 
 /// A fast, unkeyed hasher. Histories come from the user's own runs, so crafted collisions would
 /// only slow down the user's own check.
 #[derive(Default)]
-pub(crate) struct FixedHasher(u64);
+pub(crate) struct DeterministicHasher(u64);
 
-impl FixedHasher {
+impl DeterministicHasher {
     fn add(&mut self, word: u64) {
         self.0 = (self.0.rotate_left(23) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     }
 }
 
-impl Hasher for FixedHasher {
+impl Hasher for DeterministicHasher {
     fn write(&mut self, bytes: &[u8]) {
         let (words, rest) = bytes.as_chunks();
         words.iter().for_each(|word| self.add(u64::from_le_bytes(*word)));
@@ -56,10 +56,10 @@ impl Hasher for FixedHasher {
 /// A lookup table from small integers to ids. Most values in a history are small integers, and
 /// indexing is faster than hashing.
 #[derive(Default)]
-pub(crate) struct SmallInts {
+pub(crate) struct SmallIntTable {
     ids: Vec<u32>,
     /// Number of attempted insertions.
-    asked_count: usize,
+    insert_attempts: usize,
 }
 
 /// Maximum ratio of the table's length to the number of values.
@@ -70,27 +70,29 @@ const FREE: usize = 64;
 pub(crate) const NONE: u32 = u32::MAX;
 
 /// Converts a count or index to `u32`.
-pub(crate) fn number(count: usize) -> u32 {
+pub(crate) fn to_u32(count: usize) -> u32 {
     u32::try_from(count).expect("a history has fewer than 2^32 values")
 }
 
-impl SmallInts {
-    fn place(value: &Value) -> Option<usize> {
+impl SmallIntTable {
+    fn slot_index(value: &Value) -> Option<usize> {
         value.as_int().and_then(|int| usize::try_from(int).ok())
     }
 
     /// Returns the id of `value`, if it is in the table.
     pub(crate) fn get(&self, value: &Value) -> Option<u32> {
-        let id = *self.ids.get(Self::place(value)?)?;
+        let id = *self.ids.get(Self::slot_index(value)?)?;
         (id != NONE).then_some(id)
     }
 
     /// Inserts a new value with its id, unless that would make the table too sparse. Returns
     /// whether it was inserted.
     pub(crate) fn insert(&mut self, value: &Value, id: u32) -> bool {
-        self.asked_count += 1;
-        let bound = self.asked_count * SPARSE_MAX + FREE;
-        let Some(place) = Self::place(value).filter(|&place| place < bound) else { return false };
+        self.insert_attempts += 1;
+        let bound = self.insert_attempts * SPARSE_MAX + FREE;
+        let Some(place) = Self::slot_index(value).filter(|&place| place < bound) else {
+            return false;
+        };
         if self.ids.len() <= place {
             self.ids.resize(place + 1, NONE);
         }
@@ -102,24 +104,24 @@ impl SmallInts {
 /// Assigns ids to values, starting from 0 in order of first appearance.
 #[derive(Default)]
 pub(crate) struct Interner<'v> {
-    small: SmallInts,
+    small: SmallIntTable,
     /// The ids of all values that are not in `small`.
-    ids: FixedMap<&'v Value, u32>,
+    ids: DeterministicMap<&'v Value, u32>,
     values: Vec<&'v Value>,
 }
 
 impl<'v> Interner<'v> {
     /// Returns the id of `value`, assigning a new one if necessary.
     #[inline]
-    pub(crate) fn id(&mut self, value: &'v Value) -> u32 {
-        match self.known(value) {
+    pub(crate) fn intern(&mut self, value: &'v Value) -> u32 {
+        match self.get(value) {
             Some(id) => id,
             None => self.add(value),
         }
     }
 
     fn add(&mut self, value: &'v Value) -> u32 {
-        let id = number(self.values.len());
+        let id = to_u32(self.values.len());
         if !self.small.insert(value, id) {
             self.ids.insert(value, id);
         }
@@ -129,7 +131,7 @@ impl<'v> Interner<'v> {
 
     /// Returns the id of `value`, if it has one.
     #[inline]
-    pub(crate) fn known(&self, value: &Value) -> Option<u32> {
+    pub(crate) fn get(&self, value: &Value) -> Option<u32> {
         let small = self.small.get(value);
         if small.is_some() || self.ids.is_empty() {
             return small;
@@ -137,16 +139,16 @@ impl<'v> Interner<'v> {
         self.ids.get(value).copied()
     }
 
-    /// Like [`Interner::id`], but tries `guess` before hashing. Reads usually list elements in the
-    /// order they were added, so the guess is often right.
-    pub(crate) fn id_guessed(&mut self, guess: u32, value: &'v Value) -> u32 {
+    /// Like [`Interner::intern`], but tries `guess` before hashing. Reads usually list elements in
+    /// the order they were added, so the guess is often right.
+    pub(crate) fn intern_with_hint(&mut self, guess: u32, value: &'v Value) -> u32 {
         // Try the table first, since comparing with the guessed value costs a cache miss.
         if let Some(id) = self.small.get(value) {
             return id;
         }
         match self.values.get(guess as usize) {
             Some(&known) if known == value => guess,
-            _ => self.id(value),
+            _ => self.intern(value),
         }
     }
 
@@ -164,7 +166,7 @@ mod tests {
     use super::*;
 
     fn hash(text: &str) -> u64 {
-        let mut hasher = FixedHasher::default();
+        let mut hasher = DeterministicHasher::default();
         hasher.write(text.as_bytes());
         hasher.finish()
     }
@@ -190,9 +192,9 @@ mod tests {
     fn small_integers_need_no_hash() {
         let mut interner = Interner::default();
         let values = [3, 0, 1_000_000, -1, 7].map(Value::Int);
-        let ids = values.each_ref().map(|value| interner.id(value));
+        let ids = values.each_ref().map(|value| interner.intern(value));
         assert_eq!(ids, [0, 1, 2, 3, 4]);
-        assert_eq!(values.each_ref().map(|value| interner.id(value)), ids);
+        assert_eq!(values.each_ref().map(|value| interner.intern(value)), ids);
         let hashed: Vec<u32> = [2, 3].into();
         let mut others: Vec<u32> = interner.ids.values().copied().collect();
         others.sort_unstable();

@@ -10,7 +10,7 @@ const EVENTS_PER_THREAD: usize = 100_000;
 
 /// Splits the events into chunks and returns the result of `look` for each, in order. The number of
 /// chunks depends on the machine, so the combined result must not depend on the split.
-pub(crate) fn parts<'h, T: Send>(
+pub(crate) fn map_chunks<'h, T: Send>(
     events: &'h [Event],
     look: impl Fn(&'h [Event]) -> T + Sync,
 ) -> Vec<T> {
@@ -33,5 +33,5 @@ pub(crate) fn parts<'h, T: Send>(
 
 /// Returns whether any event satisfies the predicate.
 pub(crate) fn any(events: &[Event], is_it: impl Fn(&Event) -> bool + Sync) -> bool {
-    parts(events, |part| part.iter().any(&is_it)).into_iter().any(|is_there| is_there)
+    map_chunks(events, |part| part.iter().any(&is_it)).into_iter().any(|is_there| is_there)
 }

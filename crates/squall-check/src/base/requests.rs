@@ -3,28 +3,28 @@
 
 use squall_history::{Kind, Operation};
 
-use crate::base::anomaly::{Anomalies, Anomaly, OpRef, REQUEST_MISMATCH, client};
+use crate::base::anomaly::{Anomalies, Anomaly, OpRef, REQUEST_MISMATCH, format_client};
 
 /// Finds successful operations whose completion does not match their invocation. `fs` lists the
 /// functions that return no result.
-pub(crate) fn mismatches(operations: &[Operation<'_>], fs: &[&str]) -> Anomalies {
+pub(crate) fn find_mismatches(operations: &[Operation<'_>], fs: &[&str]) -> Anomalies {
     let mut found = Anomalies::default();
     let asked = operations.iter().filter(|operation| fs.contains(&operation.f()));
     for operation in asked.filter(|operation| operation.outcome() == Kind::Ok) {
         if *operation.value() != operation.invocation.value {
-            found.add(&REQUEST_MISMATCH, || mismatch(operation));
+            found.add(&REQUEST_MISMATCH, || mismatch_anomaly(operation));
         }
     }
     found
 }
 
 /// Creates the anomaly for a response that does not match its request.
-pub(crate) fn mismatch(operation: &Operation<'_>) -> Anomaly {
+pub(crate) fn mismatch_anomaly(operation: &Operation<'_>) -> Anomaly {
     let title = format!(
         "{} requested {} but received a response for {}",
-        client(operation),
-        operation.invocation.text(),
-        operation.last_event().text()
+        format_client(operation),
+        operation.invocation.summary(),
+        operation.last_event().summary()
     );
-    Anomaly::new(&REQUEST_MISMATCH, title, vec![OpRef::of(operation)])
+    Anomaly::new(&REQUEST_MISMATCH, title, vec![OpRef::from_operation(operation)])
 }

@@ -82,7 +82,7 @@ impl Outcome {
     /// Creates the outcome of a checker that has examined `successes` successful operations: broken
     /// if it found an anomaly, not exercised if there were no such operations, and otherwise held.
     #[must_use]
-    pub fn of(anomaly: Option<Anomaly>, successes: usize) -> Self {
+    pub fn from_anomaly(anomaly: Option<Anomaly>, successes: usize) -> Self {
         match anomaly {
             Some(anomaly) => Self { anomalies: vec![anomaly], ..Self::new(Verdict::Broken, []) },
             None if successes > 0 => Self::new(Verdict::Held, []),
@@ -97,23 +97,23 @@ impl Outcome {
     /// Adds a metric to the result.
     #[must_use]
     pub fn with_metric(mut self, name: &str, value: u64) -> Self {
-        self.add(name, Value::uint(value));
+        self.add_entry(name, Value::uint(value));
         self
     }
 
     /// Adds an entry to the result map.
-    pub(crate) fn add(&mut self, key: &str, value: Value) {
+    pub(crate) fn add_entry(&mut self, key: &str, value: Value) {
         let Value::Map(pairs) = &self.result else { return };
         self.result = Value::map(pairs.iter().cloned().chain([(Value::keyword(key), value)]));
     }
 
     /// Appends a sentence to the note that explains the verdict.
-    pub(crate) fn note(&mut self, text: String) {
+    pub(crate) fn add_note(&mut self, text: String) {
         let text = match self.result.get("note").and_then(Value::as_text) {
             Some(before) => format!("{before}; {text}"),
             None => text,
         };
-        self.add("note", text.into());
+        self.add_entry("note", text.into());
     }
 
     /// Adds the history's problems. If any of them could affect the verdict, *held* becomes
@@ -124,19 +124,24 @@ impl Outcome {
     /// operations are unknown: a missing write could explain any read, and a missing release any
     /// second lock holder.
     #[must_use]
-    pub fn capped_by(self, problems: Vec<Problem>) -> Self {
-        self.capped_but(CERTAIN, problems)
+    pub fn with_problems(self, problems: Vec<Problem>) -> Self {
+        self.with_problems_except(CERTAIN, problems)
     }
 
-    /// Like [`Outcome::capped_by`], but treats only the `certain` classes as self-contradictory.
-    pub(crate) fn capped_but(mut self, certain: &[&'static Class], problems: Vec<Problem>) -> Self {
+    /// Like [`Outcome::with_problems`], but treats only the `certain` classes as
+    /// self-contradictory.
+    pub(crate) fn with_problems_except(
+        mut self,
+        certain: &[&'static Class],
+        problems: Vec<Problem>,
+    ) -> Self {
         let hiding = problems.iter().find(|problem| problem.hides_operations);
         if let Some(problem) = hiding
             && self.verdict == Verdict::Broken
         {
-            self.without_explainable(certain, problem);
+            self.retain_certain_anomalies(certain, problem);
         }
-        let worst = problems.iter().find(|problem| problem.code.caps_verdict());
+        let worst = problems.iter().find(|problem| problem.code.downgrades_verdict());
         if let Some(problem) = worst
             && self.verdict < Verdict::Unknown
         {
@@ -144,7 +149,7 @@ impl Outcome {
             self.reason = Some(Reason::new(
                 ReasonCode::MalformedInput,
                 format!("the history has inconsistent events: {}", problem.hint),
-                repair(problem.code),
+                repair_hint(problem.code),
             ));
         }
         self.problems.extend(problems);
@@ -152,7 +157,7 @@ impl Outcome {
     }
 
     /// Keeps only the anomalies that no missing operation could explain.
-    fn without_explainable(&mut self, certain: &[&'static Class], problem: &Problem) {
+    fn retain_certain_anomalies(&mut self, certain: &[&'static Class], problem: &Problem) {
         let is_certain = |found: &Anomaly| found.is_allowed || certain.contains(&found.class);
         let found = std::mem::take(&mut self.anomalies);
         let (certain, explainable): (Vec<_>, Vec<_>) = found.into_iter().partition(is_certain);
@@ -180,7 +185,7 @@ impl Outcome {
     }
 
     /// Adds separately found anomalies, if any, and sets the verdict to *broken*.
-    pub(crate) fn broken_by(mut self, anomalies: Anomalies) -> Self {
+    pub(crate) fn with_anomalies(mut self, anomalies: Anomalies) -> Self {
         if !anomalies.is_empty() {
             self.set_verdict(Verdict::Broken);
             self.reason = None;
@@ -219,7 +224,7 @@ impl Outcome {
 }
 
 /// Returns advice on fixing a history that has this problem.
-fn repair(code: ProblemCode) -> &'static str {
+fn repair_hint(code: ProblemCode) -> &'static str {
     match code {
         ProblemCode::E04 => "give each client its own `process`, with one request at a time",
         ProblemCode::E07 => "assign a client a new `process` after each `info`",

@@ -16,7 +16,7 @@ const WRITES: [&str; 5] = ["add", "append", "broadcast", "enqueue", "write"];
 
 /// Copies values from completions to their invocations if no invocation of the function has one.
 /// Jepsen's clients may choose the value while they run the operation.
-pub(crate) fn take_from_completions(history: &mut History) {
+pub(crate) fn copy_from_completions(history: &mut History) {
     for f in WRITES {
         let is_meant = |event: &&Event| event.f == f && event.process.is_client();
         let of_kind =
@@ -62,7 +62,7 @@ pub(crate) fn nest_cas(history: &mut History) {
 }
 
 /// Treats the empty string, Go's zero value, as a missing value.
-pub(crate) fn empty_is_missing(history: &mut History) {
+pub(crate) fn treat_empty_as_missing(history: &mut History) {
     let is_empty =
         |event: &Event| event.value.as_pair().is_some_and(|(_, value)| value.as_text() == Some(""));
     let takes_nothing = |event: &Event| matches!(&*event.f, "get" | "delete");

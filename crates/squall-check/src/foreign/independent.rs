@@ -8,11 +8,11 @@ use squall_history::{Event, History, Kind, PROBLEMS_MAX, Process, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly};
 use crate::base::verdict::{Outcome, Verdict};
-use crate::foreign::sight::known_keys;
+use crate::foreign::summary::is_keyed_by_header;
 
 /// Checks the history of each key separately. Result: `:results` (a map from key to result) and
 /// `:failures` (the keys with violations).
-pub(crate) fn by_key(history: &History, check: impl Fn(&History) -> Outcome) -> Outcome {
+pub(crate) fn check_by_key(history: &History, check: impl Fn(&History) -> Outcome) -> Outcome {
     let mut events_by_key: BTreeMap<&Value, Vec<Event>> = BTreeMap::new();
     // A completion without a value belongs to the key of its invocation.
     let mut asked: BTreeMap<&Process, &Value> = BTreeMap::new();
@@ -65,11 +65,11 @@ pub(crate) fn by_key(history: &History, check: impl Fn(&History) -> Outcome) -> 
 }
 
 /// Returns whether any lock is acquired by a bare name rather than a pair.
-pub(crate) fn has_plain_names(history: &History) -> bool {
-    plain_names(history).next().is_some()
+pub(crate) fn has_bare_lock_names(history: &History) -> bool {
+    bare_lock_names(history).next().is_some()
 }
 
-fn plain_names(history: &History) -> impl Iterator<Item = &Value> {
+fn bare_lock_names(history: &History) -> impl Iterator<Item = &Value> {
     let is_plain = |event: &&Event| !event.value.is_nil() && event.value.as_pair().is_none();
     let acquires = |event: &&Event| {
         event.kind == Kind::Invoke && ["acquire", "try-acquire"].contains(&&*event.f)
@@ -80,16 +80,16 @@ fn plain_names(history: &History) -> impl Iterator<Item = &Value> {
 
 /// Returns whether values that look like lock names could be something else: TTLs, if they are
 /// numbers, or client names, if each client uses its own.
-pub(crate) fn has_unclear_names(history: &History) -> bool {
-    if known_keys(history).is_some() {
+pub(crate) fn has_ambiguous_lock_names(history: &History) -> bool {
+    if is_keyed_by_header(history).is_some() {
         return false;
     }
-    has_numbers_as_names(history) || {
-        let asked = asked_of_locks(history);
+    has_numeric_lock_names(history) || {
+        let asked = lock_invocations(history);
         let asked = asked.filter(|event| !event.value.is_nil() && event.value.as_pair().is_none());
         let named = asked.map(|event| (&event.process, &event.value));
         let is_missing = |(process, _): &(&Process, &Value)| **process == Process::Missing;
-        are_clients(named.clone()) || {
+        are_client_names(named.clone()) || {
             let names: BTreeSet<&Value> = named.clone().map(|(_, name)| name).collect();
             names.len() > 1 && named.clone().all(|named| is_missing(&named))
         }
@@ -97,7 +97,7 @@ pub(crate) fn has_unclear_names(history: &History) -> bool {
 }
 
 /// Returns the clients' invocations of lock operations.
-fn asked_of_locks(history: &History) -> impl Iterator<Item = &Event> + Clone {
+fn lock_invocations(history: &History) -> impl Iterator<Item = &Event> + Clone {
     let is_asked = |event: &&Event| {
         event.kind == Kind::Invoke && ["acquire", "try-acquire", "release"].contains(&&*event.f)
     };
@@ -105,7 +105,7 @@ fn asked_of_locks(history: &History) -> impl Iterator<Item = &Event> + Clone {
 }
 
 /// Returns whether there are several processes and they map one-to-one to the values.
-fn are_clients<'h>(named: impl Iterator<Item = (&'h Process, &'h Value)>) -> bool {
+fn are_client_names<'h>(named: impl Iterator<Item = (&'h Process, &'h Value)>) -> bool {
     let (mut by_process, mut by_value) = (BTreeMap::new(), BTreeMap::new());
     let mut is_own = true;
     for (process, value) in named {
@@ -120,13 +120,13 @@ fn are_clients<'h>(named: impl Iterator<Item = (&'h Process, &'h Value)>) -> boo
 
 /// Removes the client name from pairs such as `["L","client-1"]`, and replaces values that only
 /// repeat the process name with nil.
-pub(crate) fn drop_clients(history: &mut History) {
-    let asked = || asked_of_locks(history);
+pub(crate) fn drop_client_names(history: &mut History) {
+    let asked = || lock_invocations(history);
     let is_process = |event: &Event| event.value == event.process.to_value();
     let has_names = asked().all(|event| matches!(event.process, Process::Named(_)));
     let named = || asked().map(|event| (&event.process, &event.value));
-    if has_names && asked().all(is_process) && are_clients(named()) {
-        return drop_names(history);
+    if has_names && asked().all(is_process) && are_client_names(named()) {
+        return drop_lock_names(history);
     }
     let part = |event: &'_ Event, is_first: bool| {
         let (first, second) = event.value.as_pair()?;
@@ -138,7 +138,7 @@ pub(crate) fn drop_clients(history: &mut History) {
     let has_clients = |is_first: bool| {
         let parts: Vec<_> =
             asked().filter_map(|e| Some((&e.process, part(e, is_first)?))).collect();
-        are_clients(parts.iter().map(|(process, value)| (*process, value)))
+        are_client_names(parts.iter().map(|(process, value)| (*process, value)))
     };
     let is_first = match (has_clients(true), has_clients(false)) {
         (true, false) => false,
@@ -157,8 +157,8 @@ pub(crate) fn drop_clients(history: &mut History) {
     }
 }
 
-fn has_numbers_as_names(history: &History) -> bool {
-    let mut names = plain_names(history);
+fn has_numeric_lock_names(history: &History) -> bool {
+    let mut names = bare_lock_names(history);
     let Some(first) = names.next() else { return false };
     let mut is_one = true;
     let is_number = |name: &Value| matches!(name, Value::Int(_) | Value::Number(_));
@@ -172,11 +172,11 @@ fn has_numbers_as_names(history: &History) -> bool {
 
 /// Clears the values of lock operations, so that all refer to a single lock. An event without a
 /// process takes its value as the process.
-pub(crate) fn drop_names(history: &mut History) {
+pub(crate) fn drop_lock_names(history: &mut History) {
     let mut asked: BTreeMap<Process, Value> = BTreeMap::new();
     for event in history.events.iter_mut().filter(|event| event.f != "write") {
         if event.process == Process::Missing
-            && let Some(client) = Process::of_value(&event.value)
+            && let Some(client) = Process::from_value(&event.value)
         {
             event.process = client;
         }

@@ -14,15 +14,15 @@ const EVENTS_MAX: usize = 100_000;
 
 /// The position of keys within a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Keys {
+pub(crate) enum KeyPosition {
     /// In each step of a transaction, after the function name.
     InSteps,
     /// In the first element of a pair.
     InPairs,
 }
 
-impl Keys {
-    fn each<'v>(self, value: &'v Value, mut take: impl FnMut(&'v Value)) {
+impl KeyPosition {
+    fn for_each_key<'v>(self, value: &'v Value, mut take: impl FnMut(&'v Value)) {
         match self {
             Self::InSteps => {
                 let steps = value.as_list().unwrap_or_default().iter().filter_map(Value::as_list);
@@ -33,8 +33,10 @@ impl Keys {
     }
 
     /// Returns `value` with each string key that spells one of `numbers` converted to that number.
-    fn numbered(self, value: &Value, numbers: &BTreeSet<i64>) -> Value {
-        let number = |key: &Value| match spelled(key).filter(|number| numbers.contains(number)) {
+    fn with_numeric_keys(self, value: &Value, numbers: &BTreeSet<i64>) -> Value {
+        let number = |key: &Value| match parse_canonical_int(key)
+            .filter(|number| numbers.contains(number))
+        {
             Some(number) => Value::Int(number),
             None => key.clone(),
         };
@@ -59,51 +61,54 @@ impl Keys {
 }
 
 /// Parses a string that is the canonical spelling of an integer.
-fn spelled(value: &Value) -> Option<i64> {
+fn parse_canonical_int(value: &Value) -> Option<i64> {
     let text = value.as_text()?;
     text.parse().ok().filter(|number: &i64| number.to_string() == text)
 }
 
 /// Returns whether one value is an integer and the other is that integer as a string.
-pub(crate) fn is_spelled_otherwise(one: &Value, other: &Value) -> bool {
+pub(crate) fn is_int_string_pair(one: &Value, other: &Value) -> bool {
     let is_it = |number: &Value, text: &Value| {
-        number.as_int().is_some_and(|number| spelled(text) == Some(number))
+        number.as_int().is_some_and(|number| parse_canonical_int(text) == Some(number))
     };
     is_it(one, other) || is_it(other, one)
 }
 
 /// Returns the keys that appear both as numbers and as strings.
-fn twice(history: &History, keys: Keys) -> BTreeSet<i64> {
+fn mixed_type_keys(history: &History, keys: KeyPosition) -> BTreeSet<i64> {
     let events = || {
         let events = history.events.iter().take(EVENTS_MAX);
         events.filter(|event| event.process.is_client())
     };
     let mut texts = BTreeSet::new();
-    events().for_each(|event| keys.each(&event.value, |key| texts.extend(spelled(key))));
+    events().for_each(|event| {
+        keys.for_each_key(&event.value, |key| texts.extend(parse_canonical_int(key)));
+    });
     let mut both = BTreeSet::new();
     if !texts.is_empty() {
         let is_text = |number: &i64| texts.contains(number);
         let mut take = |key: &Value| both.extend(key.as_int().filter(is_text));
-        events().for_each(|event| keys.each(&event.value, &mut take));
+        events().for_each(|event| keys.for_each_key(&event.value, &mut take));
     }
     both
 }
 
 /// Converts mixed-type keys to numbers if a response shows that both spellings mean the same key.
 /// `are_there` returns whether the history has keys in this position at all.
-pub(crate) fn unify_answered(
+pub(crate) fn unify_keys_from_responses(
     history: &mut History,
-    keys: Keys,
+    keys: KeyPosition,
     are_there: impl Fn(&History) -> bool,
 ) {
-    let numbers = twice(history, keys);
-    if !numbers.is_empty() && is_answered_otherwise(history, keys) && are_there(history) {
-        number(history, keys, &numbers);
+    let numbers = mixed_type_keys(history, keys);
+    if !numbers.is_empty() && has_response_with_other_key_type(history, keys) && are_there(history)
+    {
+        convert_keys_to_numbers(history, keys, &numbers);
     }
 }
 
 /// Returns whether any response spells a key with a different type than its request did.
-fn is_answered_otherwise(history: &History, keys: Keys) -> bool {
+fn has_response_with_other_key_type(history: &History, keys: KeyPosition) -> bool {
     let mut asked: BTreeMap<&Process, &Event> = BTreeMap::new();
     history.events.iter().take(EVENTS_MAX).filter(|event| event.process.is_client()).any(|event| {
         if event.kind == Kind::Invoke {
@@ -112,24 +117,24 @@ fn is_answered_otherwise(history: &History, keys: Keys) -> bool {
         }
         let keys_of = |event: &Event| {
             let mut all = Vec::new();
-            keys.each(&event.value, |key| all.push(key.clone()));
+            keys.for_each_key(&event.value, |key| all.push(key.clone()));
             all
         };
         let asked = asked.get(&event.process).map(|asked| keys_of(asked)).unwrap_or_default();
-        asked.iter().zip(&keys_of(event)).any(|(asked, told)| is_spelled_otherwise(asked, told))
+        asked.iter().zip(&keys_of(event)).any(|(asked, told)| is_int_string_pair(asked, told))
     })
 }
 
 /// Returns the history with mixed-type keys converted to numbers, or `None` if there are none.
-pub(crate) fn unified(history: &History, keys: Keys) -> Option<History> {
-    let numbers = twice(history, keys);
+pub(crate) fn with_unified_keys(history: &History, keys: KeyPosition) -> Option<History> {
+    let numbers = mixed_type_keys(history, keys);
     let mut history = (!numbers.is_empty()).then(|| history.clone())?;
-    number(&mut history, keys, &numbers);
+    convert_keys_to_numbers(&mut history, keys, &numbers);
     Some(history)
 }
 
-fn number(history: &mut History, keys: Keys, numbers: &BTreeSet<i64>) {
+fn convert_keys_to_numbers(history: &mut History, keys: KeyPosition, numbers: &BTreeSet<i64>) {
     for event in history.events.iter_mut().filter(|event| event.process.is_client()) {
-        event.value = keys.numbered(&event.value, numbers);
+        event.value = keys.with_numeric_keys(&event.value, numbers);
     }
 }

@@ -10,13 +10,17 @@ use squall_history::{Event, History, Kind, Value};
 
 use crate::base::verdict::{Outcome, Verdict};
 use crate::engines::linear::NilRead;
-use crate::foreign::reading::Reading;
+use crate::foreign::settings::CheckSettings;
 
 /// Divisor of the step budget for the second check, which can only add a note.
 const SHARE: u64 = 100;
 
 /// Adds a note with the number of reads that returned nil although the register had a value.
-pub(crate) fn of_registers(mut outcome: Outcome, history: &History, reading: &Reading) -> Outcome {
+pub(crate) fn annotate_register_outcome(
+    mut outcome: Outcome,
+    history: &History,
+    reading: &CheckSettings,
+) -> Outcome {
     let is_void = |event: &Event| {
         let found = event.value.as_pair().map_or(&event.value, |(_, found)| found);
         event.kind == Kind::Ok && event.f == "read" && found.is_nil()
@@ -60,7 +64,7 @@ pub(crate) fn of_registers(mut outcome: Outcome, history: &History, reading: &Re
     }
     if count > 0 {
         let reads = if count == 1 { "1 read" } else { &format!("{count} reads") };
-        outcome.note(format!(
+        outcome.add_note(format!(
             "{reads} returned nil although the register had a value; such reads are ignored. With \
              --nil-read initial, nil means that the register is empty"
         ));
@@ -77,11 +81,11 @@ fn writes_nil(event: &Event, value: &Value) -> bool {
 
 /// Adds a note if a multi-register history passes only because nil reads are ignored: a read
 /// returned some of the values that were written together, and nil for the rest.
-pub(crate) fn of_several(
+pub(crate) fn annotate_multi_register_outcome(
     mut outcome: Outcome,
     history: &History,
-    reading: &Reading,
-    judge: impl Fn(&Reading) -> Outcome,
+    reading: &CheckSettings,
+    judge: impl Fn(&CheckSettings) -> Outcome,
 ) -> Outcome {
     let finds_nil = |event: &Event| {
         let mut found = event.value.as_list().unwrap_or_default().iter().filter_map(Value::as_pair);
@@ -94,9 +98,9 @@ pub(crate) fn of_several(
         return outcome;
     }
     let steps_max = reading.steps_max / SHARE;
-    let strictly = Reading { nil_read: NilRead::Initial, steps_max, ..reading.clone() };
+    let strictly = CheckSettings { nil_read: NilRead::Initial, steps_max, ..reading.clone() };
     if judge(&strictly).verdict == Verdict::Broken {
-        outcome.note(
+        outcome.add_note(
             "some reads returned nil although the register must have had a value; such reads are \
              ignored. With --nil-read initial, nil means that the register is empty, and the \
              history is broken"

@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use squall_history::{History, Value};
 
 use super::checker::Checker;
-use super::reading::Reading;
-use super::sight::Sight;
-use super::traits::{self, Traits};
-use super::{independent, lengths, nil_reads, refusals, spellings};
+use super::properties::{self, CheckerProperties};
+use super::settings::CheckSettings;
+use super::summary::HistorySummary;
+use super::{append_lengths, failed_cas, independent, nil_reads, normalize};
 use crate::base::faults;
-use crate::base::micro_operation::{self, Function};
+use crate::base::micro_operation::{self, MicroOpKind};
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Verdict};
-use crate::engines::ties::{self, locks};
+use crate::engines::dependencies::{self, locks};
 use crate::engines::{isolation, linear};
 use crate::models::sessions::{self, Guarantee};
-use crate::models::store::{self, Promise};
+use crate::models::store::{self, StoreGuarantee};
 use crate::models::{
     bank, chat, clocks, counter, echo, election, kafka, lock, placement, presence, queue, set_full,
     unique_ids,
@@ -30,24 +30,26 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["read", "write", "cas"],
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(&["read", "write", "cas"]) && sight.has_one(&["write", "cas"]),
-        traits: Traits {
+        fits: |sight| {
+            sight.uses_only(&["read", "write", "cas"]) && sight.uses_any(&["write", "cas"])
+        },
+        traits: CheckerProperties {
             is_register: true,
             has_initial: true,
             has_unique_sources: true,
-            pair: traits::values,
-            overrides: traits::register,
-            ..Traits::PLAIN
+            pair: properties::pair_value_responses,
+            fits_override: properties::fits_register,
+            ..CheckerProperties::PLAIN
         },
-        traffic: ties::register,
+        data_flow: dependencies::register_data_flow,
         check: |history, reading| {
             if !reading.has_real_time {
-                return not_timed();
+                return no_real_time_outcome();
             }
-            let options = options(reading, reading.has_keys(history));
+            let options = linear_options(reading, reading.has_keys(history));
             let outcome = linear::check_from(history, &options, &reading.registers.initial);
-            let outcome = refusals::judged(outcome, history, reading, &options);
-            nil_reads::of_registers(outcome, history, reading)
+            let outcome = failed_cas::check_failed_cas(outcome, history, reading, &options);
+            nil_reads::annotate_register_outcome(outcome, history, reading)
         },
     },
     Checker {
@@ -58,18 +60,18 @@ pub static CHECKERS: &[Checker] = &[
         has_models: false,
         has_owners: false,
         fits: |sight| {
-            sight.has_only(&["get", "put", "append"])
-                && sight.has_one(&["get", "append"])
+            sight.uses_only(&["get", "put", "append"])
+                && sight.uses_any(&["get", "append"])
                 && !sight.puts_others
         },
-        traits: Traits {
+        traits: CheckerProperties {
             is_map: true,
-            pair: traits::map,
-            overrides: |_, details| details.has_revisions.then_some(false),
-            ..Traits::PLAIN
+            pair: properties::pair_map_values,
+            fits_override: |_, details| details.has_revisions.then_some(false),
+            ..CheckerProperties::PLAIN
         },
-        traffic: ties::texts,
-        check: |history, reading| object("kv", history, reading),
+        data_flow: dependencies::string_data_flow,
+        check: |history, reading| check_object("kv", history, reading),
     },
     Checker {
         name: "kv-delete",
@@ -81,21 +83,21 @@ pub static CHECKERS: &[Checker] = &[
         has_owners: false,
         fits: |sight| {
             let calls = ["get", "put", "delete", "put-if-absent", "get-and-set"];
-            sight.has_only(&calls) && sight.has_one(&calls[1..])
+            sight.uses_only(&calls) && sight.uses_any(&calls[1..])
         },
-        traits: Traits {
+        traits: CheckerProperties {
             is_map: true,
             has_missing_keys: true,
-            repair: spellings::answer_for_missing_keys,
-            pair: traits::map_with_deletes,
-            overrides: |sight, details| {
-                let finds_nothing = details.finds_nothing && sight.has_only(&["get"]);
+            normalize: normalize::convert_missing_key_errors,
+            pair: properties::pair_map_values_with_deletes,
+            fits_override: |sight, details| {
+                let finds_nothing = details.finds_nothing && sight.uses_only(&["get"]);
                 details.has_revisions.then_some(false).or(finds_nothing.then_some(true))
             },
-            ..Traits::PLAIN
+            ..CheckerProperties::PLAIN
         },
-        traffic: ties::state,
-        check: |history, reading| object("kv-delete", history, reading),
+        data_flow: dependencies::object_data_flow,
+        check: |history, reading| check_object("kv-delete", history, reading),
     },
     Checker {
         name: "etcd-kv",
@@ -106,11 +108,11 @@ pub static CHECKERS: &[Checker] = &[
         has_owners: false,
         fits: |sight| {
             let calls = ["put", "get", "delete"];
-            sight.has_only(&["put", "get", "delete", "txn"]) && sight.has_one(&calls)
+            sight.uses_only(&["put", "get", "delete", "txn"]) && sight.uses_any(&calls)
         },
-        traits: Traits { is_whole: true, ..Traits::PLAIN },
-        traffic: ties::whole,
-        check: |history, reading| whole("etcd-kv", history, reading),
+        traits: CheckerProperties { is_single_object: true, ..CheckerProperties::PLAIN },
+        data_flow: dependencies::unkeyed_data_flow,
+        check: |history, reading| check_single_object("etcd-kv", history, reading),
     },
     Checker {
         name: "list-append",
@@ -119,10 +121,13 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["txn"],
         has_models: true,
         has_owners: false,
-        fits: |sight| sight.has_only(&["txn", ""]) && sight.appends,
-        traits: Traits { restore: lengths::restore_arguments, ..Traits::PLAIN },
-        traffic: ties::transactions,
-        check: |history, reading| isolation::list_append(history, &reading.isolation()),
+        fits: |sight| sight.uses_only(&["txn", ""]) && sight.appends,
+        traits: CheckerProperties {
+            restore: append_lengths::restore_arguments,
+            ..CheckerProperties::PLAIN
+        },
+        data_flow: dependencies::transaction_data_flow,
+        check: |history, reading| isolation::list_append(history, &reading.isolation_options()),
     },
     Checker {
         name: "rw-register",
@@ -131,12 +136,12 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["txn"],
         has_models: true,
         has_owners: false,
-        fits: |sight| sight.has_only(&["txn", ""]) && sight.writes,
-        traits: Traits { has_initial: true, ..Traits::PLAIN },
-        traffic: ties::transactions,
+        fits: |sight| sight.uses_only(&["txn", ""]) && sight.writes,
+        traits: CheckerProperties { has_initial: true, ..CheckerProperties::PLAIN },
+        data_flow: dependencies::transaction_data_flow,
         check: |history, reading| {
-            let registers = with_initial_of_each(history, reading);
-            isolation::rw_register(history, &reading.isolation(), &registers)
+            let registers = expand_initial_values(history, reading);
+            isolation::rw_register(history, &reading.isolation_options(), &registers)
         },
     },
     Checker {
@@ -148,16 +153,16 @@ pub static CHECKERS: &[Checker] = &[
         has_models: false,
         has_owners: false,
         fits: |sight| {
-            let moves = sight.has_one(&["send", "poll"]) || sight.polls;
-            let consumers = sight.has_one(&["commit_offsets", "list_committed_offsets"]);
-            sight.has_only(LOG) && (moves || consumers)
+            let moves = sight.uses_any(&["send", "poll"]) || sight.polls;
+            let consumers = sight.uses_any(&["commit_offsets", "list_committed_offsets"]);
+            sight.uses_only(LOG) && (moves || consumers)
         },
-        traits: Traits {
-            is_whole: true,
-            pair: |history, _| spellings::number_keys(history),
-            ..Traits::PLAIN
+        traits: CheckerProperties {
+            is_single_object: true,
+            pair: |history, _| normalize::convert_keys_to_numbers(history),
+            ..CheckerProperties::PLAIN
         },
-        traffic: kafka::traffic,
+        data_flow: kafka::data_flow,
         check: |history, _| kafka::check(history, &kafka::Options::default()),
     },
     Checker {
@@ -167,11 +172,15 @@ pub static CHECKERS: &[Checker] = &[
         functions: CHAT_FUNCTIONS,
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(CHAT_FUNCTIONS) && sight.has_one(&["say"]),
-        traits: Traits { is_whole: true, shown: chat::SHOWN, ..Traits::PLAIN },
-        traffic: chat::traffic,
+        fits: |sight| sight.uses_only(CHAT_FUNCTIONS) && sight.uses_any(&["say"]),
+        traits: CheckerProperties {
+            is_single_object: true,
+            display_fields: chat::SHOWN,
+            ..CheckerProperties::PLAIN
+        },
+        data_flow: chat::data_flow,
         check: |history, reading| {
-            if reading.has_real_time { chat::check(history) } else { not_timed() }
+            if reading.has_real_time { chat::check(history) } else { no_real_time_outcome() }
         },
     },
     Checker {
@@ -181,9 +190,13 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["post", "diary"],
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(&["post", "diary"]) && sight.has_one(&["diary"]),
-        traits: Traits { is_whole: true, shown: clocks::SHOWN, ..Traits::PLAIN },
-        traffic: clocks::traffic,
+        fits: |sight| sight.uses_only(&["post", "diary"]) && sight.uses_any(&["diary"]),
+        traits: CheckerProperties {
+            is_single_object: true,
+            display_fields: clocks::SHOWN,
+            ..CheckerProperties::PLAIN
+        },
+        data_flow: clocks::data_flow,
         check: |history, _| clocks::check(history),
     },
     Checker {
@@ -193,11 +206,15 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["leader"],
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(&["leader"]),
-        traits: Traits { is_whole: true, shown: election::SHOWN, ..Traits::PLAIN },
-        traffic: ties::nothing,
+        fits: |sight| sight.uses_only(&["leader"]),
+        traits: CheckerProperties {
+            is_single_object: true,
+            display_fields: election::SHOWN,
+            ..CheckerProperties::PLAIN
+        },
+        data_flow: dependencies::no_data_flow,
         check: |history, reading| {
-            if reading.has_real_time { election::check(history) } else { not_timed() }
+            if reading.has_real_time { election::check(history) } else { no_real_time_outcome() }
         },
     },
     Checker {
@@ -207,33 +224,51 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["alive", "online"],
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(&["alive", "online"]) && sight.has_one(&["alive"]),
-        traits: Traits {
-            is_whole: true,
-            shown: presence::SHOWN,
+        fits: |sight| sight.uses_only(&["alive", "online"]) && sight.uses_any(&["alive"]),
+        traits: CheckerProperties {
+            is_single_object: true,
+            display_fields: presence::SHOWN,
             needs_times: true,
-            ..Traits::PLAIN
+            ..CheckerProperties::PLAIN
         },
-        traffic: presence::traffic,
+        data_flow: presence::data_flow,
         check: |history, reading| {
-            let faults = faults::recorded(history);
+            let faults = faults::recorded_fault_spans(history);
             let options = presence::Options { faults, ..presence::Options::default() };
-            if reading.has_real_time { presence::check(history, &options) } else { not_timed() }
+            if reading.has_real_time {
+                presence::check(history, &options)
+            } else {
+                no_real_time_outcome()
+            }
         },
     },
     Checker {
         fits: |sight| {
-            sight.has_only(KEYS) && sight.has_one(&["delete"]) && sight.has_one(&["write"])
+            sight.uses_only(KEYS) && sight.uses_any(&["delete"]) && sight.uses_any(&["write"])
         },
-        ..of_store(Promise::Linearizable, |it, how| keys(it, Promise::Linearizable, how))
+        ..store_checker(StoreGuarantee::Linearizable, |it, how| {
+            check_store(it, StoreGuarantee::Linearizable, how)
+        })
     },
-    of_store(Promise::Fresh, |history, reading| keys(history, Promise::Fresh, reading)),
-    of_store(Promise::Durable, |history, reading| keys(history, Promise::Durable, reading)),
-    of_store(Promise::Eventual, |history, reading| keys(history, Promise::Eventual, reading)),
-    of_sessions(Guarantee::Sequential, |it, how| ordered(it, Guarantee::Sequential, how)),
-    of_sessions(Guarantee::Causal, |it, how| ordered(it, Guarantee::Causal, how)),
-    of_sessions(Guarantee::ReadYourWrites, |it, how| ordered(it, Guarantee::ReadYourWrites, how)),
-    of_sessions(Guarantee::MonotonicReads, |it, how| ordered(it, Guarantee::MonotonicReads, how)),
+    store_checker(StoreGuarantee::Fresh, |history, reading| {
+        check_store(history, StoreGuarantee::Fresh, reading)
+    }),
+    store_checker(StoreGuarantee::Durable, |history, reading| {
+        check_store(history, StoreGuarantee::Durable, reading)
+    }),
+    store_checker(StoreGuarantee::Eventual, |history, reading| {
+        check_store(history, StoreGuarantee::Eventual, reading)
+    }),
+    session_checker(Guarantee::Sequential, |it, how| {
+        check_sessions(it, Guarantee::Sequential, how)
+    }),
+    session_checker(Guarantee::Causal, |it, how| check_sessions(it, Guarantee::Causal, how)),
+    session_checker(Guarantee::ReadYourWrites, |it, how| {
+        check_sessions(it, Guarantee::ReadYourWrites, how)
+    }),
+    session_checker(Guarantee::MonotonicReads, |it, how| {
+        check_sessions(it, Guarantee::MonotonicReads, how)
+    }),
     Checker {
         name: "placement",
         promise: "each key maps to one server, load is even, and adding a server moves few keys",
@@ -241,9 +276,13 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["place"],
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(&["place"]),
-        traits: Traits { is_whole: true, shown: placement::SHOWN, ..Traits::PLAIN },
-        traffic: placement::traffic,
+        fits: |sight| sight.uses_only(&["place"]),
+        traits: CheckerProperties {
+            is_single_object: true,
+            display_fields: placement::SHOWN,
+            ..CheckerProperties::PLAIN
+        },
+        data_flow: placement::data_flow,
         check: |history, _| placement::check(history),
     },
     Checker {
@@ -253,11 +292,16 @@ pub static CHECKERS: &[Checker] = &[
         functions: QUEUE_FUNCTIONS,
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(QUEUE_FUNCTIONS) && sight.has_one(&["complete"]),
-        traits: Traits { is_whole: true, shown: queue::SHOWN, needs_times: true, ..Traits::PLAIN },
-        traffic: queue::traffic,
+        fits: |sight| sight.uses_only(QUEUE_FUNCTIONS) && sight.uses_any(&["complete"]),
+        traits: CheckerProperties {
+            is_single_object: true,
+            display_fields: queue::SHOWN,
+            needs_times: true,
+            ..CheckerProperties::PLAIN
+        },
+        data_flow: queue::data_flow,
         check: |history, reading| {
-            if reading.has_real_time { queue::check(history) } else { not_timed() }
+            if reading.has_real_time { queue::check(history) } else { no_real_time_outcome() }
         },
     },
     Checker {
@@ -269,15 +313,15 @@ pub static CHECKERS: &[Checker] = &[
         has_owners: false,
         fits: |sight| {
             let calls = ["enqueue", "dequeue", "peek"];
-            sight.has_only(&calls) && sight.has_one(&calls[..2])
+            sight.uses_only(&calls) && sight.uses_any(&calls[..2])
         },
-        traits: Traits {
-            repair: spellings::answer_for_empty_queues,
-            pair: traits::values,
-            ..Traits::PLAIN
+        traits: CheckerProperties {
+            normalize: normalize::convert_empty_queue_errors,
+            pair: properties::pair_value_responses,
+            ..CheckerProperties::PLAIN
         },
-        traffic: ties::queue,
-        check: |history, reading| object("fifo", history, reading),
+        data_flow: dependencies::queue_data_flow,
+        check: |history, reading| check_object("fifo", history, reading),
     },
     Checker {
         name: "fenced",
@@ -287,13 +331,16 @@ pub static CHECKERS: &[Checker] = &[
         has_models: false,
         has_owners: true,
         fits: |sight| {
-            sight.has_only(&["acquire", "release", "write"])
-                && sight.has_one(&["acquire"])
+            sight.uses_only(&["acquire", "release", "write"])
+                && sight.uses_any(&["acquire"])
                 && sight.acquires_tokens
         },
-        traits: Traits { without_tokens: Some("owner-mutex"), ..Traits::LOCK },
-        traffic: locks::owned,
-        check: |history, reading| locks(lock::Kind::Fenced, history, reading),
+        traits: CheckerProperties {
+            without_tokens: Some("owner-mutex"),
+            ..CheckerProperties::LOCK
+        },
+        data_flow: locks::owned_lock_data_flow,
+        check: |history, reading| check_locks(lock::Kind::Fenced, history, reading),
     },
     Checker {
         name: "owner-mutex",
@@ -304,11 +351,14 @@ pub static CHECKERS: &[Checker] = &[
         has_owners: true,
         fits: |sight| {
             let locks = ["acquire", "release", "try-acquire"];
-            sight.has_only(&locks) && sight.has_one(&["acquire", "try-acquire"])
+            sight.uses_only(&locks) && sight.uses_any(&["acquire", "try-acquire"])
         },
-        traits: Traits { lenient_alternatives: &["mutex", "reentrant"], ..Traits::LOCK },
-        traffic: locks::owned,
-        check: |history, reading| locks(lock::Kind::Owner, history, reading),
+        traits: CheckerProperties {
+            lenient_alternatives: &["mutex", "reentrant"],
+            ..CheckerProperties::LOCK
+        },
+        data_flow: locks::owned_lock_data_flow,
+        check: |history, reading| check_locks(lock::Kind::Owner, history, reading),
     },
     Checker {
         name: "reentrant",
@@ -319,9 +369,9 @@ pub static CHECKERS: &[Checker] = &[
         has_owners: true,
         // Its histories are indistinguishable from those of a non-reentrant lock.
         fits: |_| false,
-        traits: Traits::LOCK,
-        traffic: locks::owned,
-        check: |history, reading| locks(lock::Kind::Reentrant, history, reading),
+        traits: CheckerProperties::LOCK,
+        data_flow: locks::owned_lock_data_flow,
+        check: |history, reading| check_locks(lock::Kind::Reentrant, history, reading),
     },
     Checker {
         name: "mutex",
@@ -333,9 +383,9 @@ pub static CHECKERS: &[Checker] = &[
         // Its histories are indistinguishable from those of a lock that only its holder may
         // release.
         fits: |_| false,
-        traits: Traits::LOCK,
-        traffic: locks::anybody,
-        check: |history, reading| locks(lock::Kind::Mutex, history, reading),
+        traits: CheckerProperties::LOCK,
+        data_flow: locks::unowned_lock_data_flow,
+        check: |history, reading| check_locks(lock::Kind::Mutex, history, reading),
     },
     Checker {
         name: "set-full",
@@ -346,26 +396,26 @@ pub static CHECKERS: &[Checker] = &[
         has_owners: false,
         fits: |sight| {
             let adds = ["add", "broadcast"];
-            let is_set = sight.reads_lists || sight.has_one(&["broadcast"]);
-            sight.has_only(&["add", "broadcast", "read"]) && sight.has_one(&adds) && is_set
+            let is_set = sight.reads_lists || sight.uses_any(&["broadcast"]);
+            sight.uses_only(&["add", "broadcast", "read"]) && sight.uses_any(&adds) && is_set
         },
-        traits: Traits {
+        traits: CheckerProperties {
             has_unique_sources: true,
             stricter: Some("set"),
-            pair: traits::collections,
-            overrides: |sight, details| {
-                details.adds_texts.then(|| sight.has_only(&["add", "broadcast", "read"]))
+            pair: properties::pair_collection_responses,
+            fits_override: |sight, details| {
+                details.adds_texts.then(|| sight.uses_only(&["add", "broadcast", "read"]))
             },
-            ..Traits::PLAIN
+            ..CheckerProperties::PLAIN
         },
-        traffic: ties::set,
+        data_flow: dependencies::set_data_flow,
         check: |history, reading| {
             let calls = |f: &&&str| history.events.iter().any(|event| event.f == **f);
             let add = ["broadcast", "add", "write"].iter().find(calls).copied().unwrap_or("add");
-            let is_whole = history.is_whole();
+            let is_whole = history.is_complete();
             let options =
                 set_full::Options { add: add.into(), is_whole, ..set_full::Options::g_set() };
-            reading.by_key(history, |part| set_full::check(part, &options))
+            reading.check_by_key(history, |part| set_full::check(part, &options))
         },
     },
     Checker {
@@ -375,16 +425,16 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["add", "read"],
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(&["add", "read"]) && sight.has_one(&["add"]),
-        traits: Traits {
+        fits: |sight| sight.uses_only(&["add", "read"]) && sight.uses_any(&["add"]),
+        traits: CheckerProperties {
             stricter: Some("pn-counter"),
             // Strings cannot be added to a counter.
-            overrides: |_, details| details.adds_texts.then_some(false),
-            ..Traits::SUM
+            fits_override: |_, details| details.adds_texts.then_some(false),
+            ..CheckerProperties::SUM
         },
-        traffic: ties::state,
+        data_flow: dependencies::object_data_flow,
         check: |history, reading| {
-            reading.by_key(history, |part| counter::check(part, &counter::Options::default()))
+            reading.check_by_key(history, |part| counter::check(part, &counter::Options::default()))
         },
     },
     Checker {
@@ -396,11 +446,11 @@ pub static CHECKERS: &[Checker] = &[
         has_owners: false,
         // Its histories are indistinguishable from those of a counter that may decrease.
         fits: |_| false,
-        traits: Traits::SUM,
-        traffic: ties::state,
+        traits: CheckerProperties::SUM,
+        data_flow: dependencies::object_data_flow,
         check: |history, reading| {
             let options = counter::Options { is_grow_only: true, ..counter::Options::default() };
-            reading.by_key(history, |part| counter::check(part, &options))
+            reading.check_by_key(history, |part| counter::check(part, &options))
         },
     },
     Checker {
@@ -410,16 +460,16 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["transfer", "read"],
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(&["transfer", "read"]) && sight.has_one(&["transfer"]),
-        traits: Traits {
+        fits: |sight| sight.uses_only(&["transfer", "read"]) && sight.uses_any(&["transfer"]),
+        traits: CheckerProperties {
             // An unknown operation might deposit money or open an account.
-            certain: &[],
-            pair: traits::collections,
-            ..Traits::PLAIN
+            certain_classes: &[],
+            pair: properties::pair_collection_responses,
+            ..CheckerProperties::PLAIN
         },
-        traffic: ties::nothing,
+        data_flow: dependencies::no_data_flow,
         check: |history, reading| {
-            reading.by_key(history, |part| bank::check(part, &bank::Options::default()))
+            reading.check_by_key(history, |part| bank::check(part, &bank::Options::default()))
         },
     },
     Checker {
@@ -430,17 +480,17 @@ pub static CHECKERS: &[Checker] = &[
         has_models: false,
         has_owners: false,
         fits: |sight| {
-            sight.has_only(&["add", "remove", "contains", "read"])
-                && sight.has_one(&["remove", "contains"])
+            sight.uses_only(&["add", "remove", "contains", "read"])
+                && sight.uses_any(&["remove", "contains"])
         },
-        traits: Traits {
+        traits: CheckerProperties {
             with_results: Some("set"),
-            repair: spellings::pair_with_arguments,
-            pair: traits::collections,
-            ..Traits::PLAIN
+            normalize: normalize::pair_with_arguments,
+            pair: properties::pair_collection_responses,
+            ..CheckerProperties::PLAIN
         },
-        traffic: ties::state,
-        check: |history, reading| object("set", history, reading),
+        data_flow: dependencies::object_data_flow,
+        check: |history, reading| check_object("set", history, reading),
     },
     Checker {
         name: "pn-counter",
@@ -450,11 +500,15 @@ pub static CHECKERS: &[Checker] = &[
         has_models: false,
         has_owners: false,
         fits: |sight| {
-            sight.has_only(&["add", "read", "add-and-get"]) && sight.has_one(&["add-and-get"])
+            sight.uses_only(&["add", "read", "add-and-get"]) && sight.uses_any(&["add-and-get"])
         },
-        traits: Traits { repair: spellings::pair_with_arguments, pair: |_, _| {}, ..Traits::SUM },
-        traffic: ties::state,
-        check: |history, reading| object("pn-counter", history, reading),
+        traits: CheckerProperties {
+            normalize: normalize::pair_with_arguments,
+            pair: |_, _| {},
+            ..CheckerProperties::SUM
+        },
+        data_flow: dependencies::object_data_flow,
+        check: |history, reading| check_object("pn-counter", history, reading),
     },
     Checker {
         name: "id-gen",
@@ -463,10 +517,10 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["next"],
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(&["next"]),
-        traits: Traits::PLAIN,
-        traffic: ties::nothing,
-        check: |history, reading| object("id-gen", history, reading),
+        fits: |sight| sight.uses_only(&["next"]),
+        traits: CheckerProperties::PLAIN,
+        data_flow: dependencies::no_data_flow,
+        check: |history, reading| check_object("id-gen", history, reading),
     },
     Checker {
         name: "tso",
@@ -475,10 +529,10 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["ts"],
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(&["ts"]),
-        traits: Traits::PLAIN,
-        traffic: ties::nothing,
-        check: |history, reading| object("tso", history, reading),
+        fits: |sight| sight.uses_only(&["ts"]),
+        traits: CheckerProperties::PLAIN,
+        data_flow: dependencies::no_data_flow,
+        check: |history, reading| check_object("tso", history, reading),
     },
     Checker {
         name: "multi-register",
@@ -489,17 +543,18 @@ pub static CHECKERS: &[Checker] = &[
         has_owners: false,
         // Only `Details` can distinguish it from a register whose values are lists.
         fits: |_| false,
-        traits: Traits {
-            is_whole: true,
-            overrides: |sight, details| {
-                Some(details.reads_names && sight.has_only(&["read", "write"]))
+        traits: CheckerProperties {
+            is_single_object: true,
+            fits_override: |sight, details| {
+                Some(details.reads_names && sight.uses_only(&["read", "write"]))
             },
-            ..Traits::PLAIN
+            ..CheckerProperties::PLAIN
         },
-        traffic: ties::whole,
+        data_flow: dependencies::unkeyed_data_flow,
         check: |history, reading| {
-            let judge = |reading: &Reading| whole("multi-register", history, reading);
-            nil_reads::of_several(judge(reading), history, reading, judge)
+            let judge =
+                |reading: &CheckSettings| check_single_object("multi-register", history, reading);
+            nil_reads::annotate_multi_register_outcome(judge(reading), history, reading, judge)
         },
     },
     Checker {
@@ -511,15 +566,20 @@ pub static CHECKERS: &[Checker] = &[
         has_owners: false,
         // list-append and rw-register check the same guarantee, and handle far longer histories.
         fits: |_| false,
-        traits: Traits { is_whole: true, has_steps: true, has_initial: true, ..Traits::PLAIN },
-        traffic: ties::transactions,
+        traits: CheckerProperties {
+            is_single_object: true,
+            has_transactions: true,
+            has_initial: true,
+            ..CheckerProperties::PLAIN
+        },
+        data_flow: dependencies::transaction_data_flow,
         check: |history, reading| {
             if reading.registers.initial.is_empty() || !reading.has_real_time {
-                return whole("txn-map", history, reading);
+                return check_single_object("txn-map", history, reading);
             }
-            let initial = with_initial_of_each(history, reading).initial.into_iter().collect();
-            let map = linear::Begun { spec: linear::specs::TxnMap, initial };
-            linear::check_spec(&map, history, &options(reading, false))
+            let initial = expand_initial_values(history, reading).initial.into_iter().collect();
+            let map = linear::WithInitialState { spec: linear::specs::TxnMap, initial };
+            linear::check_spec(&map, history, &linear_options(reading, false))
         },
     },
     Checker {
@@ -529,9 +589,9 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["generate"],
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(&["generate"]),
-        traits: Traits { is_whole: true, ..Traits::PLAIN },
-        traffic: ties::nothing,
+        fits: |sight| sight.uses_only(&["generate"]),
+        traits: CheckerProperties { is_single_object: true, ..CheckerProperties::PLAIN },
+        data_flow: dependencies::no_data_flow,
         check: |history, _| unique_ids::check(history, &unique_ids::Options::default()),
     },
     Checker {
@@ -541,11 +601,11 @@ pub static CHECKERS: &[Checker] = &[
         functions: &["echo"],
         has_models: false,
         has_owners: false,
-        fits: |sight| sight.has_only(&["echo"]),
-        traits: Traits { is_whole: true, ..Traits::PLAIN },
-        traffic: ties::nothing,
+        fits: |sight| sight.uses_only(&["echo"]),
+        traits: CheckerProperties { is_single_object: true, ..CheckerProperties::PLAIN },
+        data_flow: dependencies::no_data_flow,
         check: |history, _| {
-            let faults = faults::recorded(history);
+            let faults = faults::recorded_fault_spans(history);
             echo::check(history, &echo::Options { faults })
         },
     },
@@ -556,7 +616,10 @@ const KEYS: &[&str] = &["read", "write", "delete"];
 
 /// Returns the checker for a store guarantee. It is never guessed by default, since a history
 /// cannot show that the guarantee is weaker than linearizability.
-const fn of_store(promise: Promise, check: fn(&History, &Reading) -> Outcome) -> Checker {
+const fn store_checker(
+    promise: StoreGuarantee,
+    check: fn(&History, &CheckSettings) -> Outcome,
+) -> Checker {
     Checker {
         name: promise.checker(),
         promise: promise.text(),
@@ -565,14 +628,20 @@ const fn of_store(promise: Promise, check: fn(&History, &Reading) -> Outcome) ->
         has_models: false,
         has_owners: false,
         fits: |_| false,
-        traits: Traits { pair: traits::values, ..Traits::PLAIN },
-        traffic: ties::store,
+        traits: CheckerProperties {
+            pair: properties::pair_value_responses,
+            ..CheckerProperties::PLAIN
+        },
+        data_flow: dependencies::store_data_flow,
         check,
     }
 }
 
 /// Returns the checker for a guarantee about sessions, which is never guessed either.
-const fn of_sessions(guarantee: Guarantee, check: fn(&History, &Reading) -> Outcome) -> Checker {
+const fn session_checker(
+    guarantee: Guarantee,
+    check: fn(&History, &CheckSettings) -> Outcome,
+) -> Checker {
     Checker {
         name: guarantee.name(),
         promise: guarantee.text(),
@@ -581,21 +650,25 @@ const fn of_sessions(guarantee: Guarantee, check: fn(&History, &Reading) -> Outc
         has_models: false,
         has_owners: true,
         fits: |_| false,
-        traits: Traits { pair: traits::values, is_whole: true, ..Traits::PLAIN },
-        traffic: ties::store,
+        traits: CheckerProperties {
+            pair: properties::pair_value_responses,
+            is_single_object: true,
+            ..CheckerProperties::PLAIN
+        },
+        data_flow: dependencies::store_data_flow,
         check,
     }
 }
 
-fn ordered(history: &History, guarantee: Guarantee, reading: &Reading) -> Outcome {
-    sessions::check(history, guarantee, &options(reading, reading.has_keys(history)))
+fn check_sessions(history: &History, guarantee: Guarantee, reading: &CheckSettings) -> Outcome {
+    sessions::check(history, guarantee, &linear_options(reading, reading.has_keys(history)))
 }
 
-fn keys(history: &History, promise: Promise, reading: &Reading) -> Outcome {
+fn check_store(history: &History, promise: StoreGuarantee, reading: &CheckSettings) -> Outcome {
     if !reading.has_real_time {
-        return not_timed();
+        return no_real_time_outcome();
     }
-    store::check(history, promise, &options(reading, reading.has_keys(history)))
+    store::check(history, promise, &linear_options(reading, reading.has_keys(history)))
 }
 
 /// The functions of a chat.
@@ -618,7 +691,7 @@ const LOG: &[&str] = &[
 ];
 
 /// Returns the register facts, with the default initial value expanded to every key in the history.
-fn with_initial_of_each(history: &History, reading: &Reading) -> isolation::Registers {
+fn expand_initial_values(history: &History, reading: &CheckSettings) -> isolation::Registers {
     let mut registers = reading.registers.clone();
     let of_all = registers.initial.iter().position(|(key, _)| key.is_nil());
     let Some((_, value)) = of_all.map(|at| registers.initial.remove(at)) else { return registers };
@@ -636,32 +709,32 @@ fn with_initial_of_each(history: &History, reading: &Reading) -> isolation::Regi
 }
 
 /// Checks an object against the named sequential specification.
-fn object(name: &str, history: &History, reading: &Reading) -> Outcome {
+fn check_object(name: &str, history: &History, reading: &CheckSettings) -> Outcome {
     if !reading.has_real_time {
-        return not_timed();
+        return no_real_time_outcome();
     }
-    let options = options(reading, reading.has_keys(history));
-    linear::named(name).expect("the name is in `SPECS`").check(history, &options)
+    let options = linear_options(reading, reading.has_keys(history));
+    linear::find_spec(name).expect("the name is in `SPECS`").check(history, &options)
 }
 
 /// Checks a single object whose values are lists rather than `[key value]` pairs.
-fn whole(name: &str, history: &History, reading: &Reading) -> Outcome {
-    object(name, history, &Reading { is_keyed: Some(false), ..reading.clone() })
+fn check_single_object(name: &str, history: &History, reading: &CheckSettings) -> Outcome {
+    check_object(name, history, &CheckSettings { is_keyed: Some(false), ..reading.clone() })
 }
 
 /// Checks a lock, or one lock per key if values have keys.
-fn locks(kind: lock::Kind, history: &History, reading: &Reading) -> Outcome {
+fn check_locks(kind: lock::Kind, history: &History, reading: &CheckSettings) -> Outcome {
     if !reading.has_real_time {
-        return not_timed();
+        return no_real_time_outcome();
     }
     if let Some(paired) = independent::with_names_as_keys(history, kind == lock::Kind::Fenced) {
-        return lock::check(&paired, kind, &options(reading, true));
+        return lock::check(&paired, kind, &linear_options(reading, true));
     }
-    lock::check(history, kind, &options(reading, reading.has_keys(history)))
+    lock::check(history, kind, &linear_options(reading, reading.has_keys(history)))
 }
 
 /// Returns the outcome for a history without real-time order, which linearizability requires.
-fn not_timed() -> Outcome {
+fn no_real_time_outcome() -> Outcome {
     let text = "linearizability depends on real-time order, but this format records only the order \
          within each session";
     let how = "record a line of type `invoke` when an operation begins and another line when it \
@@ -671,8 +744,8 @@ fn not_timed() -> Outcome {
     outcome
 }
 
-fn options(reading: &Reading, is_keyed: bool) -> linear::Options {
-    let Reading { nil_read, failed_cas, steps_max, memo_bytes_max, .. } = *reading;
+fn linear_options(reading: &CheckSettings, is_keyed: bool) -> linear::Options {
+    let CheckSettings { nil_read, failed_cas, steps_max, memo_bytes_max, .. } = *reading;
     let usual = linear::Options::register();
     linear::Options { is_keyed, nil_read, failed_cas, steps_max, memo_bytes_max, ..usual }
 }
@@ -688,21 +761,21 @@ pub fn find(name: &str) -> Option<&'static Checker> {
 /// regardless of function names.
 #[must_use]
 pub fn guess(history: &History) -> Option<&'static Checker> {
-    match micro_operation::writes_of(history) {
-        Some(Function::Append) => return find("list-append"),
-        Some(Function::Write) => return find("rw-register"),
-        Some(Function::Read) | None => {}
+    match micro_operation::write_kind(history) {
+        Some(MicroOpKind::Append) => return find("list-append"),
+        Some(MicroOpKind::Write) => return find("rw-register"),
+        Some(MicroOpKind::Read) | None => {}
     }
-    let (sight, details) = Sight::with_details(history);
+    let (sight, details) = HistorySummary::with_details(history);
     if sight.functions.is_empty() {
         return None;
     }
-    let fits = CHECKERS.iter().find(|checker| checker.is_for(&sight, details));
+    let fits = CHECKERS.iter().find(|checker| checker.applies_to(&sight, details));
     // Fall back to the only checker that supports all functions, if there is exactly one. Ignore
     // aliases if reads return collections, since the object may not be a register.
     let knows = |one: &Checker, f: &str| match details.collects {
         true => one.functions.contains(&f),
-        false => one.knows(f),
+        false => one.supports_function(f),
     };
     let mut able = CHECKERS.iter().filter(|one| sight.functions.iter().all(|f| knows(one, f)));
     fits.or_else(|| able.next().filter(|_| able.next().is_none()))

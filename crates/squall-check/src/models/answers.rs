@@ -57,7 +57,7 @@ struct Counts {
     /// Calls that did not overlap any fault.
     invoked_without_fault: u64,
     /// Calls that got a response, even a malformed one.
-    answered: u64,
+    responded: u64,
     /// Calls that succeeded.
     ok: u64,
     /// Error responses that mean the call definitely did not take effect.
@@ -68,7 +68,7 @@ struct Counts {
 
 /// Counts the calls of each function. Functions that `options` lists are included even if they were
 /// never called.
-fn count(history: &History, options: &Options) -> BTreeMap<Name, Counts> {
+fn count_calls(history: &History, options: &Options) -> BTreeMap<Name, Counts> {
     let mut by_f: BTreeMap<Name, Counts> = BTreeMap::new();
     for f in &options.functions {
         by_f.entry(f.clone()).or_default();
@@ -82,18 +82,18 @@ fn count(history: &History, options: &Options) -> BTreeMap<Name, Counts> {
         let end = operation.completion.map_or(begin, |completion| completion.time);
         counts.invoked += 1;
         counts.invoked_without_fault += u64::from(!in_force(&options.faults, begin, end));
-        match answer(operation) {
-            Answer::None => continue,
-            Answer::Ok => counts.ok += 1,
-            Answer::Definite => counts.definite += 1,
-            Answer::Indefinite => counts.indefinite += 1,
+        match classify_response(operation) {
+            ResponseKind::None => continue,
+            ResponseKind::Ok => counts.ok += 1,
+            ResponseKind::Definite => counts.definite += 1,
+            ResponseKind::Indefinite => counts.indefinite += 1,
         }
-        counts.answered += 1;
+        counts.responded += 1;
     }
     by_f
 }
 
-enum Answer {
+enum ResponseKind {
     None,
     Ok,
     Definite,
@@ -101,28 +101,28 @@ enum Answer {
 }
 
 /// Returns whether an operation got any response, including an error.
-pub(crate) fn is_answered(operation: &Operation<'_>) -> bool {
-    !matches!(answer(operation), Answer::None)
+pub(crate) fn has_response(operation: &Operation<'_>) -> bool {
+    !matches!(classify_response(operation), ResponseKind::None)
 }
 
-fn answer(operation: &Operation<'_>) -> Answer {
-    let Some(completion) = operation.completion else { return Answer::None };
+fn classify_response(operation: &Operation<'_>) -> ResponseKind {
+    let Some(completion) = operation.completion else { return ResponseKind::None };
     let error = match &completion.error {
         Some(Value::List(items)) => items.first().and_then(Value::as_text),
         Some(error) => error.as_text(),
         None => None,
     };
     match (completion.kind, error) {
-        (Kind::Ok, _) => Answer::Ok,
-        (Kind::Fail | Kind::Info | Kind::Invoke, Some(NET_TIMEOUT)) => Answer::None,
-        (Kind::Fail, Some(name)) if DEFINITE_ERRORS.contains(&name) => Answer::Definite,
-        (Kind::Fail, None) => Answer::Definite,
-        (Kind::Fail, Some(_)) => Answer::Indefinite,
+        (Kind::Ok, _) => ResponseKind::Ok,
+        (Kind::Fail | Kind::Info | Kind::Invoke, Some(NET_TIMEOUT)) => ResponseKind::None,
+        (Kind::Fail, Some(name)) if DEFINITE_ERRORS.contains(&name) => ResponseKind::Definite,
+        (Kind::Fail, None) => ResponseKind::Definite,
+        (Kind::Fail, Some(_)) => ResponseKind::Indefinite,
         (Kind::Info | Kind::Invoke, error) => {
             if error.is_some() || completion.exception.is_some() {
-                Answer::Indefinite
+                ResponseKind::Indefinite
             } else {
-                Answer::None
+                ResponseKind::None
             }
         }
     }
@@ -131,20 +131,22 @@ fn answer(operation: &Operation<'_>) -> Answer {
 /// Checks every function that appears in `options` or in the history.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
-    let by_f = count(history, options);
+    let by_f = count_calls(history, options);
     let mut verdict = if by_f.is_empty() { Verdict::NotExercised } else { Verdict::Held };
     let mut anomalies = Anomalies::default();
     let mut idle = Vec::new();
     let mut rows = Vec::new();
     for (f, counts) in &by_f {
-        let of_f = judge(counts, options.refusals_count.contains(f));
+        let of_f = decide_verdict(counts, options.refusals_count.contains(f));
         verdict = verdict.merge(of_f);
         match of_f {
-            Verdict::Broken => anomalies.add(&NO_ANSWER, || no_answer(history, f, counts)),
+            Verdict::Broken => {
+                anomalies.add(&NO_ANSWER, || no_response_anomaly(history, f, counts));
+            }
             Verdict::NotExercised => idle.push(f.as_ref()),
             Verdict::Held | Verdict::Unknown => {}
         }
-        rows.push((f.as_ref(), row(counts, of_f)));
+        rows.push((f.as_ref(), counts_to_value(counts, of_f)));
     }
     let mut outcome = Outcome::new(verdict, [("by-f", Value::record(rows))]);
     outcome.anomalies = anomalies.into_vec();
@@ -156,21 +158,21 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     outcome
 }
 
-fn judge(counts: &Counts, refusals_count: bool) -> Verdict {
+fn decide_verdict(counts: &Counts, refusals_count: bool) -> Verdict {
     if counts.ok > 0 || (refusals_count && counts.definite > 0) {
         Verdict::Held
-    } else if counts.invoked_without_fault > 0 && counts.answered == 0 {
+    } else if counts.invoked_without_fault > 0 && counts.responded == 0 {
         Verdict::Broken
     } else {
         Verdict::NotExercised
     }
 }
 
-fn row(counts: &Counts, verdict: Verdict) -> Value {
+fn counts_to_value(counts: &Counts, verdict: Verdict) -> Value {
     Value::record([
         ("invoked-count", Value::uint(counts.invoked)),
         ("invoked-without-fault-count", Value::uint(counts.invoked_without_fault)),
-        ("answered-count", Value::uint(counts.answered)),
+        ("answered-count", Value::uint(counts.responded)),
         ("ok-count", Value::uint(counts.ok)),
         ("definite-error-count", Value::uint(counts.definite)),
         ("indefinite-error-count", Value::uint(counts.indefinite)),
@@ -178,12 +180,12 @@ fn row(counts: &Counts, verdict: Verdict) -> Value {
     ])
 }
 
-fn no_answer(history: &History, f: &Name, counts: &Counts) -> Anomaly {
+fn no_response_anomaly(history: &History, f: &Name, counts: &Counts) -> Anomaly {
     let title = match counts.invoked {
         1 => format!("the only {f} request got no response"),
         n => format!("none of the {n} {f} requests got a response"),
     };
     let operations = history.operations();
     let of_f = operations.list.iter().filter(|operation| operation.f() == f);
-    Anomaly::new(&NO_ANSWER, title, of_f.take(4).map(OpRef::of).collect())
+    Anomaly::new(&NO_ANSWER, title, of_f.take(4).map(OpRef::from_operation).collect())
 }

@@ -51,28 +51,29 @@ pub fn check(history: &History, options: &Options) -> Outcome {
             continue;
         }
         let Some(balances) = operation.value().as_pairs() else {
-            problems.push(operation.misfit("a read must return a map from account to balance"));
+            problems
+                .push(operation.shape_problem("a read must return a map from account to balance"));
             continue;
         };
         let is_odd =
             |(_, balance): &(&Value, &Value)| !balance.is_nil() && balance.as_int().is_none();
         if balances.iter().any(is_odd) {
-            problems.push(operation.misfit("a balance must be a 64-bit integer"));
+            problems.push(operation.shape_problem("a balance must be a 64-bit integer"));
             continue;
         }
         read_count += 1;
         let known = accounts.get_or_insert_with(|| {
             let read = balances.iter().map(|(key, _)| *key);
-            read.chain(named(&operations.list)).collect()
+            read.chain(transfer_accounts(&operations.list)).collect()
         });
         let sum = balances.iter().filter_map(|(_, value)| value.as_int()).map(i128::from).sum();
         let total = *total.get_or_insert(sum);
-        if let Some((class, what)) = wrong(&balances, known, (sum, total), options) {
+        if let Some((class, what)) = find_violation(&balances, known, (sum, total), options) {
             error_count += 1;
             if first_error.is_nil() {
                 first_error = operation.last_event().to_value();
             }
-            anomalies.add(class, || anomaly(class, operation, &what));
+            anomalies.add(class, || build_anomaly(class, operation, &what));
         }
     }
     problems.truncate(squall_history::PROBLEMS_MAX);
@@ -98,20 +99,20 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let mut outcome = Outcome::new(verdict, pairs);
     outcome.anomalies = anomalies.into_vec();
     outcome.reason = reason;
-    let mismatches = requests::mismatches(&operations.list, &["transfer"]);
+    let mismatches = requests::find_mismatches(&operations.list, &["transfer"]);
     problems.extend(operations.problems);
-    outcome.broken_by(mismatches).capped_by(problems)
+    outcome.with_anomalies(mismatches).with_problems(problems)
 }
 
 /// Returns the accounts that transfers mention, since a transfer may create an account.
-fn named<'h>(operations: &[Operation<'h>]) -> impl Iterator<Item = &'h Value> {
+fn transfer_accounts<'h>(operations: &[Operation<'h>]) -> impl Iterator<Item = &'h Value> {
     let transfers = operations.iter().filter(|operation| operation.f() == "transfer");
     let asked = transfers.map(|operation| &operation.invocation.value);
     asked.flat_map(|value| ["from", "to"].into_iter().filter_map(|side| value.get(side)))
 }
 
 /// Returns the first rule that a read violates, with a description.
-fn wrong(
+fn find_violation(
     balances: &[(&Value, &Value)],
     accounts: &BTreeSet<&Value>,
     (sum, total): (i128, i128),
@@ -140,7 +141,11 @@ fn wrong(
     })
 }
 
-fn anomaly(class: &'static Class, operation: &Operation<'_>, what: &str) -> Anomaly {
+fn build_anomaly(class: &'static Class, operation: &Operation<'_>, what: &str) -> Anomaly {
     let client = operation.invocation.process.to_value().to_edn();
-    Anomaly::new(class, format!("client {client} read {what}"), vec![OpRef::of(operation)])
+    Anomaly::new(
+        class,
+        format!("client {client} read {what}"),
+        vec![OpRef::from_operation(operation)],
+    )
 }

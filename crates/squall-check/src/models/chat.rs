@@ -16,7 +16,7 @@
 //! | `repeated-message` | a reader received a message twice |
 //! | `phantom` | a reader received a message that was never sent |
 //! | `wrong-sender` | a message is attributed to the wrong user |
-//! | `order` | a message sent after another was acknowledged has a lower sequence number |
+//! | `check_order` | a message sent after another was acknowledged has a lower sequence number |
 //! | `unseen` | an acknowledged message is missing from a final read |
 //!
 //! Servers may lag behind each other until the final phase. Sound; takes `n log n` steps. Result:
@@ -28,11 +28,11 @@ use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{
     Anomalies, Anomaly, Class, DUPLICATE, INCONSISTENT_OFFSETS, ORDER, PHANTOM, REPEATED_MESSAGE,
-    SKIPPED_MESSAGE, UNSEEN, WRONG_SENDER, client,
+    SKIPPED_MESSAGE, UNSEEN, WRONG_SENDER, format_client,
 };
-use crate::base::phrases;
+use crate::base::describe;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
-use crate::engines::ties::{Rules, Traffic};
+use crate::engines::dependencies::{DataFlow, DependencyOptions};
 
 /// The hint for a malformed value.
 const EXPECTED: &str = "expected {\"room\":\"r\",\"user\":\"u\",\"text\":\"hi\"}, plus \
@@ -40,7 +40,7 @@ const EXPECTED: &str = "expected {\"room\":\"r\",\"user\":\"u\",\"text\":\"hi\"}
      \"messages\":[[1,\"u\",\"hi\"]] in the response";
 
 /// A message that a client sent.
-struct Sent<'h> {
+struct SentMessage<'h> {
     op: &'h Operation<'h>,
     user: &'h Value,
     /// The sequence number, if the message was acknowledged.
@@ -48,7 +48,7 @@ struct Sent<'h> {
 }
 
 /// A message that a reader received.
-struct Received<'h> {
+struct ReceivedMessage<'h> {
     op: &'h Operation<'h>,
     user: &'h Value,
     text: &'h Value,
@@ -57,48 +57,49 @@ struct Received<'h> {
 #[derive(Default)]
 struct Room<'h> {
     /// Sent messages, by text.
-    said: BTreeMap<&'h Value, Vec<Sent<'h>>>,
+    sent: BTreeMap<&'h Value, Vec<SentMessage<'h>>>,
     /// The first read of each sequence number.
-    got: BTreeMap<i64, Received<'h>>,
+    received: BTreeMap<i64, ReceivedMessage<'h>>,
     /// Final reads that returned no messages, each with its `since`.
-    ends: Vec<(i64, &'h Operation<'h>)>,
+    empty_final_reads: Vec<(i64, &'h Operation<'h>)>,
 }
 
 /// Checks a chat history.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
-    let mut outcome = judge(history);
-    phrases::shorten_all(&mut outcome, history, SHOWN);
+    let mut outcome = find_anomalies(history);
+    describe::shorten_descriptions(&mut outcome, history, SHOWN);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: phrases::Shown =
+pub(crate) const SHOWN: describe::DisplayFields =
     &[("say", &["text", "room", "sequence"]), ("history", &["room", "messages"])];
 
-fn judge(history: &History) -> Outcome {
+fn find_anomalies(history: &History) -> Outcome {
     let operations = history.operations();
     let (mut found, mut problems) = (Anomalies::default(), Vec::new());
     let (mut rooms, mut read_count) = (BTreeMap::<&Value, Room<'_>>::new(), 0_u64);
     for op in &operations.list {
         let is_read = match op.f() {
             "say" => record_send(op, &mut rooms),
-            "history" => read(op, &mut rooms, &mut read_count, &mut found),
+            "history" => record_read(op, &mut rooms, &mut read_count, &mut found),
             _ => Some(()),
         };
         if is_read.is_none() {
-            problems.push(op.misfit(EXPECTED));
+            problems.push(op.shape_problem(EXPECTED));
         }
     }
     let (mut say_count, mut undecided) = (0_u64, 0_u64);
     for (name, room) in &rooms {
-        sources(name, room, &mut found);
-        places(name, room, &mut found);
-        acknowledgements(name, room, &mut found);
-        order(name, room, &mut found);
-        undecided += ends(name, room, &mut found);
-        let is_acknowledged = |said: &&Vec<Sent<'_>>| said.iter().any(|it| it.sequence.is_some());
-        say_count += room.said.values().filter(is_acknowledged).count() as u64;
+        check_sources(name, room, &mut found);
+        check_sequence_numbers(name, room, &mut found);
+        check_acknowledgements(name, room, &mut found);
+        check_order(name, room, &mut found);
+        undecided += check_final_reads(name, room, &mut found);
+        let is_acknowledged =
+            |said: &&Vec<SentMessage<'_>>| said.iter().any(|it| it.sequence.is_some());
+        say_count += room.sent.values().filter(is_acknowledged).count() as u64;
     }
     let (verdict, reason) = if !found.is_empty() {
         (Verdict::Broken, None)
@@ -122,7 +123,7 @@ fn judge(history: &History) -> Outcome {
     outcome.reason = reason;
     problems.truncate(PROBLEMS_MAX);
     problems.extend(operations.problems);
-    outcome.capped_by(problems)
+    outcome.with_problems(problems)
 }
 
 /// Records a `record_send` operation. Returns `None` if a required field is missing.
@@ -136,12 +137,12 @@ fn record_send<'h>(op: &'h Operation<'h>, rooms: &mut BTreeMap<&'h Value, Room<'
         _ => None,
     };
     let room = rooms.entry(value.get("room")?).or_default();
-    let said = Sent { op, user: value.get("user")?, sequence };
-    room.said.entry(value.get("text")?).or_default().push(said);
+    let said = SentMessage { op, user: value.get("user")?, sequence };
+    room.sent.entry(value.get("text")?).or_default().push(said);
     Some(())
 }
 
-fn read<'h>(
+fn record_read<'h>(
     op: &'h Operation<'h>,
     rooms: &mut BTreeMap<&'h Value, Room<'h>>,
     read_count: &mut u64,
@@ -155,7 +156,7 @@ fn read<'h>(
     let room = rooms.entry(name).or_default();
     let messages = value.get("messages")?.as_list()?;
     if op.is_final() && messages.is_empty() {
-        room.ends.push((since, op));
+        room.empty_final_reads.push((since, op));
     }
     let mut last = since;
     for message in messages {
@@ -166,23 +167,23 @@ fn read<'h>(
             found.add(&REPEATED_MESSAGE, || {
                 let title = format!(
                     "{} asked room {} for messages after {last}, but received message {sequence}",
-                    client(op),
+                    format_client(op),
                     name.to_edn()
                 );
-                about(&REPEATED_MESSAGE, title, name, [op])
+                build_anomaly(&REPEATED_MESSAGE, title, name, [op])
             });
         } else if sequence > last + 1 {
             found.add(&SKIPPED_MESSAGE, || {
                 let title = format!(
                     "{} received message {sequence} in room {} directly after message {last}",
-                    client(op),
+                    format_client(op),
                     name.to_edn()
                 );
-                about(&SKIPPED_MESSAGE, title, name, [op])
+                build_anomaly(&SKIPPED_MESSAGE, title, name, [op])
             });
         }
         last = last.max(sequence);
-        let got = room.got.entry(sequence).or_insert(Received { op, user, text });
+        let got = room.received.entry(sequence).or_insert(ReceivedMessage { op, user, text });
         if got.text != text {
             let (other, first) = (got.op, got.text);
             found.add(&INCONSISTENT_OFFSETS, || {
@@ -190,11 +191,11 @@ fn read<'h>(
                     "message {sequence} in room {} was read as {} by {} but as {} by {}",
                     name.to_edn(),
                     first.to_edn(),
-                    client(other),
+                    format_client(other),
                     text.to_edn(),
-                    client(op)
+                    format_client(op)
                 );
-                about(&INCONSISTENT_OFFSETS, title, name, [other, op])
+                build_anomaly(&INCONSISTENT_OFFSETS, title, name, [other, op])
             });
         } else if got.user != user {
             let (other, first) = (got.op, got.user);
@@ -203,11 +204,11 @@ fn read<'h>(
                     "message {sequence} in room {} shows the sender {} to {} but {} to {}",
                     name.to_edn(),
                     first.to_edn(),
-                    client(other),
+                    format_client(other),
                     user.to_edn(),
-                    client(op)
+                    format_client(op)
                 );
-                about(&WRONG_SENDER, title, name, [other, op])
+                build_anomaly(&WRONG_SENDER, title, name, [other, op])
             });
         }
     }
@@ -215,17 +216,19 @@ fn read<'h>(
 }
 
 /// Finds messages that were never sent, have the wrong sender, or were read under two numbers.
-fn sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
-    let mut places: BTreeMap<&Value, (i64, &Received<'_>)> = BTreeMap::new();
-    for (&sequence, got) in &room.got {
+fn check_sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
+    let mut places: BTreeMap<&Value, (i64, &ReceivedMessage<'_>)> = BTreeMap::new();
+    for (&sequence, got) in &room.received {
         let text = got.text.to_edn();
-        let said = room.said.get(got.text);
+        let said = room.sent.get(got.text);
         let said = said.and_then(|said| said.iter().find(|it| Some(it.op.start) < got.op.end));
         let Some(said) = said else {
             found.add(&PHANTOM, || {
-                let title =
-                    format!("{} received the message {text}, which was never sent", client(got.op));
-                about(&PHANTOM, title, name, [got.op])
+                let title = format!(
+                    "{} received the message {text}, which was never sent",
+                    format_client(got.op)
+                );
+                build_anomaly(&PHANTOM, title, name, [got.op])
             });
             continue;
         };
@@ -234,10 +237,10 @@ fn sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
                 let title = format!(
                     "{} sent the message {text}, but {} received it as a message from {}",
                     said.user.to_edn(),
-                    client(got.op),
+                    format_client(got.op),
                     got.user.to_edn()
                 );
-                about(&WRONG_SENDER, title, name, [said.op, got.op])
+                build_anomaly(&WRONG_SENDER, title, name, [said.op, got.op])
             });
         }
         if let Some((other, first)) = places.insert(got.text, (sequence, got)) {
@@ -246,38 +249,38 @@ fn sources(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
                     "the message {text} was sent once, but appears as both number {other} and \
                          number {sequence}"
                 );
-                about(&DUPLICATE, title, name, [said.op, first.op, got.op])
+                build_anomaly(&DUPLICATE, title, name, [said.op, first.op, got.op])
             });
         }
     }
 }
 
 /// Finds acknowledgements whose sequence number belongs to another message.
-fn places(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
-    for (text, said) in &room.said {
+fn check_sequence_numbers(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
+    for (text, said) in &room.sent {
         for said in said {
             let Some(sequence) = said.sequence else { continue };
-            let Some(got) = room.got.get(&sequence).filter(|got| got.text != *text) else {
+            let Some(got) = room.received.get(&sequence).filter(|got| got.text != *text) else {
                 continue;
             };
             found.add(&INCONSISTENT_OFFSETS, || {
                 let title = format!(
                     "{} sent {}, acknowledged as message {sequence}, but {} read {} at that \
                      position",
-                    client(said.op),
+                    format_client(said.op),
                     text.to_edn(),
-                    client(got.op),
+                    format_client(got.op),
                     got.text.to_edn()
                 );
-                about(&INCONSISTENT_OFFSETS, title, name, [said.op, got.op])
+                build_anomaly(&INCONSISTENT_OFFSETS, title, name, [said.op, got.op])
             });
         }
     }
 }
 
 /// Finds acknowledgements that are invalid regardless of any read.
-fn acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
-    for (text, said) in &room.said {
+fn check_acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
+    for (text, said) in &room.sent {
         let mut numbered = said.iter().filter_map(|it| Some((it.sequence?, it.op)));
         let Some((first, op)) = numbered.next() else { continue };
         let text = text.to_edn();
@@ -286,18 +289,18 @@ fn acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
                 let title = format!(
                     "the text {text} was acknowledged as message {first}, but numbers start at 1"
                 );
-                about(&INCONSISTENT_OFFSETS, title, name, [op])
+                build_anomaly(&INCONSISTENT_OFFSETS, title, name, [op])
             });
         } else if let Some((second, again)) = numbered.find(|(sequence, _)| *sequence != first) {
-            // If both numbers were read, `sources` has already reported them.
-            let is_read = |sequence| room.got.contains_key(&sequence);
+            // If both numbers were read, `check_sources` has already reported them.
+            let is_read = |sequence| room.received.contains_key(&sequence);
             if !is_read(first) || !is_read(second) {
                 found.add(&DUPLICATE, || {
                     let title = format!(
                         "the text {text} was acknowledged as both message {first} and message \
                              {second}"
                     );
-                    about(&DUPLICATE, title, name, [op, again])
+                    build_anomaly(&DUPLICATE, title, name, [op, again])
                 });
             }
         }
@@ -305,13 +308,13 @@ fn acknowledgements(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
 }
 
 /// Finds messages that precede one that was acknowledged before they were sent.
-fn order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
-    let numbered = |said: &'_ Vec<Sent<'_>>| -> Option<(usize, Option<usize>, i64)> {
+fn check_order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
+    let numbered = |said: &'_ Vec<SentMessage<'_>>| -> Option<(usize, Option<usize>, i64)> {
         // A retry may be acknowledged late, so the first attempt counts.
         let (start, end) = (said.first()?.op.start, said.iter().filter_map(|it| it.op.end).min());
         Some((start, end, said.iter().find_map(|it| it.sequence)?))
     };
-    let all: Vec<_> = room.said.values().filter_map(|it| Some((numbered(it)?, it))).collect();
+    let all: Vec<_> = room.sent.values().filter_map(|it| Some((numbered(it)?, it))).collect();
     // Invocations and acknowledgements, in history order.
     let mut moments: Vec<(usize, bool, usize)> = Vec::new();
     for (at, ((start, _, _), said)) in all.iter().enumerate() {
@@ -335,7 +338,7 @@ fn order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
                     sequence(at),
                     sequence(other)
                 );
-                about(&ORDER, title, name, [first.op, second.op])
+                build_anomaly(&ORDER, title, name, [first.op, second.op])
             });
         }
     }
@@ -343,21 +346,22 @@ fn order(name: &Value, room: &Room<'_>, found: &mut Anomalies) {
 
 /// Finds acknowledged messages that final reads lack. Returns the number of messages that no read
 /// covers.
-fn ends(name: &Value, room: &Room<'_>, found: &mut Anomalies) -> u64 {
+fn check_final_reads(name: &Value, room: &Room<'_>, found: &mut Anomalies) -> u64 {
     let mut undecided = 0;
-    for (text, said) in &room.said {
+    for (text, said) in &room.sent {
         let Some((said, sequence)) = said.iter().find_map(|it| Some((it, it.sequence?))) else {
             continue;
         };
         let missed = |(since, op): &&(i64, &Operation<'_>)| {
             *since < sequence && said.op.end < Some(op.start)
         };
-        let Some((_, end)) = room.ends.iter().find(missed) else {
-            if room.got.get(&sequence).is_some_and(|got| got.text == *text) {
+        let Some((_, end)) = room.empty_final_reads.iter().find(missed) else {
+            if room.received.get(&sequence).is_some_and(|got| got.text == *text) {
                 continue;
             }
             // If a later message was read, the gap has already been reported.
-            undecided += u64::from(room.got.keys().next_back().is_none_or(|last| *last < sequence));
+            undecided +=
+                u64::from(room.received.keys().next_back().is_none_or(|last| *last < sequence));
             continue;
         };
         found.add(&UNSEEN, || {
@@ -365,9 +369,9 @@ fn ends(name: &Value, room: &Room<'_>, found: &mut Anomalies) -> u64 {
                 "{} was acknowledged as message {sequence}, but the final read by {} did not \
                  return it",
                 text.to_edn(),
-                client(end)
+                format_client(end)
             );
-            about(&UNSEEN, title, name, [said.op, end])
+            build_anomaly(&UNSEEN, title, name, [said.op, end])
         });
     }
     undecided
@@ -375,10 +379,10 @@ fn ends(name: &Value, room: &Room<'_>, found: &mut Anomalies) -> u64 {
 
 /// Returns the dependencies for minimization: all operations that involve a message are kept or
 /// removed together.
-pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
+pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> Vec<DataFlow> {
     let all = Value::Nil;
     let traffic = |op: &Operation<'_>| {
-        let mut traffic = Traffic::default();
+        let mut traffic = DataFlow::default();
         traffic.observe(&all, &all);
         if let Some(text) = op.value().get("text") {
             traffic.share(&all, &Value::list([text.clone()]));
@@ -393,11 +397,11 @@ pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
     operations.iter().map(traffic).collect()
 }
 
-fn about<'h>(
+fn build_anomaly<'h>(
     class: &'static Class,
     title: String,
     room: &Value,
     ops: impl IntoIterator<Item = &'h Operation<'h>>,
 ) -> Anomaly {
-    Anomaly::about(class, title, ("room", room), ops)
+    Anomaly::with_subject(class, title, ("room", room), ops)
 }

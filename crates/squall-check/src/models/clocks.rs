@@ -33,10 +33,10 @@ use squall_history::{Event, History, Kind, Operation, PROBLEMS_MAX, Value};
 use crate::base::anomaly::{
     Anomalies, Anomaly, EFFECT_BEFORE_CAUSE, FALSE_ORDER, LOST, OpRef, PHANTOM,
 };
-use crate::base::phrases;
+use crate::base::describe;
 use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
-use crate::engines::ties::{Rules, Traffic};
+use crate::engines::dependencies::{DataFlow, DependencyOptions};
 
 const EXPECTED: &str = "expected {\"to\":\"n2\",\"letter\":7} for post and \
      [[\"sent\",7,3],[\"got\",9,5]] for diary, where each timestamp is a number or a map such as \
@@ -45,13 +45,13 @@ const CONCURRENT_MAX: usize = 8;
 
 /// The logical timestamp that a node assigned to an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Stamp<'h> {
+enum Timestamp<'h> {
     Number(i64),
     Vector(BTreeMap<&'h Value, i64>),
 }
 
-impl<'h> Stamp<'h> {
-    fn read(value: &'h Value) -> Option<Self> {
+impl<'h> Timestamp<'h> {
+    fn parse(value: &'h Value) -> Option<Self> {
         if let Some(number) = value.as_int() {
             return Some(Self::Number(number));
         }
@@ -87,69 +87,70 @@ impl<'h> Stamp<'h> {
 struct Entry<'h> {
     is_sent: bool,
     letter: &'h Value,
-    stamp: Stamp<'h>,
-    shown: &'h Value,
+    stamp: Timestamp<'h>,
+    raw_stamp: &'h Value,
 }
 
-struct Diary<'h> {
+struct EventLog<'h> {
     op: &'h Operation<'h>,
     entries: Vec<Entry<'h>>,
 }
 
 /// A client's request to send a letter.
-struct Post<'h> {
+struct SendRequest<'h> {
     op: &'h Operation<'h>,
     from: &'h Value,
     to: &'h Value,
 }
 
 /// The requests for each letter. A client may retry a request whose outcome is unknown.
-type Posts<'h> = BTreeMap<&'h Value, Vec<Post<'h>>>;
+type SendRequests<'h> = BTreeMap<&'h Value, Vec<SendRequest<'h>>>;
 
 /// The position of an event: the index of its diary, and its index in that diary.
-type Place = (usize, usize);
+type EventId = (usize, usize);
 
-struct World<'h> {
+struct Execution<'h> {
     nodes: Vec<&'h Value>,
-    diaries: Vec<Diary<'h>>,
-    posts: Posts<'h>,
+    logs: Vec<EventLog<'h>>,
+    requests: SendRequests<'h>,
     /// The first send event of each letter, or `None` if several nodes sent it.
-    sent: BTreeMap<&'h Value, Option<Place>>,
+    sent: BTreeMap<&'h Value, Option<EventId>>,
 }
 
 /// Checks a history in which nodes exchange letters and record their timestamps.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
-    let mut outcome = judge(history);
-    phrases::shorten_all(&mut outcome, history, SHOWN);
+    let mut outcome = find_anomalies(history);
+    describe::shorten_descriptions(&mut outcome, history, SHOWN);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: phrases::Shown = &[("post", &["letter", "to"]), ("diary", &["events"])];
+pub(crate) const SHOWN: describe::DisplayFields =
+    &[("post", &["letter", "to"]), ("diary", &["events"])];
 
-fn judge(history: &History) -> Outcome {
+fn find_anomalies(history: &History) -> Outcome {
     let operations = history.operations();
     // Fallback node names, for events without a `node` field.
-    let clients: Vec<Value> = operations.list.iter().map(client).collect();
-    let (mut diaries, mut posts) = (BTreeMap::new(), Posts::new());
+    let clients: Vec<Value> = operations.list.iter().map(placeholder_node).collect();
+    let (mut logs, mut requests) = (BTreeMap::new(), SendRequests::new());
     let mut problems = Vec::new();
     for (op, client) in operations.list.iter().zip(&clients) {
-        let node = node(op).unwrap_or(client);
+        let node = target_node(op).unwrap_or(client);
         let is_read = match op.f() {
-            "post" => post(op, node, &mut posts),
-            "diary" if op.outcome() == Kind::Ok => {
-                entries(op).map(|entries| diaries.insert(node, Diary { op, entries })).is_some()
-            }
+            "post" => record_post(op, node, &mut requests),
+            "diary" if op.outcome() == Kind::Ok => parse_entries(op)
+                .map(|entries| logs.insert(node, EventLog { op, entries }))
+                .is_some(),
             _ => true,
         };
         if !is_read {
-            problems.push(op.misfit(EXPECTED));
+            problems.push(op.shape_problem(EXPECTED));
         }
     }
-    let (nodes, diaries): (Vec<_>, Vec<_>) = diaries.into_iter().unzip();
-    let mut world = World { nodes, diaries, posts, sent: BTreeMap::new() };
-    for place in world.places() {
+    let (nodes, logs): (Vec<_>, Vec<_>) = logs.into_iter().unzip();
+    let mut world = Execution { nodes, logs, requests, sent: BTreeMap::new() };
+    for place in world.event_ids() {
         let entry = world.entry(place);
         if entry.is_sent {
             let letter = entry.letter;
@@ -158,14 +159,14 @@ fn judge(history: &History) -> Outcome {
         }
     }
     let mut found = Anomalies::default();
-    let undecided = world.letters(&mut found);
-    let letter_count = world.causes(&mut found);
+    let undecided = world.check_delivery(&mut found);
+    let letter_count = world.check_causality(&mut found);
     let causal_pasts = world.causal_pasts();
     // Otherwise there may be a causal path that the diaries do not show.
     if undecided == 0 {
-        world.vectors(&causal_pasts, &mut found);
+        world.check_vector_clocks(&causal_pasts, &mut found);
     }
-    let (concurrent_count, concurrent) = world.concurrent(&causal_pasts);
+    let (concurrent_count, concurrent) = world.count_concurrent(&causal_pasts);
 
     let (verdict, reason) = if !found.is_empty() {
         (Verdict::Broken, None)
@@ -180,7 +181,7 @@ fn judge(history: &History) -> Outcome {
     } else {
         (Verdict::Held, None)
     };
-    let event_count = world.diaries.iter().map(|diary| diary.entries.len() as u64).sum();
+    let event_count = world.logs.iter().map(|diary| diary.entries.len() as u64).sum();
     let mut outcome = Outcome::new(
         verdict,
         [
@@ -194,7 +195,7 @@ fn judge(history: &History) -> Outcome {
     outcome.reason = reason;
     problems.truncate(PROBLEMS_MAX);
     problems.extend(operations.problems);
-    outcome.capped_by(problems)
+    outcome.with_problems(problems)
 }
 
 /// Adds a check for fault-free runs to `outcome`: most acknowledged letters must have been
@@ -204,9 +205,10 @@ pub fn require_delivery(history: &History, outcome: Outcome) -> Outcome {
     const POSTS_MIN: usize = 10;
     let operations = history.operations();
     let done = |f| operations.list.iter().filter(move |op| op.f() == f && op.outcome() == Kind::Ok);
-    let events = done("diary").filter_map(entries).flatten();
+    let events = done("diary").filter_map(parse_entries).flatten();
     let arrived: BTreeSet<_> = events.filter(|it| !it.is_sent).map(|it| it.letter).collect();
-    let read: BTreeSet<_> = done("diary").filter(|op| op.is_final()).filter_map(node).collect();
+    let read: BTreeSet<_> =
+        done("diary").filter(|op| op.is_final()).filter_map(target_node).collect();
     let field = |op: &Operation<'_>, name| op.invocation.value.get(name).cloned();
     let posts = done("post").filter(|op| field(op, "to").is_some_and(|to| read.contains(&to)));
     let (delivered, lost): (Vec<_>, Vec<_>) =
@@ -217,60 +219,60 @@ pub fn require_delivery(history: &History, outcome: Outcome) -> Outcome {
             "{} of {count} letters were never delivered, although no fault was active",
             lost.len()
         );
-        found.add(&LOST, || Anomaly::new(&LOST, title, vec![OpRef::of(lost[0])]));
+        found.add(&LOST, || Anomaly::new(&LOST, title, vec![OpRef::from_operation(lost[0])]));
     }
-    outcome.broken_by(found)
+    outcome.with_anomalies(found)
 }
 
 /// Returns the operation's target node, if one of its events records it.
-pub(crate) fn node<'h>(op: &Operation<'h>) -> Option<&'h Value> {
+pub(crate) fn target_node<'h>(op: &Operation<'h>) -> Option<&'h Value> {
     let of = |event: &'h Event| event.other.iter().find(|(name, _)| name == "node");
     of(op.last_event()).or_else(|| of(op.invocation)).map(|(_, node)| node)
 }
 
 /// Returns a placeholder name for the node of a client, for events that name no node.
-pub(crate) fn client(op: &Operation<'_>) -> Value {
-    Value::from(format!("the node of {}", crate::base::anomaly::client(op)))
+pub(crate) fn placeholder_node(op: &Operation<'_>) -> Value {
+    Value::from(format!("the node of {}", crate::base::anomaly::format_client(op)))
 }
 
 /// Formats a name for use in a sentence, without quotes.
-pub(crate) fn name(value: &Value) -> String {
+pub(crate) fn format_name(value: &Value) -> String {
     value.as_text().map_or_else(|| value.to_edn(), str::to_owned)
 }
 
 /// Records a `post` operation. Returns `false` if it is malformed.
-fn post<'h>(op: &'h Operation<'h>, from: &'h Value, posts: &mut Posts<'h>) -> bool {
+fn record_post<'h>(op: &'h Operation<'h>, from: &'h Value, posts: &mut SendRequests<'h>) -> bool {
     let asked = &op.invocation.value;
     let (Some(to), Some(letter)) = (asked.get("to"), asked.get("letter")) else { return false };
-    posts.entry(letter).or_default().push(Post { op, from, to });
+    posts.entry(letter).or_default().push(SendRequest { op, from, to });
     true
 }
 
-fn entries<'h>(op: &Operation<'h>) -> Option<Vec<Entry<'h>>> {
+fn parse_entries<'h>(op: &Operation<'h>) -> Option<Vec<Entry<'h>>> {
     let entry = |entry: &'h Value| {
-        let [what, letter, shown] = entry.as_list()? else { return None };
+        let [what, letter, raw_stamp] = entry.as_list()? else { return None };
         let is_sent = match what.as_text()? {
             "sent" => true,
             "got" => false,
             _ => return None,
         };
-        Some(Entry { is_sent, letter, stamp: Stamp::read(shown)?, shown })
+        Some(Entry { is_sent, letter, stamp: Timestamp::parse(raw_stamp)?, raw_stamp })
     };
     op.value().as_list()?.iter().map(entry).collect()
 }
 
-impl<'h> World<'h> {
-    fn entry(&self, (node, at): Place) -> &Entry<'h> {
-        &self.diaries[node].entries[at]
+impl<'h> Execution<'h> {
+    fn entry(&self, (node, at): EventId) -> &Entry<'h> {
+        &self.logs[node].entries[at]
     }
 
-    fn places(&self) -> Vec<Place> {
-        let all = self.diaries.iter().enumerate();
+    fn event_ids(&self) -> Vec<EventId> {
+        let all = self.logs.iter().enumerate();
         all.flat_map(|(node, diary)| (0..diary.entries.len()).map(move |at| (node, at))).collect()
     }
 
     /// Returns an event's immediate causal predecessors.
-    fn direct(&self, place: Place) -> impl Iterator<Item = Place> {
+    fn direct_causes(&self, place: EventId) -> impl Iterator<Item = EventId> {
         let (node, at) = place;
         let entry = self.entry(place);
         let letter = self.sent.get(entry.letter).filter(|_| !entry.is_sent).copied().flatten();
@@ -278,79 +280,84 @@ impl<'h> World<'h> {
     }
 
     /// Describes an event, such as `letter 7 left n2 at 5`.
-    fn describe_event(&self, place: Place) -> String {
-        let Entry { is_sent, letter, shown, .. } = self.entry(place);
+    fn describe_event(&self, place: EventId) -> String {
+        let Entry { is_sent, letter, raw_stamp, .. } = self.entry(place);
         let what = if *is_sent { "left" } else { "reached" };
-        let node = name(self.nodes[place.0]);
-        format!("letter {} {what} {node} at {}", letter.to_edn(), shown.to_json())
+        let node = format_name(self.nodes[place.0]);
+        format!("letter {} {what} {node} at {}", letter.to_edn(), raw_stamp.to_json())
     }
 
     /// Describes a cause and its effect in one sentence.
-    fn describe_pair(&self, cause: Place, effect: Place) -> String {
+    fn describe_pair(&self, cause: EventId, effect: EventId) -> String {
         let before = self.describe_event(cause);
         if cause.0 == effect.0 {
             return format!("{before}, and then {}", self.describe_event(effect));
         }
-        let (node, shown) = (name(self.nodes[effect.0]), self.entry(effect).shown);
+        let (node, shown) = (format_name(self.nodes[effect.0]), self.entry(effect).raw_stamp);
         format!("{before}, but reached {node} at {}", shown.to_json())
     }
 
     /// Creates an anomaly about these events, with the `post` and `diary` operations that involve
     /// them.
-    fn about(
+    fn build_anomaly(
         &self,
         class: &'static crate::base::anomaly::Class,
         title: String,
-        places: &[Place],
+        places: &[EventId],
     ) -> Anomaly {
         let mut ops: Vec<&Operation<'_>> = Vec::new();
         for &place in places {
-            let posts = self.posts.get(self.entry(place).letter);
+            let posts = self.requests.get(self.entry(place).letter);
             ops.extend(posts.into_iter().flatten().map(|post| post.op));
-            ops.push(self.diaries[place.0].op);
+            ops.push(self.logs[place.0].op);
         }
         sort::by_key(&mut ops[..], |op| op.start);
         ops.dedup_by_key(|op| op.start);
-        Anomaly::new(class, title, ops.into_iter().map(OpRef::of).collect())
+        Anomaly::new(class, title, ops.into_iter().map(OpRef::from_operation).collect())
     }
 
     /// Finds lost and phantom letters. Returns the number of letters whose send event was never
     /// read.
-    fn letters(&self, found: &mut Anomalies) -> u64 {
+    fn check_delivery(&self, found: &mut Anomalies) -> u64 {
         let mut undecided = 0;
         let posts =
-            self.posts.iter().flat_map(|(letter, all)| all.iter().map(move |it| (letter, it)));
-        for (letter, Post { op, from, .. }) in posts {
+            self.requests.iter().flat_map(|(letter, all)| all.iter().map(move |it| (letter, it)));
+        for (letter, SendRequest { op, from, .. }) in posts {
             if op.outcome() != Kind::Ok || self.sent.contains_key(letter) {
                 continue;
             }
             let diary = self.nodes.iter().position(|node| node == from);
-            let diary = diary.map(|node| &self.diaries[node]);
+            let diary = diary.map(|node| &self.logs[node]);
             let Some(diary) = diary.filter(|diary| op.end < Some(diary.op.start)) else {
                 undecided += 1;
                 continue;
             };
             found.add(&LOST, || {
-                let (node, letter) = (name(from), letter.to_edn());
+                let (node, letter) = (format_name(from), letter.to_edn());
                 let title = format!(
                     "{node} acknowledged sending letter {letter}, but its diary does not list it"
                 );
-                Anomaly::new(&LOST, title, vec![OpRef::of(op), OpRef::of(diary.op)])
+                Anomaly::new(
+                    &LOST,
+                    title,
+                    vec![OpRef::from_operation(op), OpRef::from_operation(diary.op)],
+                )
             });
         }
-        for place in self.places() {
+        for place in self.event_ids() {
             let entry = self.entry(place);
-            let asked = self.posts.get(entry.letter).map(Vec::as_slice).unwrap_or_default();
+            let asked = self.requests.get(entry.letter).map(Vec::as_slice).unwrap_or_default();
             let me = self.nodes[place.0];
             // Without a `node` field, the recipient's name cannot be matched to a diary.
-            let is_known =
-                |post: &Post<'_>| entry.is_sent || post.to == me || node(post.op).is_none();
+            let is_known = |post: &SendRequest<'_>| {
+                entry.is_sent || post.to == me || target_node(post.op).is_none()
+            };
             let sent = self.sent.get(entry.letter).copied().flatten();
             undecided += u64::from(!entry.is_sent && sent.is_none());
             if !asked.iter().any(is_known) {
                 found.add(&PHANTOM, || {
                     let title = format!("{}, but was never sent there", self.describe_event(place));
-                    self.about(&PHANTOM, title, &[place])
+                    self.build_anomaly(&PHANTOM, title, &[place])
                 });
             }
         }
@@ -359,18 +366,18 @@ impl<'h> World<'h> {
 
     /// Finds stamps that are not greater than those of their causes. Returns the number of
     /// delivered letters whose send event is known.
-    fn causes(&self, found: &mut Anomalies) -> u64 {
+    fn check_causality(&self, found: &mut Anomalies) -> u64 {
         let mut letter_count = 0;
-        for place in self.places() {
+        for place in self.event_ids() {
             let is_known = self.sent.get(self.entry(place).letter).is_some_and(Option::is_some);
             letter_count += u64::from(!self.entry(place).is_sent && is_known);
-            for cause in self.direct(place) {
+            for cause in self.direct_causes(place) {
                 if self.entry(cause).stamp.is_less(&self.entry(place).stamp) {
                     continue;
                 }
                 found.add(&EFFECT_BEFORE_CAUSE, || {
                     let title = self.describe_pair(cause, place);
-                    self.about(&EFFECT_BEFORE_CAUSE, title, &[cause, place])
+                    self.build_anomaly(&EFFECT_BEFORE_CAUSE, title, &[cause, place])
                 });
             }
         }
@@ -383,18 +390,18 @@ impl<'h> World<'h> {
     fn causal_pasts(&self) -> Vec<Vec<Vec<usize>>> {
         let count = self.nodes.len();
         let mut causal_pasts: Vec<Vec<Vec<usize>>> = vec![Vec::new(); count];
-        let mut waiting: BTreeMap<Place, Vec<usize>> = BTreeMap::new();
+        let mut waiting: BTreeMap<EventId, Vec<usize>> = BTreeMap::new();
         let mut ready: BTreeSet<usize> = (0..count).collect();
         while let Some(node) = ready.pop_first() {
-            while causal_pasts[node].len() < self.diaries[node].entries.len() {
+            while causal_pasts[node].len() < self.logs[node].entries.len() {
                 let place = (node, causal_pasts[node].len());
-                let is_open = |cause: &Place| causal_pasts[cause.0].len() <= cause.1;
-                if let Some(cause) = self.direct(place).find(is_open) {
+                let is_open = |cause: &EventId| causal_pasts[cause.0].len() <= cause.1;
+                if let Some(cause) = self.direct_causes(place).find(is_open) {
                     waiting.entry(cause).or_default().push(node);
                     break;
                 }
                 let mut past = vec![0; count];
-                for (of, at) in self.direct(place) {
+                for (of, at) in self.direct_causes(place) {
                     past.iter_mut()
                         .zip(&causal_pasts[of][at])
                         .for_each(|(mine, it)| *mine = *it.max(mine));
@@ -404,30 +411,30 @@ impl<'h> World<'h> {
                 ready.extend(waiting.remove(&place).unwrap_or_default());
             }
         }
-        let is_whole = |(past, diary): (&Vec<_>, &Diary<'_>)| past.len() == diary.entries.len();
-        if causal_pasts.iter().zip(&self.diaries).all(is_whole) { causal_pasts } else { Vec::new() }
+        let is_whole = |(past, diary): (&Vec<_>, &EventLog<'_>)| past.len() == diary.entries.len();
+        if causal_pasts.iter().zip(&self.logs).all(is_whole) { causal_pasts } else { Vec::new() }
     }
 
-    fn are_vectors(&self) -> bool {
-        let mut entries = self.diaries.iter().flat_map(|diary| &diary.entries);
-        entries.all(|entry| matches!(entry.stamp, Stamp::Vector(_)))
+    fn has_vector_clocks(&self) -> bool {
+        let mut entries = self.logs.iter().flat_map(|diary| &diary.entries);
+        entries.all(|entry| matches!(entry.stamp, Timestamp::Vector(_)))
     }
 
     /// Returns the first event of each node that is not in the causal `past`.
-    fn first_outside_past<'p>(&'p self, past: &'p [usize]) -> impl Iterator<Item = Place> + 'p {
-        let is_there = |&(node, at): &Place| at < self.diaries[node].entries.len();
+    fn first_outside_past<'p>(&'p self, past: &'p [usize]) -> impl Iterator<Item = EventId> + 'p {
+        let is_there = |&(node, at): &EventId| at < self.logs[node].entries.len();
         past.iter().copied().enumerate().filter(is_there)
     }
 
     /// Finds vectors that imply a nonexistent causal order. A node's stamps increase, so it
     /// suffices to check each node's first event outside the causal past.
-    fn vectors(&self, causal_pasts: &[Vec<Vec<usize>>], found: &mut Anomalies) {
-        if !self.are_vectors() {
+    fn check_vector_clocks(&self, causal_pasts: &[Vec<Vec<usize>>], found: &mut Anomalies) {
+        if !self.has_vector_clocks() {
             return;
         }
-        for place in self.places() {
+        for place in self.event_ids() {
             let Some(past) = causal_pasts.get(place.0).map(|all| &all[place.1]) else { return };
-            let is_before = |stranger: &Place| {
+            let is_before = |stranger: &EventId| {
                 stranger.0 != place.0
                     && self.entry(*stranger).stamp.is_less(&self.entry(place).stamp)
             };
@@ -438,7 +445,7 @@ impl<'h> World<'h> {
                         "{one}, and {other}: the timestamps imply a causal order that does \
                              not exist"
                     );
-                    self.about(&FALSE_ORDER, title, &[stranger, place])
+                    self.build_anomaly(&FALSE_ORDER, title, &[stranger, place])
                 });
             }
         }
@@ -446,15 +453,15 @@ impl<'h> World<'h> {
 
     /// Returns the number of pairs of concurrent events, and a sample of letters that were sent
     /// concurrently.
-    fn concurrent(&self, causal_pasts: &[Vec<Vec<usize>>]) -> (u64, Vec<Value>) {
-        if !self.are_vectors() || causal_pasts.is_empty() {
+    fn count_concurrent(&self, causal_pasts: &[Vec<Vec<usize>>]) -> (u64, Vec<Value>) {
+        if !self.has_vector_clocks() || causal_pasts.is_empty() {
             return (0, Vec::new());
         }
         let all: Vec<&Vec<usize>> = causal_pasts.iter().flatten().collect();
         let ordered: usize = all.iter().map(|past| past.iter().sum::<usize>() - 1).sum();
         let pairs = all.len() * all.len().saturating_sub(1) / 2;
         let mut shown = Vec::new();
-        for place in self.places().into_iter().filter(|place| self.entry(*place).is_sent) {
+        for place in self.event_ids().into_iter().filter(|place| self.entry(*place).is_sent) {
             for other in self.first_outside_past(&causal_pasts[place.0][place.1]) {
                 let knows = causal_pasts[other.0][other.1][place.0] > place.1;
                 if shown.len() < CONCURRENT_MAX && place.0 < other.0 && !knows {
@@ -469,9 +476,9 @@ impl<'h> World<'h> {
 }
 
 /// Returns the dependencies for minimization: a diary depends on the posts of all its letters.
-pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
+pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> Vec<DataFlow> {
     let traffic = |op: &Operation<'_>| {
-        let mut traffic = Traffic::default();
+        let mut traffic = DataFlow::default();
         if let Some(letter) = op.invocation.value.get("letter") {
             traffic.put(&Value::Nil, letter);
         }

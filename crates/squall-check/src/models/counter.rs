@@ -75,42 +75,45 @@ struct Read<'h> {
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
-    let (adds, reads, mut problems) = sort(&operations);
+    let (adds, reads, mut problems) = split_operations(&operations);
     let mut anomalies = Anomalies::default();
     let finals: Vec<&Read<'_>> = reads.iter().filter(|read| read.operation.is_final()).collect();
     let final_start = finals.first().map_or(usize::MAX, |read| read.operation.start);
-    let sums = Sums::of(&adds, final_start);
-    let wrong = Finals::of(&adds, &finals, final_start, &sums, &mut anomalies);
+    let sums = AcceptableSums::compute(&adds, final_start);
+    let wrong = FinalReadsResult::check(&adds, &finals, final_start, &sums, &mut anomalies);
     // The final phase waits until timed-out adds have either arrived or been lost. Final reads may
     // differ only if an add starts or completes after they begin.
     let is_late =
         |add: &Add<'_>| add.operation.start > final_start || add.operation.end > Some(final_start);
     let differs = |read: &&&Read<'_>| read.value != finals[0].value;
     if let Some(other) = finals.iter().find(differs).filter(|_| !adds.iter().any(is_late)) {
-        anomalies.add(&NOT_CONVERGED, || apart(finals[0], other));
+        anomalies.add(&NOT_CONVERGED, || not_converged_anomaly(finals[0], other));
     }
-    let begun = Running::of(adds.iter().map(|add| (add.operation.start, add.delta)).collect());
-    for read in no_sums(&adds, &begun, &reads) {
+    let begun = PrefixSums::new(adds.iter().map(|add| (add.operation.start, add.delta)).collect());
+    for read in find_impossible_sums(&adds, &begun, &reads) {
         // Skip final reads that have already been reported.
         if !wrong.starts.contains(&read.operation.start) {
             anomalies.add(&COUNTER_OUT_OF_BOUNDS, || {
-                let adds = &adds[..begun_count(&adds, read)];
+                let adds = &adds[..count_started_adds(&adds, read)];
                 // Treat every add as uncertain, since none must have reached the node yet.
-                out_of_time(read, &Sums::of(adds, 0).text())
+                out_of_bounds_anomaly(read, &AcceptableSums::compute(adds, 0).describe())
             });
         }
     }
-    let out_of_bounds = out_of_bounds(&adds, &begun, &reads);
+    let out_of_bounds = find_out_of_bounds_reads(&adds, &begun, &reads);
     let stale_count = out_of_bounds.iter().filter(|(read, (low, _))| read.value < *low).count();
     if options.is_bounded {
         for &(read, bounds) in &out_of_bounds {
-            anomalies.add(&COUNTER_OUT_OF_BOUNDS, || out_of_time(read, &range_text(bounds)));
+            anomalies
+                .add(&COUNTER_OUT_OF_BOUNDS, || out_of_bounds_anomaly(read, &format_range(bounds)));
         }
     }
     if options.is_grow_only {
         find_non_monotonic_reads(&adds, &reads, &mut anomalies);
         for add in adds.iter().filter(|add| add.delta < 0) {
-            problems.push(add.operation.misfit("a grow-only counter does not allow negative adds"));
+            problems.push(
+                add.operation.shape_problem("a grow-only counter does not allow negative adds"),
+            );
         }
         problems.truncate(squall_history::PROBLEMS_MAX);
     }
@@ -129,9 +132,9 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let errors = if wrong.errors.is_empty() { Value::Nil } else { Value::from(wrong.errors) };
     let pairs = [
         ("errors", errors),
-        ("final-reads", finals.iter().map(|read| int(read.value)).collect()),
+        ("final-reads", finals.iter().map(|read| int_value(read.value)).collect()),
         ("acceptable", sums.to_value()),
-        ("certain", int(sums.certain)),
+        ("certain", int_value(sums.certain)),
         ("uncertain-count", Value::uint(sums.uncertain_count)),
         ("read-count", Value::uint(reads.len() as u64)),
         ("stale-read-count", Value::uint(stale_count as u64)),
@@ -139,50 +142,50 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let mut outcome = Outcome::new(verdict, pairs);
     outcome.anomalies = anomalies.into_vec();
     outcome.reason = reason;
-    let mismatches = requests::mismatches(&operations.list, &["add"]);
+    let mismatches = requests::find_mismatches(&operations.list, &["add"]);
     problems.extend(operations.problems.iter().cloned());
-    outcome.broken_by(mismatches).capped_by(problems)
+    outcome.with_anomalies(mismatches).with_problems(problems)
 }
 
 /// The result of checking the final reads.
-struct Finals {
+struct FinalReadsResult {
     errors: Vec<Value>,
     /// Start positions of the invalid reads.
     starts: BTreeSet<usize>,
     undecided: Option<Reason>,
 }
 
-impl Finals {
+impl FinalReadsResult {
     /// Checks the final reads against the acceptable sums.
-    fn of(
+    fn check(
         adds: &[Add<'_>],
         finals: &[&Read<'_>],
         final_start: usize,
-        sums: &Sums,
+        sums: &AcceptableSums,
         anomalies: &mut Anomalies,
     ) -> Self {
         // Cached sums that exclude adds begun after a read ended, keyed by the number of adds
         // included.
-        let mut sums_before: BTreeMap<usize, Sums> = BTreeMap::new();
+        let mut sums_before: BTreeMap<usize, AcceptableSums> = BTreeMap::new();
         let mut errors = Vec::new();
         let mut told: BTreeSet<usize> = BTreeSet::new();
         let mut undecided = None;
         for read in finals {
-            let begun_count = begun_count(adds, read);
+            let begun_count = count_started_adds(adds, read);
             let own = if begun_count == adds.len() || sums_before.len() == SUMS_BEFORE_MAX {
                 sums
             } else {
-                let before = || Sums::of(&adds[..begun_count], final_start);
+                let before = || AcceptableSums::compute(&adds[..begun_count], final_start);
                 sums_before.entry(begun_count).or_insert_with(before)
             };
-            match own.has(read.value) {
+            match own.contains(read.value) {
                 Some(true) => {}
                 Some(false) => {
                     errors.push(read.operation.last_event().to_value());
                     told.insert(read.operation.start);
-                    anomalies.add(&COUNTER_OUT_OF_BOUNDS, || out_of_sums(read, own));
+                    anomalies.add(&COUNTER_OUT_OF_BOUNDS, || wrong_sum_anomaly(read, own));
                 }
-                None => undecided = Some(too_many_sums(read.value, own)),
+                None => undecided = Some(too_many_sums_reason(read.value, own)),
             }
         }
         Self { errors, starts: told, undecided }
@@ -191,7 +194,9 @@ impl Finals {
 
 /// Splits the operations into adds that did not fail and successful reads, both in order of
 /// invocation, and problems with malformed operations.
-fn sort<'h>(operations: &'h Operations<'h>) -> (Vec<Add<'h>>, Vec<Read<'h>>, Vec<Problem>) {
+fn split_operations<'h>(
+    operations: &'h Operations<'h>,
+) -> (Vec<Add<'h>>, Vec<Read<'h>>, Vec<Problem>) {
     let (mut adds, mut reads, mut problems) = (Vec::new(), Vec::new(), Vec::new());
     for operation in &operations.list {
         match (operation.f(), operation.outcome()) {
@@ -199,41 +204,42 @@ fn sort<'h>(operations: &'h Operations<'h>) -> (Vec<Add<'h>>, Vec<Read<'h>>, Vec
             ("add", _) => match operation.value().as_int() {
                 Some(delta) => adds.push(Add { delta: delta.into(), operation }),
                 // The add could have been of any amount.
-                None => problems.push(operation.left_out("the value of an add must be an integer")),
+                None => problems
+                    .push(operation.omission_problem("the value of an add must be an integer")),
             },
             ("read", Kind::Ok) => match operation.value().as_int() {
                 Some(value) => reads.push(Read { value: value.into(), operation }),
-                None => problems.push(operation.misfit("a read must return an integer")),
+                None => problems.push(operation.shape_problem("a read must return an integer")),
             },
             ("read", _) => {}
-            _ => problems.push(operation.misfit("a counter supports only add and read")),
+            _ => problems.push(operation.shape_problem("a counter supports only add and read")),
         }
     }
     problems.truncate(squall_history::PROBLEMS_MAX);
     (adds, reads, problems)
 }
 
-fn int(value: i128) -> Value {
+fn int_value(value: i128) -> Value {
     Value::number(&value.to_string()).unwrap_or_default()
 }
 
 /// The acceptable sums.
-struct Sums {
+struct AcceptableSums {
     /// The sum of the adds that definitely took effect.
     certain: i128,
     /// The lowest and highest acceptable sums.
     range: (i128, i128),
     uncertain_count: u64,
     /// One bit per number in `range`, or `None` if the range is too large.
-    bits: Option<Bits>,
+    bits: Option<BitSet>,
     /// The greatest common divisor of the uncertain amounts, or 0 if there are none.
     divisor: u128,
 }
 
-impl Sums {
+impl AcceptableSums {
     /// Computes the acceptable sums for reads that began at or after `start`. An add that had not
     /// completed by then is uncertain.
-    fn of(adds: &[Add<'_>], start: usize) -> Self {
+    fn compute(adds: &[Add<'_>], start: usize) -> Self {
         let mut certain = 0;
         let mut uncertain: BTreeMap<i128, u64> = BTreeMap::new();
         for add in adds {
@@ -250,14 +256,14 @@ impl Sums {
         let (less, more) = (sum_of(i128::is_negative), sum_of(i128::is_positive));
         let width = (more - less).unsigned_abs();
         let words = width / 64
-            * uncertain.values().map(|&count| parts(count).count() as u128).sum::<u128>();
+            * uncertain.values().map(|&count| binary_split(count).count() as u128).sum::<u128>();
         let is_quick = width < SUMS_MAX && words < WORDS_MAX;
         let bits = usize::try_from(width).ok().filter(|_| is_quick).map(|width| {
-            let mut bits = Bits::new(width + 1);
+            let mut bits = BitSet::new(width + 1);
             bits.set(usize::try_from(-less).unwrap_or(0));
             for (delta, count) in &uncertain {
-                for part in parts(*count) {
-                    bits.add(delta * i128::from(part));
+                for part in binary_split(*count) {
+                    bits.union_shifted(delta * i128::from(part));
                 }
             }
             bits
@@ -273,12 +279,12 @@ impl Sums {
     }
 
     /// Returns whether `sum` is acceptable, or `None` if the sums were too many to compute.
-    fn has(&self, sum: i128) -> Option<bool> {
+    fn contains(&self, sum: i128) -> Option<bool> {
         if !(self.range.0..=self.range.1).contains(&sum) {
             return Some(false);
         }
         if let Some(bits) = &self.bits {
-            return Some(bits.has(usize::try_from(sum - self.range.0).unwrap_or(usize::MAX)));
+            return Some(bits.contains(usize::try_from(sum - self.range.0).unwrap_or(usize::MAX)));
         }
         let is_multiple = (sum - self.certain).unsigned_abs().is_multiple_of(self.divisor);
         if is_multiple { None } else { Some(false) }
@@ -291,12 +297,12 @@ impl Sums {
     }
 
     /// Formats the acceptable sums for a message.
-    fn text(&self) -> String {
+    fn describe(&self) -> String {
         let ranges = self.ranges();
         if ranges.is_empty() {
-            return format!("within the range {}", range_text(self.range));
+            return format!("within the range {}", format_range(self.range));
         }
-        let mut shown: Vec<_> = ranges.iter().take(4).map(|&range| range_text(range)).collect();
+        let mut shown: Vec<_> = ranges.iter().take(4).map(|&range| format_range(range)).collect();
         if ranges.len() > 4 {
             shown.push("one of several higher values".to_owned());
         }
@@ -308,17 +314,17 @@ impl Sums {
         if self.bits.is_none() {
             return Value::Nil;
         }
-        let pair = |(first, last)| Value::list([int(first), int(last)]);
+        let pair = |(first, last)| Value::list([int_value(first), int_value(last)]);
         self.ranges().into_iter().map(pair).collect()
     }
 }
 
-fn range_text((first, last): (i128, i128)) -> String {
+fn format_range((first, last): (i128, i128)) -> String {
     if first == last { first.to_string() } else { format!("{first} to {last}") }
 }
 
 /// Splits `count` into 1 + 2 + 4 + … + remainder, whose subset sums cover 0 to `count`.
-fn parts(count: u64) -> impl Iterator<Item = u64> {
+fn binary_split(count: u64) -> impl Iterator<Item = u64> {
     let mut left = count;
     let mut next = 1_u64;
     std::iter::from_fn(move || {
@@ -338,12 +344,12 @@ fn gcd(a: u128, b: u128) -> u128 {
 }
 
 /// A bit set of the integers from 0 to a fixed bound.
-struct Bits {
+struct BitSet {
     words: Vec<u64>,
     count: usize,
 }
 
-impl Bits {
+impl BitSet {
     fn new(count: usize) -> Self {
         Self { words: vec![0; count.div_ceil(64)], count }
     }
@@ -352,13 +358,13 @@ impl Bits {
         self.words[bit / 64] |= 1 << (bit % 64);
     }
 
-    fn has(&self, bit: usize) -> bool {
+    fn contains(&self, bit: usize) -> bool {
         bit < self.count && self.words[bit / 64] >> (bit % 64) & 1 == 1
     }
 
     /// Unions the set with itself shifted by `by`. No member is shifted out of bounds, because the
     /// bounds cover every possible sum.
-    fn add(&mut self, by: i128) {
+    fn union_shifted(&mut self, by: i128) {
         let places = usize::try_from(by.unsigned_abs()).unwrap_or(usize::MAX);
         let (words, bits) = (places / 64, places % 64);
         let length = self.words.len();
@@ -386,7 +392,7 @@ impl Bits {
     fn runs(&self) -> impl Iterator<Item = (usize, usize)> {
         let mut at = 0;
         std::iter::from_fn(move || {
-            while at < self.count && !self.has(at) {
+            while at < self.count && !self.contains(at) {
                 // Skip empty words in one step.
                 at = if at.is_multiple_of(64) && self.words[at / 64] == 0 {
                     at + 64
@@ -398,7 +404,7 @@ impl Bits {
                 return None;
             }
             let first = at;
-            while self.has(at) {
+            while self.contains(at) {
                 at += 1;
             }
             Some((first, at - 1))
@@ -408,19 +414,23 @@ impl Bits {
 
 /// Returns the number of adds that began before `read` ended. `adds` must be in order of
 /// invocation.
-fn begun_count(adds: &[Add<'_>], read: &Read<'_>) -> usize {
+fn count_started_adds(adds: &[Add<'_>], read: &Read<'_>) -> usize {
     let end = read.operation.end.unwrap_or(usize::MAX);
     adds.partition_point(|add| add.operation.start < end)
 }
 
 /// Returns the reads that are not the sum of any subset of the adds begun before they ended. If
 /// there are too many sums, only reads outside their range are detected.
-fn no_sums<'r, 'h>(adds: &[Add<'_>], begun: &Running, reads: &'r [Read<'h>]) -> Vec<&'r Read<'h>> {
-    let range = begun.before(usize::MAX);
+fn find_impossible_sums<'r, 'h>(
+    adds: &[Add<'_>],
+    begun: &PrefixSums,
+    reads: &'r [Read<'h>],
+) -> Vec<&'r Read<'h>> {
+    let range = begun.sums_before(usize::MAX);
     let width = (range.1 - range.0).unsigned_abs();
     let is_quick = width / 64 * (adds.len() as u128) < WORDS_FOR_READS_MAX;
     let mut bits = usize::try_from(width).ok().filter(|_| is_quick).map(|width| {
-        let mut bits = Bits::new(width + 1);
+        let mut bits = BitSet::new(width + 1);
         bits.set(usize::try_from(-range.0).unwrap_or(0));
         bits
     });
@@ -430,14 +440,14 @@ fn no_sums<'r, 'h>(adds: &[Add<'_>], begun: &Running, reads: &'r [Read<'h>]) -> 
     let mut next = adds.iter().peekable();
     let mut found = Vec::new();
     for (end, read) in by_end {
-        let bounds = begun.before(end);
+        let bounds = begun.sums_before(end);
         let is_between = (bounds.0..=bounds.1).contains(&read.value);
         let is_sum = match &mut bits {
             Some(bits) if is_between => {
                 while let Some(add) = next.next_if(|add| add.operation.start < end) {
-                    bits.add(add.delta);
+                    bits.union_shifted(add.delta);
                 }
-                usize::try_from(read.value - range.0).is_ok_and(|place| bits.has(place))
+                usize::try_from(read.value - range.0).is_ok_and(|place| bits.contains(place))
             }
             _ => is_between,
         };
@@ -450,18 +460,18 @@ fn no_sums<'r, 'h>(adds: &[Add<'_>], begun: &Running, reads: &'r [Read<'h>]) -> 
 }
 
 /// Returns the reads outside the range of totals possible while they ran, each with that range.
-fn out_of_bounds<'r, 'h>(
+fn find_out_of_bounds_reads<'r, 'h>(
     adds: &[Add<'h>],
-    begun: &Running,
+    begun: &PrefixSums,
     reads: &'r [Read<'h>],
 ) -> Vec<(&'r Read<'h>, (i128, i128))> {
     let succeeded = adds.iter().filter(|add| add.operation.outcome() == Kind::Ok);
     let certain = succeeded.filter_map(|add| Some((add.operation.end?, add.delta)));
-    let certain = Running::of(certain.collect());
+    let certain = PrefixSums::new(certain.collect());
     let mut found = Vec::new();
     for read in reads {
         let Some(end) = read.operation.end else { continue };
-        let (must, may) = (certain.before(read.operation.start), begun.before(end));
+        let (must, may) = (certain.sums_before(read.operation.start), begun.sums_before(end));
         let (low, high) = (must.1 + may.0, may.1 + must.0);
         if !(low..=high).contains(&read.value) {
             found.push((read, (low, high)));
@@ -488,11 +498,11 @@ fn find_non_monotonic_reads<'h>(adds: &[Add<'h>], reads: &[Read<'h>], anomalies:
                 let (own, last) = known.entry(session(read.operation)).or_default();
                 match last {
                     Some(last) if read.value < last.value => {
-                        anomalies.add(&NON_MONOTONIC_READ, || non_monotonic_read(last, read));
+                        anomalies.add(&NON_MONOTONIC_READ, || non_monotonic_anomaly(last, read));
                     }
                     _ if read.value < *own => {
                         let own = *own;
-                        anomalies.add(&NON_MONOTONIC_READ, || without_own(read, own));
+                        anomalies.add(&NON_MONOTONIC_READ, || missing_own_adds_anomaly(read, own));
                     }
                     _ => *last = Some(read),
                 }
@@ -502,15 +512,15 @@ fn find_non_monotonic_reads<'h>(adds: &[Add<'h>], reads: &[Read<'h>], anomalies:
 }
 
 /// Prefix sums of the negative and of the positive amounts, by history position.
-struct Running {
-    places: Vec<usize>,
+struct PrefixSums {
+    positions: Vec<usize>,
     sums: Vec<(i128, i128)>,
 }
 
-impl Running {
-    fn of(mut amounts: Vec<(usize, i128)>) -> Self {
+impl PrefixSums {
+    fn new(mut amounts: Vec<(usize, i128)>) -> Self {
         amounts.sort_unstable();
-        let (mut places, mut sums) = (Vec::new(), vec![(0, 0)]);
+        let (mut positions, mut sums) = (Vec::new(), vec![(0, 0)]);
         let (mut less, mut more) = (0, 0);
         for (place, amount) in amounts {
             if amount < 0 {
@@ -518,23 +528,23 @@ impl Running {
             } else {
                 more += amount;
             }
-            places.push(place);
+            positions.push(place);
             sums.push((less, more));
         }
-        Self { places, sums }
+        Self { positions, sums }
     }
 
-    fn before(&self, place: usize) -> (i128, i128) {
-        self.sums[self.places.partition_point(|&known| known < place)]
+    fn sums_before(&self, place: usize) -> (i128, i128) {
+        self.sums[self.positions.partition_point(|&known| known < place)]
     }
 }
 
-fn client(read: &Read<'_>) -> String {
-    anomaly::client(read.operation)
+fn format_client(read: &Read<'_>) -> String {
+    anomaly::format_client(read.operation)
 }
 
-fn out_of_sums(read: &Read<'_>, sums: &Sums) -> Anomaly {
-    let (who, value, sum) = (client(read), read.value, sums.text());
+fn wrong_sum_anomaly(read: &Read<'_>, sums: &AcceptableSums) -> Anomaly {
+    let (who, value, sum) = (format_client(read), read.value, sums.describe());
     let why = match sums.uncertain_count {
         0 => String::new(),
         1 => "; 1 add has an unknown outcome".to_owned(),
@@ -542,46 +552,46 @@ fn out_of_sums(read: &Read<'_>, sums: &Sums) -> Anomaly {
     };
     let title =
         format!("the final read by {who} returned {value}, but the sum of all adds is {sum}{why}");
-    Anomaly::new(&COUNTER_OUT_OF_BOUNDS, title, vec![OpRef::of(read.operation)])
+    Anomaly::new(&COUNTER_OUT_OF_BOUNDS, title, vec![OpRef::from_operation(read.operation)])
 }
 
-fn out_of_time(read: &Read<'_>, allowed: &str) -> Anomaly {
+fn out_of_bounds_anomaly(read: &Read<'_>, allowed: &str) -> Anomaly {
     let title = format!(
         "{} read {}, but the sum of the adds that had begun by then was {allowed}",
-        client(read),
+        format_client(read),
         read.value,
     );
-    Anomaly::new(&COUNTER_OUT_OF_BOUNDS, title, vec![OpRef::of(read.operation)])
+    Anomaly::new(&COUNTER_OUT_OF_BOUNDS, title, vec![OpRef::from_operation(read.operation)])
 }
 
-fn non_monotonic_read(last: &Read<'_>, read: &Read<'_>) -> Anomaly {
-    let title = format!("{} read {} and later {}", client(read), last.value, read.value);
-    let ops = [last, read].map(|read| OpRef::of(read.operation));
+fn non_monotonic_anomaly(last: &Read<'_>, read: &Read<'_>) -> Anomaly {
+    let title = format!("{} read {} and later {}", format_client(read), last.value, read.value);
+    let ops = [last, read].map(|read| OpRef::from_operation(read.operation));
     Anomaly::new(&NON_MONOTONIC_READ, title, ops.to_vec())
 }
 
-fn without_own(read: &Read<'_>, own: i128) -> Anomaly {
-    let (client, value) = (client(read), read.value);
+fn missing_own_adds_anomaly(read: &Read<'_>, own: i128) -> Anomaly {
+    let (client, value) = (format_client(read), read.value);
     let title = match own {
         0 => format!("{client} read {value}, but the counter started at 0"),
         _ => format!("{client} read {value} after it had added {own}"),
     };
-    Anomaly::new(&NON_MONOTONIC_READ, title, vec![OpRef::of(read.operation)])
+    Anomaly::new(&NON_MONOTONIC_READ, title, vec![OpRef::from_operation(read.operation)])
 }
 
-fn apart(one: &Read<'_>, other: &Read<'_>) -> Anomaly {
+fn not_converged_anomaly(one: &Read<'_>, other: &Read<'_>) -> Anomaly {
     let title = format!(
         "the final read by {} returned {}, but the one by {} returned {}",
-        client(one),
+        format_client(one),
         one.value,
-        client(other),
+        format_client(other),
         other.value,
     );
-    let ops = [one, other].map(|read| OpRef::of(read.operation));
+    let ops = [one, other].map(|read| OpRef::from_operation(read.operation));
     Anomaly::new(&NOT_CONVERGED, title, ops.to_vec())
 }
 
-fn too_many_sums(value: i128, sums: &Sums) -> Reason {
+fn too_many_sums_reason(value: i128, sums: &AcceptableSums) -> Reason {
     let (low, high) = sums.range;
     let text = format!(
         "a final read of {value} lies between {low} and {high}, but {} adds with unknown outcomes \

@@ -6,10 +6,12 @@
 
 use squall_history::{History, Kind, Operation, Value};
 
-use crate::base::anomaly::{Anomalies, Anomaly, NOT_ANSWERED, OpRef, REQUEST_MISMATCH, client};
-use crate::base::faults::{FaultSpan, in_force_during};
+use crate::base::anomaly::{
+    Anomalies, Anomaly, NOT_ANSWERED, OpRef, REQUEST_MISMATCH, format_client,
+};
+use crate::base::faults::{FaultSpan, has_fault_during};
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
-use crate::models::answers::is_answered;
+use crate::models::answers::has_response;
 
 /// Information that the checker needs in addition to the history.
 #[derive(Clone, Debug, Default)]
@@ -42,11 +44,11 @@ pub fn check(history: &History, options: &Options) -> Outcome {
             let sent = &operation.invocation.value;
             if is_known && got.get("echo") != Some(sent) && got != sent {
                 error(operation, got);
-                anomalies.add(&REQUEST_MISMATCH, || mismatch(operation));
+                anomalies.add(&REQUEST_MISMATCH, || mismatch_anomaly(operation));
             }
-        } else if is_answered(operation) || !in_force_during(&options.faults, operation) {
+        } else if has_response(operation) || !has_fault_during(&options.faults, operation) {
             error(operation, operation.error().unwrap_or(&Value::Nil));
-            anomalies.add(&NOT_ANSWERED, || not_answered(operation));
+            anomalies.add(&NOT_ANSWERED, || no_response_anomaly(operation));
         }
     }
     let (verdict, reason) = if !anomalies.is_empty() {
@@ -61,32 +63,32 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     let mut outcome = Outcome::new(verdict, [("errors", Value::from(errors))]);
     outcome.anomalies = anomalies.into_vec();
     outcome.reason = reason;
-    outcome.capped_by(operations.problems)
+    outcome.with_problems(operations.problems)
 }
 
-fn mismatch(operation: &Operation<'_>) -> Anomaly {
+fn mismatch_anomaly(operation: &Operation<'_>) -> Anomaly {
     let title = format!(
         "{} sent {} but received {}",
-        client(operation),
-        operation.invocation.text(),
-        operation.last_event().text(),
+        format_client(operation),
+        operation.invocation.summary(),
+        operation.last_event().summary(),
     );
-    Anomaly::new(&REQUEST_MISMATCH, title, vec![OpRef::of(operation)])
+    Anomaly::new(&REQUEST_MISMATCH, title, vec![OpRef::from_operation(operation)])
 }
 
-fn not_answered(operation: &Operation<'_>) -> Anomaly {
-    let client = client(operation);
-    let sent = operation.invocation.text();
+fn no_response_anomaly(operation: &Operation<'_>) -> Anomaly {
+    let client = format_client(operation);
+    let sent = operation.invocation.summary();
     let title = match operation.last_event().exception.as_ref().and_then(|e| e.get("message")) {
         Some(why) => {
             let why = why.as_text().unwrap_or_default();
             format!("{client} received an invalid response to {sent}: {why}")
         }
-        None if is_answered(operation) => {
+        None if has_response(operation) => {
             let error = operation.error().unwrap_or(&Value::Nil).to_edn();
             format!("{client} received an error in response to {sent}: {error}")
         }
         None => format!("{client} received no response to {sent}"),
     };
-    Anomaly::new(&NOT_ANSWERED, title, vec![OpRef::of(operation)])
+    Anomaly::new(&NOT_ANSWERED, title, vec![OpRef::from_operation(operation)])
 }

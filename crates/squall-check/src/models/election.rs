@@ -20,17 +20,17 @@ use std::collections::BTreeMap;
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, NO_LEADER, OpRef, TERM_WENT_BACK, TWO_LEADERS};
-use crate::base::phrases;
+use crate::base::describe;
 use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
-use crate::models::clocks::{client, name, node};
+use crate::models::clocks::{format_name, placeholder_node, target_node};
 
 const EXPECTED: &str =
     "expected {\"term\":3,\"leader\":\"n2\"}, with nil as the leader if it is unknown";
 
 /// A node's response to a `leader` request.
 #[derive(Clone, Copy)]
-struct Answer<'h> {
+struct LeaderResponse<'h> {
     op: &'h Operation<'h>,
     node: &'h Value,
     term: i64,
@@ -40,17 +40,17 @@ struct Answer<'h> {
 /// Checks a history of `leader` requests.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
-    let mut outcome = judge(history);
-    phrases::shorten_all(&mut outcome, history, SHOWN);
+    let mut outcome = find_anomalies(history);
+    describe::shorten_descriptions(&mut outcome, history, SHOWN);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: phrases::Shown = &[("leader", &["leader", "term"])];
+pub(crate) const SHOWN: describe::DisplayFields = &[("leader", &["leader", "term"])];
 
-fn judge(history: &History) -> Outcome {
+fn find_anomalies(history: &History) -> Outcome {
     let operations = history.operations();
-    let clients: Vec<Value> = operations.list.iter().map(client).collect();
+    let clients: Vec<Value> = operations.list.iter().map(placeholder_node).collect();
     let (mut answers, mut problems) = (Vec::new(), Vec::new());
     let asked = operations.list.iter().zip(&clients);
     for (op, client) in asked.filter(|(op, _)| op.f() == "leader" && op.outcome() == Kind::Ok) {
@@ -58,16 +58,16 @@ fn judge(history: &History) -> Outcome {
         let leader = op.value().get("leader").filter(|leader| !leader.is_nil());
         match term {
             Some(term) => {
-                let node = node(op).unwrap_or(client);
-                answers.push(Answer { op, node, term, leader });
+                let node = target_node(op).unwrap_or(client);
+                answers.push(LeaderResponse { op, node, term, leader });
             }
-            None => problems.push(op.misfit(EXPECTED)),
+            None => problems.push(op.shape_problem(EXPECTED)),
         }
     }
     let mut found = Anomalies::default();
-    let leader_count = leaders(&answers, &mut found);
-    terms(&answers, &mut found);
-    ends(&answers, &mut found);
+    let leader_count = check_one_leader_per_term(&answers, &mut found);
+    check_monotonic_terms(&answers, &mut found);
+    check_final_agreement(&answers, &mut found);
     let (verdict, reason) = if !found.is_empty() {
         (Verdict::Broken, None)
     } else if leader_count == 0 {
@@ -83,12 +83,12 @@ fn judge(history: &History) -> Outcome {
     outcome.reason = reason;
     problems.truncate(PROBLEMS_MAX);
     problems.extend(operations.problems);
-    outcome.capped_by(problems)
+    outcome.with_problems(problems)
 }
 
 /// Finds terms with two leaders. Returns the number of terms that have a leader.
-fn leaders(answers: &[Answer<'_>], found: &mut Anomalies) -> u64 {
-    let mut first: BTreeMap<i64, Answer<'_>> = BTreeMap::new();
+fn check_one_leader_per_term(answers: &[LeaderResponse<'_>], found: &mut Anomalies) -> u64 {
+    let mut first: BTreeMap<i64, LeaderResponse<'_>> = BTreeMap::new();
     for answer in answers {
         let Some(leader) = answer.leader else { continue };
         let other = first.entry(answer.term).or_insert(*answer);
@@ -97,19 +97,19 @@ fn leaders(answers: &[Answer<'_>], found: &mut Anomalies) -> u64 {
             let title = format!(
                 "term {} has two leaders: {} according to {}, and {} according to {}",
                 answer.term,
-                name(known),
-                name(other.node),
-                name(leader),
-                name(answer.node)
+                format_name(known),
+                format_name(other.node),
+                format_name(leader),
+                format_name(answer.node)
             );
-            about(&TWO_LEADERS, title, [other, answer])
+            build_anomaly(&TWO_LEADERS, title, [other, answer])
         });
     }
     first.len() as u64
 }
 
 /// Finds nodes that went back to an earlier term.
-fn terms(answers: &[Answer<'_>], found: &mut Anomalies) {
+fn check_monotonic_terms(answers: &[LeaderResponse<'_>], found: &mut Anomalies) {
     let mut moments: Vec<(usize, usize)> = Vec::new();
     for (at, answer) in answers.iter().enumerate() {
         moments.push((answer.op.start, at));
@@ -117,7 +117,7 @@ fn terms(answers: &[Answer<'_>], found: &mut Anomalies) {
     }
     moments.sort_unstable();
     // Each node's completed response with the highest term so far.
-    let mut highest: BTreeMap<&Value, &Answer<'_>> = BTreeMap::new();
+    let mut highest: BTreeMap<&Value, &LeaderResponse<'_>> = BTreeMap::new();
     for (moment, at) in moments {
         let answer = &answers[at];
         let before = highest.get(answer.node).filter(|before| before.term > answer.term);
@@ -127,51 +127,52 @@ fn terms(answers: &[Answer<'_>], found: &mut Anomalies) {
             }
         } else if let Some(before) = before {
             found.add(&TERM_WENT_BACK, || {
-                let (node, terms) = (name(answer.node), (before.term, answer.term));
+                let (node, terms) = (format_name(answer.node), (before.term, answer.term));
                 let title = format!("after term {}, {node} went back to term {}", terms.0, terms.1);
-                about(&TERM_WENT_BACK, title, [before, answer])
+                build_anomaly(&TERM_WENT_BACK, title, [before, answer])
             });
         }
     }
 }
 
 /// Finds nodes that know of no leader in the final phase, or disagree with the others.
-fn ends(answers: &[Answer<'_>], found: &mut Anomalies) {
+fn check_final_agreement(answers: &[LeaderResponse<'_>], found: &mut Anomalies) {
     let last = answers.iter().filter(|answer| answer.op.is_final());
-    let last: BTreeMap<&Value, &Answer<'_>> = last.map(|answer| (answer.node, answer)).collect();
+    let last: BTreeMap<&Value, &LeaderResponse<'_>> =
+        last.map(|answer| (answer.node, answer)).collect();
     let highest = last.values().filter(|answer| answer.leader.is_some());
     let Some(highest) = highest.max_by_key(|answer| answer.term) else {
         if let Some(answer) = last.values().next() {
             let title = "at the end of the run, no node knows of a leader".to_owned();
-            found.add(&NO_LEADER, || about(&NO_LEADER, title, [*answer]));
+            found.add(&NO_LEADER, || build_anomaly(&NO_LEADER, title, [*answer]));
         }
         return;
     };
-    let leads = |answer: &Answer<'_>| match answer.leader {
-        Some(leader) => format!("{} is the leader of term {}", name(leader), answer.term),
+    let leads = |answer: &LeaderResponse<'_>| match answer.leader {
+        Some(leader) => format!("{} is the leader of term {}", format_name(leader), answer.term),
         None => format!("there is no leader in term {}", answer.term),
     };
     for answer in last.values() {
         if (answer.term, answer.leader) != (highest.term, highest.leader) {
             found.add(&NO_LEADER, || {
-                let (one, other) = (name(highest.node), name(answer.node));
+                let (one, other) = (format_name(highest.node), format_name(answer.node));
                 let title = format!(
                     "at the end of the run, {} according to {one}, but {} according to {other}",
                     leads(highest),
                     leads(answer)
                 );
-                about(&NO_LEADER, title, [*highest, *answer])
+                build_anomaly(&NO_LEADER, title, [*highest, *answer])
             });
         }
     }
 }
 
-fn about<'h, const N: usize>(
+fn build_anomaly<'h, const N: usize>(
     class: &'static crate::base::anomaly::Class,
     title: String,
-    answers: [&Answer<'h>; N],
+    answers: [&LeaderResponse<'h>; N],
 ) -> Anomaly {
     let mut ops = answers.map(|answer| answer.op);
     sort::by_key(&mut ops[..], |op| op.start);
-    Anomaly::new(class, title, ops.into_iter().map(OpRef::of).collect())
+    Anomaly::new(class, title, ops.into_iter().map(OpRef::from_operation).collect())
 }

@@ -58,7 +58,7 @@ pub enum Kind {
 
 impl Kind {
     /// Returns the name of the lock's sequential specification.
-    fn name(self) -> &'static str {
+    fn spec_name(self) -> &'static str {
         match self {
             Self::Mutex => "mutex",
             Self::Owner => "owner-mutex",
@@ -67,21 +67,21 @@ impl Kind {
         }
     }
 
-    fn limit(self) -> usize {
+    fn max_hold_count(self) -> usize {
         if self == Self::Reentrant { REENTRANT_LIMIT } else { 1 }
     }
 }
 
 /// An operation with its action and the key of its lock, which is nil if values have no keys.
 #[derive(Clone, Copy)]
-struct Step<'h> {
+struct LockOp<'h> {
     op: &'h Operation<'h>,
     key: &'h Value,
-    what: What<'h>,
+    action: LockAction<'h>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum What<'h> {
+enum LockAction<'h> {
     /// A successful or indeterminate acquire, with the value that it returned.
     Acquire(&'h Value),
     Release,
@@ -95,63 +95,68 @@ pub fn check(history: &History, kind: Kind, options: &linear::Options) -> Outcom
     let mut operations = history.operations();
     // A lock holder keeps its process id even after a timeout.
     operations.problems.retain(|problem| problem.code != ProblemCode::E07);
-    let steps: Vec<Step<'_>> =
-        operations.list.iter().filter_map(|op| step(op, options.is_keyed)).collect();
-    let unread =
-        if kind == Kind::Fenced { unread_writes(&operations, options) } else { Vec::new() };
+    let steps: Vec<LockOp<'_>> =
+        operations.list.iter().filter_map(|op| parse_lock_op(op, options.is_keyed)).collect();
+    let unread = if kind == Kind::Fenced {
+        find_unreadable_writes(&operations, options)
+    } else {
+        Vec::new()
+    };
     let mut anomalies = Anomalies::default();
-    let mut by_key: BTreeMap<&Value, Vec<Step<'_>>> = BTreeMap::new();
+    let mut by_key: BTreeMap<&Value, Vec<LockOp<'_>>> = BTreeMap::new();
     for step in &steps {
         by_key.entry(step.key).or_default().push(*step);
     }
     for steps in by_key.values() {
         if kind != Kind::Mutex {
-            foreign_releases(steps, kind.limit(), &mut anomalies);
-            overlaps(steps, kind.limit(), &mut anomalies);
+            find_non_holder_releases(steps, kind.max_hold_count(), &mut anomalies);
+            find_overlaps(steps, kind.max_hold_count(), &mut anomalies);
         }
         if kind == Kind::Fenced {
-            tokens(steps, &mut anomalies);
-            stale_writes(steps, &mut anomalies);
+            check_tokens(steps, &mut anomalies);
+            find_stale_writes(steps, &mut anomalies);
         }
     }
-    let count = |is_wanted: fn(What<'_>) -> bool| {
+    let count = |is_wanted: fn(LockAction<'_>) -> bool| {
         let ok = steps.iter().filter(|step| step.op.outcome() == Ended::Ok);
-        Value::uint(ok.filter(|step| is_wanted(step.what)).count() as u64)
+        Value::uint(ok.filter(|step| is_wanted(step.action)).count() as u64)
     };
     let mut pairs = vec![
-        ("acquire-count", count(|what| matches!(what, What::Acquire(_)))),
-        ("release-count", count(|what| what == What::Release)),
+        ("acquire-count", count(|what| matches!(what, LockAction::Acquire(_)))),
+        ("release-count", count(|what| what == LockAction::Release)),
     ];
     if !anomalies.is_empty() {
         let anomalies = anomalies.into_vec();
         pairs.push(("errors", anomalies.iter().map(|anomaly| anomaly.details.clone()).collect()));
         let mut outcome = Outcome::new(Verdict::Broken, pairs);
         outcome.anomalies = anomalies;
-        return outcome.capped_by(operations.problems).capped_by(unread);
+        return outcome.with_problems(operations.problems).with_problems(unread);
     }
     let mut searched = match kind {
-        Kind::Fenced => object(kind, &without_writes(history), options),
-        Kind::Mutex | Kind::Owner | Kind::Reentrant => object(kind, history, options),
+        Kind::Fenced => check_linearizable(kind, &without_writes(history), options),
+        Kind::Mutex | Kind::Owner | Kind::Reentrant => check_linearizable(kind, history, options),
     };
     pairs.push(("errors", Value::Nil));
     pairs.push(("linearizable", searched.result));
     searched.result = Outcome::new(searched.verdict, pairs).result;
-    searched.capped_by(unread)
+    searched.with_problems(unread)
 }
 
 /// Returns a problem for each write whose token or lock cannot be determined.
-fn unread_writes(operations: &Operations<'_>, options: &linear::Options) -> Vec<Problem> {
+fn find_unreadable_writes(operations: &Operations<'_>, options: &linear::Options) -> Vec<Problem> {
     let is_unread = |op: &&Operation<'_>| {
-        op.f() == "write" && op.outcome() != Ended::Fail && step(op, options.is_keyed).is_none()
+        op.f() == "write"
+            && op.outcome() != Ended::Fail
+            && parse_lock_op(op, options.is_keyed).is_none()
     };
     let unread = operations.list.iter().filter(is_unread).take(PROBLEMS_MAX);
     let hint = "the value of a write must be [TOKEN VALUE], or [LOCK [TOKEN VALUE]] if there are \
          several locks";
-    unread.map(|op| op.misfit(hint)).collect()
+    unread.map(|op| op.shape_problem(hint)).collect()
 }
 
-fn object(kind: Kind, history: &History, options: &linear::Options) -> Outcome {
-    linear::named(kind.name()).expect("the name is in `SPECS`").check(history, options)
+fn check_linearizable(kind: Kind, history: &History, options: &linear::Options) -> Outcome {
+    linear::find_spec(kind.spec_name()).expect("the name is in `SPECS`").check(history, options)
 }
 
 /// Returns the history without the writes to the guarded store.
@@ -161,7 +166,7 @@ fn without_writes(history: &History) -> History {
 }
 
 /// Parses a lock operation. Returns `None` if it failed or is not recognized.
-fn step<'h>(op: &'h Operation<'h>, is_keyed: bool) -> Option<Step<'h>> {
+fn parse_lock_op<'h>(op: &'h Operation<'h>, is_keyed: bool) -> Option<LockOp<'h>> {
     if op.outcome() == Ended::Fail {
         return None;
     }
@@ -169,54 +174,55 @@ fn step<'h>(op: &'h Operation<'h>, is_keyed: bool) -> Option<Step<'h>> {
         Some(pair) => pair,
         None => (&Value::Nil, op.value()),
     };
-    let what = match op.f() {
-        "acquire" => What::Acquire(value),
-        "try-acquire" if *value != Value::Bool(false) => What::Acquire(value),
-        "release" => What::Release,
-        "write" => What::Write(value.as_pair()?.0),
+    let action = match op.f() {
+        "acquire" => LockAction::Acquire(value),
+        "try-acquire" if *value != Value::Bool(false) => LockAction::Acquire(value),
+        "release" => LockAction::Release,
+        "write" => LockAction::Write(value.as_pair()?.0),
         _ => return None,
     };
-    Some(Step { op, key, what })
+    Some(LockOp { op, key, action })
 }
 
 /// Finds releases by a process that has not acquired the lock since it last released it.
-fn foreign_releases(steps: &[Step<'_>], limit: usize, found: &mut Anomalies) {
+fn find_non_holder_releases(steps: &[LockOp<'_>], limit: usize, found: &mut Anomalies) {
     // Each process's highest possible hold count, and its last release.
     let mut held: BTreeMap<&Process, (usize, Option<&Operation<'_>>)> = BTreeMap::new();
     for step in steps {
         let is_ok = step.op.outcome() == Ended::Ok;
         let (count, last) = held.entry(&step.op.invocation.process).or_default();
-        match step.what {
-            What::Acquire(_) => *count = limit.min(*count + 1),
-            What::Release if is_ok && *count == 0 => {
+        match step.action {
+            LockAction::Acquire(_) => *count = limit.min(*count + 1),
+            LockAction::Release if is_ok && *count == 0 => {
                 found.add(&FOREIGN_RELEASE, || {
                     let why = match last {
                         Some(_) => "again without reacquiring it",
                         None => "without having acquired it",
                     };
-                    let title = format!("client {} released the lock {why}", client(step.op));
+                    let title =
+                        format!("client {} released the lock {why}", format_client(step.op));
                     let ops = last.iter().copied().chain([step.op]);
-                    about(&FOREIGN_RELEASE, title, step.key, ops)
+                    build_anomaly(&FOREIGN_RELEASE, title, step.key, ops)
                 });
             }
-            What::Release if is_ok => {
+            LockAction::Release if is_ok => {
                 *count -= 1;
                 *last = Some(step.op);
             }
-            What::Release | What::Write(_) => {}
+            LockAction::Release | LockAction::Write(_) => {}
         }
     }
 }
 
 /// Finds overlapping periods in which the lock was definitely held, in one pass over their starts
 /// and ends.
-fn overlaps(steps: &[Step<'_>], limit: usize, found: &mut Anomalies) {
-    let mut moments: Vec<(usize, Step<'_>)> = Vec::new();
+fn find_overlaps(steps: &[LockOp<'_>], limit: usize, found: &mut Anomalies) {
+    let mut moments: Vec<(usize, LockOp<'_>)> = Vec::new();
     for step in steps {
-        match (step.what, step.op.end) {
-            (What::Acquire(_), Some(end)) => moments.push((end, *step)),
-            (What::Release, _) => moments.push((step.op.start, *step)),
-            (What::Acquire(_) | What::Write(_), _) => {}
+        match (step.action, step.op.end) {
+            (LockAction::Acquire(_), Some(end)) => moments.push((end, *step)),
+            (LockAction::Release, _) => moments.push((step.op.start, *step)),
+            (LockAction::Acquire(_) | LockAction::Write(_), _) => {}
         }
     }
     sort::by_key(&mut moments[..], |(place, _)| *place);
@@ -224,7 +230,7 @@ fn overlaps(steps: &[Step<'_>], limit: usize, found: &mut Anomalies) {
     let mut holders: BTreeMap<&Process, (usize, &Operation<'_>)> = BTreeMap::new();
     for (_, step) in &moments {
         let process = &step.op.invocation.process;
-        if step.what == What::Release {
+        if step.action == LockAction::Release {
             match holders.get_mut(process) {
                 Some((count, _)) if *count > 1 => *count -= 1,
                 _ => drop(holders.remove(process)),
@@ -237,62 +243,66 @@ fn overlaps(steps: &[Step<'_>], limit: usize, found: &mut Anomalies) {
         *count = limit.min(*count + 1);
         if let Some(holder) = other.or(twice) {
             found.add(&MUTUAL_EXCLUSION, || {
-                let (one, next) = (client(holder), client(step.op));
+                let (one, next) = (format_client(holder), format_client(step.op));
                 let title = match other {
                     Some(_) => {
                         format!("client {next} acquired the lock while client {one} held it")
                     }
                     None => format!("client {next} acquired the lock while already holding it"),
                 };
-                about(&MUTUAL_EXCLUSION, title, step.key, [holder, step.op])
+                build_anomaly(&MUTUAL_EXCLUSION, title, step.key, [holder, step.op])
             });
         }
     }
 }
 
 /// Finds tokens that do not increase, and tokens issued to two owners.
-fn tokens<'h>(steps: &[Step<'h>], found: &mut Anomalies) {
-    let given = steps.iter().filter_map(|step| match step.what {
-        What::Acquire(token) if step.op.outcome() == Ended::Ok => Some((token.as_int()?, *step)),
-        What::Acquire(_) | What::Release | What::Write(_) => None,
+fn check_tokens<'h>(steps: &[LockOp<'h>], found: &mut Anomalies) {
+    let given = steps.iter().filter_map(|step| match step.action {
+        LockAction::Acquire(token) if step.op.outcome() == Ended::Ok => {
+            Some((token.as_int()?, *step))
+        }
+        LockAction::Acquire(_) | LockAction::Release | LockAction::Write(_) => None,
     });
-    let given: Vec<(i64, Step<'h>)> = given.collect();
-    not_above(&given, |(token, step), (greatest, before)| {
+    let given: Vec<(i64, LockOp<'h>)> = given.collect();
+    for_each_non_increasing_token(&given, |(token, step), (greatest, before)| {
         if token > greatest {
             return;
         }
         found.add(&TOKEN_NOT_INCREASING, || {
             let title = format!(
                 "client {} received token {token} after client {} had received token {greatest}",
-                client(step.op),
-                client(before.op)
+                format_client(step.op),
+                format_client(before.op)
             );
-            about(&TOKEN_NOT_INCREASING, title, step.key, [before.op, step.op])
+            build_anomaly(&TOKEN_NOT_INCREASING, title, step.key, [before.op, step.op])
         });
     });
     let mut by_token = given;
     sort::by_key(&mut by_token[..], |(token, _)| *token);
     for same in by_token.chunk_by(|a, b| a.0 == b.0) {
-        let owner = |step: &Step<'h>| &step.op.invocation.process;
+        let owner = |step: &LockOp<'h>| &step.op.invocation.process;
         let first = same[0].1;
         if let Some((token, other)) = same.iter().find(|(_, step)| owner(step) != owner(&first)) {
             found.add(&TOKEN_REUSED, || {
-                let (one, next) = (client(first.op), client(other.op));
+                let (one, next) = (format_client(first.op), format_client(other.op));
                 let title = format!("client {one} and client {next} both received token {token}");
-                about(&TOKEN_REUSED, title, first.key, [first.op, other.op])
+                build_anomaly(&TOKEN_REUSED, title, first.key, [first.op, other.op])
             });
         }
     }
 }
 
 /// Finds writes that were accepted after a write with a higher token.
-fn stale_writes(steps: &[Step<'_>], found: &mut Anomalies) {
-    let accepted = steps.iter().filter_map(|step| match step.what {
-        What::Write(token) if step.op.outcome() == Ended::Ok => Some((token.as_int()?, *step)),
-        What::Acquire(_) | What::Release | What::Write(_) => None,
+fn find_stale_writes(steps: &[LockOp<'_>], found: &mut Anomalies) {
+    let accepted = steps.iter().filter_map(|step| match step.action {
+        LockAction::Write(token) if step.op.outcome() == Ended::Ok => {
+            Some((token.as_int()?, *step))
+        }
+        LockAction::Acquire(_) | LockAction::Release | LockAction::Write(_) => None,
     });
     let accepted: Vec<_> = accepted.collect();
-    not_above(&accepted, |(token, step), (greatest, before)| {
+    for_each_non_increasing_token(&accepted, |(token, step), (greatest, before)| {
         if token >= greatest {
             return;
         }
@@ -300,24 +310,24 @@ fn stale_writes(steps: &[Step<'_>], found: &mut Anomalies) {
             let title = format!(
                 "client {} wrote with token {token} after client {} had written with token \
                  {greatest}",
-                client(step.op),
-                client(before.op)
+                format_client(step.op),
+                format_client(before.op)
             );
-            about(&STALE_WRITE_ACCEPTED, title, step.key, [before.op, step.op])
+            build_anomaly(&STALE_WRITE_ACCEPTED, title, step.key, [before.op, step.op])
         });
     });
 }
 
 /// For each step, in order of invocation, calls `tell` with that step and the step with the highest
 /// token that completed before it began.
-fn not_above<'h>(
-    steps: &[(i64, Step<'h>)],
-    mut tell: impl FnMut((i64, Step<'h>), (i64, Step<'h>)),
+fn for_each_non_increasing_token<'h>(
+    steps: &[(i64, LockOp<'h>)],
+    mut tell: impl FnMut((i64, LockOp<'h>), (i64, LockOp<'h>)),
 ) {
     let mut ended = steps.to_vec();
     sort::by_key(&mut ended[..], |(_, step)| step.op.end);
     let mut ended = ended.into_iter().peekable();
-    let mut greatest: Option<(i64, Step<'h>)> = None;
+    let mut greatest: Option<(i64, LockOp<'h>)> = None;
     for &(token, step) in steps {
         while let Some(next) = ended.next_if(|(_, next)| next.op.end < Some(step.op.start)) {
             if greatest.is_none_or(|(token, _)| token < next.0) {
@@ -330,17 +340,17 @@ fn not_above<'h>(
     }
 }
 
-fn client(op: &Operation<'_>) -> String {
+fn format_client(op: &Operation<'_>) -> String {
     op.invocation.process.to_value().to_edn()
 }
 
-fn about<'h>(
+fn build_anomaly<'h>(
     class: &'static Class,
     title: String,
     key: &Value,
     ops: impl IntoIterator<Item = &'h Operation<'h>>,
 ) -> Anomaly {
-    let ops: Vec<OpRef> = ops.into_iter().map(OpRef::of).collect();
+    let ops: Vec<OpRef> = ops.into_iter().map(OpRef::from_operation).collect();
     let events = ops.iter().map(|op| Value::uint(op.index)).collect();
     let title = match key {
         Value::Nil => title,

@@ -19,54 +19,54 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, TOO_MANY_MOVED, TWO_PLACES, UNBALANCED};
-use crate::base::phrases;
+use crate::base::describe;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
-use crate::engines::ties::{Rules, Traffic};
-use crate::models::clocks::name;
+use crate::engines::dependencies::{DataFlow, DependencyOptions};
+use crate::models::clocks::format_name;
 
 const EXPECTED: &str =
     "expected {\"key\":K,\"servers\":[…],\"server\":S}, where S is one of the servers";
 
 /// The first response for each key, for one set of servers.
-type Answers<'h> = BTreeMap<&'h Value, (&'h Value, &'h Operation<'h>)>;
+type Placements<'h> = BTreeMap<&'h Value, (&'h Value, &'h Operation<'h>)>;
 
 /// Checks a history of `place` requests.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
-    let mut outcome = judge(history);
-    phrases::shorten_all(&mut outcome, history, SHOWN);
+    let mut outcome = find_anomalies(history);
+    describe::shorten_descriptions(&mut outcome, history, SHOWN);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: phrases::Shown = &[("place", &["key", "servers", "server"])];
+pub(crate) const SHOWN: describe::DisplayFields = &[("place", &["key", "servers", "server"])];
 
-fn judge(history: &History) -> Outcome {
+fn find_anomalies(history: &History) -> Outcome {
     let operations = history.operations();
-    let mut all: BTreeMap<BTreeSet<&Value>, Answers<'_>> = BTreeMap::new();
+    let mut all: BTreeMap<BTreeSet<&Value>, Placements<'_>> = BTreeMap::new();
     let (mut found, mut problems, mut compared) = (Anomalies::default(), Vec::new(), 0_usize);
     for op in operations.list.iter().filter(|op| op.f() == "place" && op.outcome() == Kind::Ok) {
-        let Some((key, servers, server)) = answer(op) else {
-            problems.push(op.misfit(EXPECTED));
+        let Some((key, servers, server)) = parse_placement(op) else {
+            problems.push(op.shape_problem(EXPECTED));
             continue;
         };
         let (first, before) = *all.entry(servers).or_default().entry(key).or_insert((server, op));
         compared += usize::from(before.start != op.start);
         if first != server {
             found.add(&TWO_PLACES, || {
-                let [key_name, first, second] = [key, first, server].map(name);
+                let [key_name, first, second] = [key, first, server].map(format_name);
                 let title = format!("{key_name} was placed on {first}, and then on {second}");
-                Anomaly::about(&TWO_PLACES, title, ("key", key), [before, op])
+                Anomaly::with_subject(&TWO_PLACES, title, ("key", key), [before, op])
             });
         }
     }
     let (mut fullest, mut moved) = (0, 0);
     for (servers, answers) in &all {
-        fullest = fullest.max(judge_balance(servers, answers, &mut found));
+        fullest = fullest.max(check_balance(servers, answers, &mut found));
         let has_one_more =
             |more: &BTreeSet<&Value>| more.len() == servers.len() + 1 && more.is_superset(servers);
         for (_, after) in all.iter().filter(|(more, _)| has_one_more(more)) {
-            moved = moved.max(judge_moves(servers.len(), [answers, after], &mut found));
+            moved = moved.max(check_key_movement(servers.len(), [answers, after], &mut found));
         }
     }
     let verdict = match (found.is_empty(), compared) {
@@ -83,11 +83,13 @@ fn judge(history: &History) -> Outcome {
     }
     problems.truncate(PROBLEMS_MAX);
     problems.extend(operations.problems.iter().cloned());
-    outcome.capped_by(problems)
+    outcome.with_problems(problems)
 }
 
 /// Returns the key, the set of servers and the chosen server.
-fn answer<'h>(op: &'h Operation<'h>) -> Option<(&'h Value, BTreeSet<&'h Value>, &'h Value)> {
+fn parse_placement<'h>(
+    op: &'h Operation<'h>,
+) -> Option<(&'h Value, BTreeSet<&'h Value>, &'h Value)> {
     let asked = &op.invocation.value;
     let servers: BTreeSet<_> = asked.get("servers")?.as_list()?.iter().collect();
     let server = op.value().get("server").filter(|server| servers.contains(server))?;
@@ -96,35 +98,39 @@ fn answer<'h>(op: &'h Operation<'h>) -> Option<(&'h Value, BTreeSet<&'h Value>, 
 
 /// Returns whether `count` exceeds 1.5 times one server's share of `keys` by more than chance would
 /// explain.
-fn is_too_many(count: usize, keys: usize, servers: usize) -> bool {
+fn is_overloaded(count: usize, keys: usize, servers: usize) -> bool {
     2 * count * servers > 3 * keys + 3 * (keys.isqrt() + 1) * servers
 }
 
 /// Returns whether `count` is more than three standard deviations below a third of a server's
 /// share.
-fn is_too_few(count: usize, keys: usize, servers: usize) -> bool {
+fn is_underloaded(count: usize, keys: usize, servers: usize) -> bool {
     let least = keys / (3 * servers);
     count + 3 * least.isqrt() < least
 }
 
 /// Checks the balance of keys, and returns the percentage of keys on the fullest server.
-fn judge_balance(names: &BTreeSet<&Value>, answers: &Answers<'_>, found: &mut Anomalies) -> usize {
+fn check_balance(
+    names: &BTreeSet<&Value>,
+    answers: &Placements<'_>,
+    found: &mut Anomalies,
+) -> usize {
     let mut counts: BTreeMap<&Value, usize> = names.iter().map(|name| (*name, 0)).collect();
     answers.values().for_each(|(server, _)| *counts.entry(server).or_default() += 1);
     let counts = || counts.iter().map(|(server, count)| (*server, *count));
     let Some(fullest) = counts().max_by_key(|(_, count)| *count) else { return 0 };
     let (keys, servers) = (answers.len(), names.len());
-    let overloaded = Some(fullest).filter(|(_, count)| is_too_many(*count, keys, servers));
-    let starved = || counts().find(|(_, count)| is_too_few(*count, keys, servers));
+    let overloaded = Some(fullest).filter(|(_, count)| is_overloaded(*count, keys, servers));
+    let starved = || counts().find(|(_, count)| is_underloaded(*count, keys, servers));
     if let Some((server, count)) = overloaded.or_else(starved) {
         found.add(&UNBALANCED, || {
-            let (which, share) = (name(server), keys / servers);
+            let (which, share) = (format_name(server), keys / servers);
             let title = format!(
                 "server {which} has {count} of {keys} keys; with {servers} servers, its fair \
                  share is {share}"
             );
             let examples = answers.values().filter(|(it, _)| *it == fullest.0).map(|(_, op)| *op);
-            Anomaly::about(&UNBALANCED, title, ("server", server), examples.take(2))
+            Anomaly::with_subject(&UNBALANCED, title, ("server", server), examples.take(2))
         });
     }
     100 * fullest.1 / keys
@@ -132,11 +138,15 @@ fn judge_balance(names: &BTreeSet<&Value>, answers: &Answers<'_>, found: &mut An
 
 /// Checks how many keys move when the number of servers grows from `servers` by one, and returns
 /// the percentage.
-fn judge_moves(servers: usize, [before, after]: [&Answers<'_>; 2], found: &mut Anomalies) -> usize {
+fn check_key_movement(
+    servers: usize,
+    [before, after]: [&Placements<'_>; 2],
+    found: &mut Anomalies,
+) -> usize {
     let both = || before.iter().filter_map(|(key, old)| Some((*key, *old, *after.get(key)?)));
     let moves = || both().filter(|(_, (old, _), (new, _))| old != new);
     let (keys, count) = (both().count(), moves().count());
-    if is_too_many(count, keys, servers)
+    if is_overloaded(count, keys, servers)
         && let Some((key, (_, old), (_, new))) = moves().next()
     {
         found.add(&TOO_MANY_MOVED, || {
@@ -145,7 +155,7 @@ fn judge_moves(servers: usize, [before, after]: [&Answers<'_>; 2], found: &mut A
                 "{count} of {keys} keys moved when a server joined the other {servers}; only \
                  {needed} had to"
             );
-            Anomaly::about(&TOO_MANY_MOVED, title, ("key", key), [old, new])
+            Anomaly::with_subject(&TOO_MANY_MOVED, title, ("key", key), [old, new])
         });
     }
     100 * count / keys.max(1)
@@ -153,9 +163,9 @@ fn judge_moves(servers: usize, [before, after]: [&Answers<'_>; 2], found: &mut A
 
 /// Ties all operations together so that minimization removes none: a selected subset of keys would
 /// not be a random sample.
-pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
+pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> Vec<DataFlow> {
     let traffic = |_| {
-        let mut traffic = Traffic::default();
+        let mut traffic = DataFlow::default();
         traffic.share(&Value::Nil, &Value::Nil);
         traffic
     };

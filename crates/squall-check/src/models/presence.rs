@@ -20,12 +20,12 @@ use std::collections::BTreeMap;
 
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
-use crate::base::anomaly::{Anomalies, Anomaly, Class, GHOST, NOT_SHOWN, client};
+use crate::base::anomaly::{Anomalies, Anomaly, Class, GHOST, NOT_SHOWN, format_client};
+use crate::base::describe;
 use crate::base::faults::{FaultSpan, in_force};
-use crate::base::phrases;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
-use crate::engines::ties::{Rules, Traffic};
-use crate::models::clocks::name;
+use crate::engines::dependencies::{DataFlow, DependencyOptions};
+use crate::models::clocks::format_name;
 
 /// Time after a heartbeat during which the user must be listed as online.
 pub const ONLINE_NS: u64 = 4_000_000_000;
@@ -63,21 +63,21 @@ struct Heartbeat<'h> {
 /// Checks a history of `alive` and `online` requests.
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
-    let mut outcome = judge(history, options);
-    phrases::shorten_all(&mut outcome, history, SHOWN);
+    let mut outcome = find_anomalies(history, options);
+    describe::shorten_descriptions(&mut outcome, history, SHOWN);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: phrases::Shown = &[("alive", &["user"])];
+pub(crate) const SHOWN: describe::DisplayFields = &[("alive", &["user"])];
 
-fn judge(history: &History, options: &Options) -> Outcome {
+fn find_anomalies(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
     let (mut heartbeats, mut problems) =
         (BTreeMap::<&Value, Vec<Heartbeat<'_>>>::new(), Vec::new());
     for op in operations.list.iter().filter(|op| op.f() == "alive") {
         let Some(user) = op.invocation.value.get("user") else {
-            problems.push(op.misfit(EXPECTED));
+            problems.push(op.shape_problem(EXPECTED));
             continue;
         };
         let end_ns = match op.outcome() {
@@ -97,7 +97,7 @@ fn judge(history: &History, options: &Options) -> Outcome {
         match op.value().as_list() {
             Some(shown) => {
                 for (user, heartbeats) in &heartbeats {
-                    tally.look(op, shown.contains(user), (user, heartbeats), options);
+                    tally.check_user(op, shown.contains(user), (user, heartbeats), options);
                 }
                 let has_come = |user: &&Value| {
                     heartbeats
@@ -106,23 +106,23 @@ fn judge(history: &History, options: &Options) -> Outcome {
                 };
                 for user in shown.iter().filter(|user| !has_come(user)) {
                     tally.found.add(&GHOST, || {
-                        let (reader, who) = (client(op), name(user));
+                        let (reader, who) = (format_client(op), format_name(user));
                         let title = format!(
                             "{reader} saw {who} listed as online, but that user had never been \
                              active"
                         );
-                        about(&GHOST, title, user, [op])
+                        build_anomaly(&GHOST, title, user, [op])
                     });
                 }
             }
-            None => problems.push(op.misfit(EXPECTED)),
+            None => problems.push(op.shape_problem(EXPECTED)),
         }
     }
-    let Tally { found, shown_count, gone_count } = tally;
+    let Tally { found, online_checks, offline_checks } = tally;
     let (verdict, reason) = if !found.is_empty() {
         (Verdict::Broken, None)
-    } else if shown_count == 0 || gone_count == 0 {
-        let text = match shown_count {
+    } else if online_checks == 0 || offline_checks == 0 {
+        let text = match online_checks {
             0 => "no node was queried shortly after a user's heartbeat",
             _ => "no user was inactive for long enough",
         };
@@ -131,26 +131,26 @@ fn judge(history: &History, options: &Options) -> Outcome {
     } else {
         (Verdict::Held, None)
     };
-    let counts = [("shown-count", shown_count), ("gone-count", gone_count)];
+    let counts = [("shown-count", online_checks), ("gone-count", offline_checks)];
     let mut outcome = Outcome::new(verdict, counts.map(|(name, count)| (name, Value::uint(count))));
     outcome.anomalies = found.into_vec();
     outcome.reason = reason;
     problems.truncate(PROBLEMS_MAX);
     problems.extend(operations.problems);
-    outcome.capped_by(problems)
+    outcome.with_problems(problems)
 }
 
 /// The anomalies found, and the number of times that each rule was tested.
 #[derive(Default)]
 struct Tally {
     found: Anomalies,
-    shown_count: u64,
-    gone_count: u64,
+    online_checks: u64,
+    offline_checks: u64,
 }
 
 impl Tally {
     /// Checks a user's presence in one `online` response against that user's heartbeats.
-    fn look<'h>(
+    fn check_user<'h>(
         &mut self,
         op: &'h Operation<'h>,
         is_shown: bool,
@@ -158,29 +158,29 @@ impl Tally {
         options: &Options,
     ) {
         let asked_ns = op.invocation.time;
-        if let Some(sign) = fresh(heartbeats, op, options) {
-            self.shown_count += 1;
+        if let Some(sign) = latest_valid_heartbeat(heartbeats, op, options) {
+            self.online_checks += 1;
             if !is_shown {
                 self.found.add(&NOT_SHOWN, || {
-                    let (who, ago) = (name(user), seconds(asked_ns - sign.begin_ns));
+                    let (who, ago) = (format_name(user), format_seconds(asked_ns - sign.begin_ns));
                     let title = format!(
                         "{} did not see {who} online {ago} s after that user's heartbeat",
-                        client(op)
+                        format_client(op)
                     );
-                    about(&NOT_SHOWN, title, user, [sign.op, op])
+                    build_anomaly(&NOT_SHOWN, title, user, [sign.op, op])
                 });
             }
-        } else if is_gone(heartbeats, op, options) {
-            self.gone_count += 1;
+        } else if has_expired(heartbeats, op, options) {
+            self.offline_checks += 1;
             let last = heartbeats.iter().rev().find(|sign| sign.begin_ns < asked_ns);
             if let Some(last) = last.filter(|_| is_shown) {
                 self.found.add(&GHOST, || {
-                    let (who, ago) = (name(user), seconds(asked_ns - last.begin_ns));
+                    let (who, ago) = (format_name(user), format_seconds(asked_ns - last.begin_ns));
                     let title = format!(
                         "{} still saw {who} online after {ago} s without a heartbeat",
-                        client(op)
+                        format_client(op)
                     );
-                    about(&GHOST, title, user, [last.op, op])
+                    build_anomaly(&GHOST, title, user, [last.op, op])
                 });
             }
         }
@@ -188,7 +188,7 @@ impl Tally {
 }
 
 /// Returns the latest heartbeat that requires `read` to list the user, if any.
-fn fresh<'s, 'h>(
+fn latest_valid_heartbeat<'s, 'h>(
     heartbeats: &'s [Heartbeat<'h>],
     read: &Operation<'_>,
     options: &Options,
@@ -203,7 +203,7 @@ fn fresh<'s, 'h>(
 }
 
 /// Returns whether the user has been inactive for so long that `read` must not list them.
-fn is_gone(heartbeats: &[Heartbeat<'_>], read: &Operation<'_>, options: &Options) -> bool {
+fn has_expired(heartbeats: &[Heartbeat<'_>], read: &Operation<'_>, options: &Options) -> bool {
     let (asked_ns, told_ns) = (read.invocation.time, read.last_event().time);
     let Some(since_ns) = asked_ns.checked_sub(OFFLINE_NS) else { return false };
     let is_over = |sign: &Heartbeat<'_>| match sign.end_ns {
@@ -214,25 +214,25 @@ fn is_gone(heartbeats: &[Heartbeat<'_>], read: &Operation<'_>, options: &Options
 }
 
 /// Formats nanoseconds as seconds with one decimal place.
-fn seconds(ns: u64) -> String {
+fn format_seconds(ns: u64) -> String {
     let tenths = ns / 100_000_000;
     format!("{}.{}", tenths / 10, tenths % 10)
 }
 
-fn about<'h>(
+fn build_anomaly<'h>(
     class: &'static Class,
     title: String,
     user: &Value,
     ops: impl IntoIterator<Item = &'h Operation<'h>>,
 ) -> Anomaly {
-    Anomaly::about(class, title, ("user", user), ops)
+    Anomaly::with_subject(class, title, ("user", user), ops)
 }
 
 /// Returns the dependencies for minimization: a read depends on the heartbeats of the users that it
 /// lists.
-pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
+pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> Vec<DataFlow> {
     let traffic = |op: &Operation<'_>| {
-        let mut traffic = Traffic::default();
+        let mut traffic = DataFlow::default();
         match op.invocation.value.get("user") {
             Some(user) => traffic.share(&Value::Nil, user),
             None => {

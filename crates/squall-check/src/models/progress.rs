@@ -37,7 +37,7 @@ pub fn check(history: &History) -> Outcome {
             anomalies.add(&NO_PROGRESS, || {
                 let title =
                     format!("{node} is not serving requests although all faults have ended");
-                let first = asked.iter().take(4).map(|operation| OpRef::of(operation));
+                let first = asked.iter().take(4).map(|operation| OpRef::from_operation(operation));
                 Anomaly::new(&NO_PROGRESS, title, first.collect())
             });
         }

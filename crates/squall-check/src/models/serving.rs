@@ -3,8 +3,8 @@
 //!
 //! | check | class | rule |
 //! |---|---|---|
-//! | [`without_faults`] | `mostly-refused` | every node rejects most requests while no fault is active |
-//! | [`during_outages`] | `unavailable` | no remaining node serves its clients while one is down |
+//! | [`check_without_faults`] | `mostly-refused` | every node rejects most requests while no fault is active |
+//! | [`check_during_outages`] | `unavailable_anomaly` | no remaining node serves its clients while one is down |
 //!
 //! One serving node at a time is enough for both checks, because followers may reject requests
 //! instead of forwarding them.
@@ -16,7 +16,7 @@ use squall_history::{History, Kind, Operation, Value};
 use crate::base::anomaly::{Anomalies, Anomaly, MOSTLY_REFUSED, OpRef, UNAVAILABLE};
 use crate::base::faults::FaultSpan;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Verdict};
-use crate::models::answers::is_answered;
+use crate::models::answers::has_response;
 use crate::models::statistics::EXEMPT;
 
 /// With fewer requests than this, a low success rate may be due to chance.
@@ -59,12 +59,12 @@ type Samples<'h> = Vec<(&'h Operation<'h>, bool)>;
 /// function's first success are ignored, since a cluster may need time to start. Returns `None` if
 /// the cluster serves its clients, or if the run was cut off.
 #[must_use]
-pub fn without_faults(
+pub fn check_without_faults(
     history: &History,
     service: &dyn Service,
     (faults, recovery_ns): (&[FaultSpan], u64),
 ) -> Option<Outcome> {
-    if !history.is_whole() || history.events.iter().all(|event| event.error.is_none()) {
+    if !history.is_complete() || history.events.iter().all(|event| event.error.is_none()) {
         return None;
     }
     let operations = history.operations();
@@ -92,22 +92,22 @@ pub fn without_faults(
     }
     let period_ns = if faults.is_empty() { PERIOD_NS_MIN } else { PERIOD_BETWEEN_FAULTS_NS_MIN };
     let ((_, f), samples) = groups.iter().find(|(_, it)| is_mostly_unserved(it, period_ns))?;
-    Some(mostly_unserved(f.unwrap_or("client"), samples))
+    Some(mostly_unserved_outcome(f.unwrap_or("client"), samples))
 }
 
 fn is_mostly_unserved(samples: &Samples<'_>, period_ns: u64) -> bool {
     let serves = |of_node: &Samples<'_>| {
-        let served = served(of_node);
+        let served = count_served(of_node);
         2 * served >= of_node.len() && served >= 3
     };
-    let nodes = by_node(samples.iter().copied());
+    let nodes = group_by_node(samples.iter().copied());
     // If many followers reject requests, the leader may have received only one or two.
     let may_lead = samples.len() < 3 * nodes.len()
-        && nodes.values().any(|of_node| served(of_node) == of_node.len());
+        && nodes.values().any(|of_node| count_served(of_node) == of_node.len());
     let time = |sample: &(&Operation<'_>, bool)| sample.0.invocation.time;
     samples.len() >= SAMPLES_MIN
         && time(&samples[samples.len() - 1]).saturating_sub(time(&samples[0])) >= period_ns
-        && 2 * served(samples) < samples.len()
+        && 2 * count_served(samples) < samples.len()
         && !may_lead
         && !nodes.values().any(serves)
         && !has_changing_leader(samples, nodes.len())
@@ -121,9 +121,9 @@ fn has_changing_leader(samples: &Samples<'_>, node_count: usize) -> bool {
     changes > 0 && 3 * changes <= servers.len() && 2 * node_count * servers.len() >= samples.len()
 }
 
-fn mostly_unserved(f: &str, samples: &Samples<'_>) -> Outcome {
+fn mostly_unserved_outcome(f: &str, samples: &Samples<'_>) -> Outcome {
     let failed = samples.iter().filter(|(_, is_served)| !is_served).map(|(op, _)| *op);
-    let (refused, unanswered): (Vec<_>, Vec<_>) = failed.partition(|op| is_answered(op));
+    let (refused, unanswered): (Vec<_>, Vec<_>) = failed.partition(|op| has_response(op));
     let text = |count: usize, how: &str| {
         format!("{count} of {} {f} requests {how} although no fault was active", samples.len())
     };
@@ -137,7 +137,7 @@ fn mostly_unserved(f: &str, samples: &Samples<'_>) -> Outcome {
             Some(Reason::new(ReasonCode::Empty, text(unanswered.len(), "timed out"), how));
         return outcome;
     }
-    let shown = refused.iter().take(SHOWN_MAX).map(|op| OpRef::of(op)).collect();
+    let shown = refused.iter().take(SHOWN_MAX).map(|op| OpRef::from_operation(op)).collect();
     let mut outcome = Outcome::new(Verdict::Broken, counts);
     outcome.anomalies = vec![Anomaly::new(&MOSTLY_REFUSED, text(refused.len(), "failed"), shown)];
     outcome
@@ -146,7 +146,7 @@ fn mostly_unserved(f: &str, samples: &Samples<'_>) -> Outcome {
 /// Checks the requests made at least `failover_ns` after an outage began. Some remaining node must
 /// serve 90% of its requests, including a write if the workload has writes.
 #[must_use]
-pub fn during_outages(
+pub fn check_during_outages(
     history: &History,
     service: &dyn Service,
     (outages, failover_ns): (&[Outage], u64),
@@ -172,12 +172,13 @@ pub fn during_outages(
         };
         let samples: Samples<'_> =
             requests.iter().filter_map(|op| Some((*op, sample(op)?))).collect();
-        let nodes = by_node(samples.iter().copied());
-        let serving: Vec<_> = nodes.values().filter(|it| 10 * served(it) >= 9 * it.len()).collect();
+        let nodes = group_by_node(samples.iter().copied());
+        let serving: Vec<_> =
+            nodes.values().filter(|it| 10 * count_served(it) >= 9 * it.len()).collect();
         let is_write = |(op, _): &(&Operation<'_>, bool)| service.is_write(op.f());
         let has_written = |it: &&Samples<'_>| it.iter().any(|it| it.1 && is_write(it));
         if serving.is_empty() && !samples.is_empty() {
-            found.add(&UNAVAILABLE, || unavailable(node, &samples));
+            found.add(&UNAVAILABLE, || unavailable_anomaly(node, &samples));
         } else if samples.is_empty()
             || samples.iter().any(is_write) && !serving.iter().any(has_written)
         {
@@ -192,10 +193,10 @@ pub fn during_outages(
         outcome.reason = Some(Reason::new(ReasonCode::Empty, text, "raise --rate or --time-limit"));
         return outcome;
     }
-    Outcome::new(Verdict::Held, count).broken_by(found)
+    Outcome::new(Verdict::Held, count).with_anomalies(found)
 }
 
-fn unavailable(node: &str, samples: &Samples<'_>) -> Anomaly {
+fn unavailable_anomaly(node: &str, samples: &Samples<'_>) -> Anomaly {
     let failed: Vec<_> = samples.iter().filter(|(_, is_served)| !is_served).collect();
     let title = format!(
         "the other nodes did not take over while {node} was unavailable: {} of {} requests failed \
@@ -203,7 +204,7 @@ fn unavailable(node: &str, samples: &Samples<'_>) -> Anomaly {
         failed.len(),
         samples.len()
     );
-    let shown = failed.iter().take(SHOWN_MAX).map(|(op, _)| OpRef::of(op));
+    let shown = failed.iter().take(SHOWN_MAX).map(|(op, _)| OpRef::from_operation(op));
     Anomaly::new(&UNAVAILABLE, title, shown.collect())
 }
 
@@ -216,11 +217,11 @@ fn is_served(op: &Operation<'_>, service: &dyn Service) -> bool {
     op.outcome() == Kind::Ok || error.is_some_and(|error| service.is_result(op.f(), error))
 }
 
-fn served(samples: &Samples<'_>) -> usize {
+fn count_served(samples: &Samples<'_>) -> usize {
     samples.iter().filter(|(_, is_served)| *is_served).count()
 }
 
-fn by_node<'h>(
+fn group_by_node<'h>(
     samples: impl Iterator<Item = (&'h Operation<'h>, bool)>,
 ) -> BTreeMap<Option<&'h str>, Samples<'h>> {
     let mut nodes: BTreeMap<_, Samples<'h>> = BTreeMap::new();
@@ -229,3 +230,8 @@ fn by_node<'h>(
     }
     nodes
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{check_during_outages as during_outages, check_without_faults as without_faults};

@@ -34,7 +34,7 @@ impl Counts {
         self.ok + self.fail + self.info
     }
 
-    fn pairs(self) -> [(&'static str, Value); 4] {
+    fn result_fields(self) -> [(&'static str, Value); 4] {
         [
             ("count", Value::uint(self.total())),
             ("ok-count", Value::uint(self.ok)),
@@ -71,10 +71,10 @@ pub fn check(history: &History, refusals_count: &[Name]) -> Outcome {
             Verdict::NotExercised
         };
         verdict = verdict.merge(of_f);
-        let pairs = [("valid?", of_f.valid())].into_iter().chain(counts.pairs());
+        let pairs = [("valid?", of_f.valid())].into_iter().chain(counts.result_fields());
         rows.push((f.as_ref(), Value::record(pairs)));
     }
-    let pairs = all.pairs().into_iter().chain([("by-f", Value::record(rows))]);
+    let pairs = all.result_fields().into_iter().chain([("by-f", Value::record(rows))]);
     let mut outcome = Outcome::new(verdict, pairs);
     if verdict != Verdict::Held {
         let text = format!("no successful calls of {}", without.join(", "));
@@ -113,17 +113,17 @@ pub fn availability(history: &History, target: Target) -> Outcome {
     let verdict = if is_met { Verdict::Held } else { Verdict::Broken };
     let mut outcome = Outcome::new(verdict, [("ok-fraction", fraction(ok, invoked))]);
     if !is_met {
-        outcome.anomalies.push(unavailable(history, ok, invoked));
+        outcome.anomalies.push(unavailable_anomaly(history, ok, invoked));
     }
     outcome
 }
 
-fn unavailable(history: &History, ok: u64, invoked: u64) -> Anomaly {
+fn unavailable_anomaly(history: &History, ok: u64, invoked: u64) -> Anomaly {
     const SHOWN_MAX: usize = 4;
     let operations = history.operations();
     let others = operations.list.iter().filter(|operation| operation.outcome() != Kind::Ok);
     let title = format!("{ok} of {invoked} operations succeeded");
-    Anomaly::new(&UNAVAILABLE, title, others.take(SHOWN_MAX).map(OpRef::of).collect())
+    Anomaly::new(&UNAVAILABLE, title, others.take(SHOWN_MAX).map(OpRef::from_operation).collect())
 }
 
 fn fraction(part: u64, whole: u64) -> Value {

@@ -1,5 +1,5 @@
-//! Checks a key-value store at one of several consistency levels. Each [`Promise`] includes all
-//! weaker ones.
+//! Checks a key-value store at one of several consistency levels. Each [`StoreGuarantee`] includes
+//! all weaker ones.
 //!
 //! | operation | value | `ok` value |
 //! |---|---|---|
@@ -25,7 +25,7 @@ use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Value};
 
 use crate::base::anomaly::{
     ABORTED_READ, Anomalies, Anomaly, Class, DIVERGED, FORGOTTEN_WRITE, FUTURE_READ, STALE_READ,
-    THIN_AIR_READ, client,
+    THIN_AIR_READ, format_client,
 };
 use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
@@ -35,7 +35,7 @@ const EXPECTED: &str = "expected a [KEY VALUE] pair";
 
 /// The consistency guarantee of a store, ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Promise {
+pub enum StoreGuarantee {
     /// All nodes eventually return the same value.
     Eventual,
     /// No acknowledged write is lost.
@@ -46,13 +46,13 @@ pub enum Promise {
     Linearizable,
 }
 
-impl Promise {
+impl StoreGuarantee {
     /// All guarantees, strongest first.
     pub const ALL: [Self; 4] = [Self::Linearizable, Self::Fresh, Self::Durable, Self::Eventual];
 
     /// Returns the guarantee with this name, ignoring case.
     #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|promise| promise.name().eq_ignore_ascii_case(name.trim()))
     }
 
@@ -94,7 +94,7 @@ type Op<'h> = &'h Operation<'h>;
 
 /// The operations on one key.
 #[derive(Default)]
-struct Key<'h> {
+struct KeyOps<'h> {
     /// Writes and deletes, grouped by value and in order of invocation.
     writes: BTreeMap<&'h Value, Writes<'h>>,
     /// The end positions of the acknowledged writes, sorted. Each is paired with the
@@ -114,77 +114,82 @@ struct Writes<'h> {
 
 /// Returns the position by which a write has definitely taken effect, or `usize::MAX` if it was not
 /// acknowledged.
-fn end(write: Op<'_>) -> usize {
+fn write_end(write: Op<'_>) -> usize {
     write.end.filter(|_| write.outcome() == Kind::Ok).unwrap_or(usize::MAX)
 }
 
 /// Checks a store's history. `options` limits the linearizability search and specifies whether
 /// values have keys.
 #[must_use]
-pub fn check(history: &History, promise: Promise, options: &linear::Options) -> Outcome {
+pub fn check(history: &History, promise: StoreGuarantee, options: &linear::Options) -> Outcome {
     let operations = history.operations();
-    let (mut keys, mut problems) = (BTreeMap::<&Value, Key<'_>>::new(), Vec::new());
+    let (mut keys, mut problems) = (BTreeMap::<&Value, KeyOps<'_>>::new(), Vec::new());
     for op in operations.list.iter().filter(|op| ["read", "write", "delete"].contains(&op.f())) {
         let is_read = op.f() == "read";
         let has_value = is_read && op.outcome() == Kind::Ok;
-        if is_read && !has_value && !found_no_key(op) {
+        if is_read && !has_value && !is_missing_key_failure(op) {
             continue;
         }
-        match parts(if has_value { op.value() } else { &op.invocation.value }, options.is_keyed) {
+        match split_key(if has_value { op.value() } else { &op.invocation.value }, options.is_keyed)
+        {
             Some((key, value)) if is_read => {
                 keys.entry(key).or_default().reads.push((op, if has_value { value } else { NIL }));
             }
-            Some((key, _)) if op.f() == "delete" => keys.entry(key).or_default().add(op, NIL),
-            Some((key, value)) => keys.entry(key).or_default().add(op, value),
-            None if problems.len() < PROBLEMS_MAX => problems.push(op.misfit(EXPECTED)),
+            Some((key, _)) if op.f() == "delete" => keys.entry(key).or_default().add_write(op, NIL),
+            Some((key, value)) => keys.entry(key).or_default().add_write(op, value),
+            None if problems.len() < PROBLEMS_MAX => problems.push(op.shape_problem(EXPECTED)),
             None => {}
         }
     }
     let mut found = Anomalies::default();
     for (name, key) in &mut keys {
-        key.order();
-        key.judge(name, promise, &mut found);
+        key.sort_acknowledged();
+        key.check(name, promise, &mut found);
     }
     let reads = || keys.values().flat_map(|key| &key.reads);
     let counts = [reads().count(), reads().filter(|(read, _)| read.is_final()).count()];
     let is_written = keys.values().any(|key| !key.acknowledged.is_empty());
-    let reason = idle(promise, counts, is_written).filter(|_| found.is_empty());
+    let reason = not_exercised_reason(promise, counts, is_written).filter(|_| found.is_empty());
     let verdict = match &reason {
         Some(_) => Verdict::NotExercised,
         None if found.is_empty() => Verdict::Held,
         None => Verdict::Broken,
     };
-    if verdict == Verdict::Held && promise == Promise::Linearizable && problems.is_empty() {
+    if verdict == Verdict::Held && promise == StoreGuarantee::Linearizable && problems.is_empty() {
         let options = linear::Options { nil_read: NilRead::Initial, ..options.clone() };
-        return linear::check(&as_registers(history, options.is_keyed), &options);
+        return linear::check(&to_register_history(history, options.is_keyed), &options);
     }
     let names = ["read-count", "final-read-count"];
     let counts = names.into_iter().zip(counts.map(|count| Value::uint(count as u64)));
     let mut outcome = Outcome::new(verdict, counts);
     (outcome.anomalies, outcome.reason) = (found.into_vec(), reason);
     problems.extend(operations.problems.iter().cloned());
-    outcome.capped_by(problems)
+    outcome.with_problems(problems)
 }
 
 const NIL: &Value = &Value::Nil;
 
 /// Returns whether a read failed because its key is missing, which is the same as reading nil.
-pub(super) fn found_no_key(read: Op<'_>) -> bool {
+pub(super) fn is_missing_key_failure(read: Op<'_>) -> bool {
     let name = read.error().map(|error| error.as_list().and_then(<[_]>::first).unwrap_or(error));
     read.outcome() == Kind::Fail && name.and_then(Value::as_text) == Some("key-does-not-exist")
 }
 
-pub(super) fn parts(value: &Value, is_keyed: bool) -> Option<(&Value, &Value)> {
+pub(super) fn split_key(value: &Value, is_keyed: bool) -> Option<(&Value, &Value)> {
     if is_keyed { value.as_pair() } else { Some((NIL, value)) }
 }
 
 /// Returns the reason why the history does not exercise the guarantee, if it does not.
-fn idle(promise: Promise, [reads, final_reads]: [usize; 2], is_written: bool) -> Option<Reason> {
+fn not_exercised_reason(
+    promise: StoreGuarantee,
+    [reads, final_reads]: [usize; 2],
+    is_written: bool,
+) -> Option<Reason> {
     let (code, text, remedy) = if !is_written {
         (ReasonCode::Empty, "no write was acknowledged", Remedy::MoreSuccesses)
     } else if reads == 0 {
         (ReasonCode::Empty, "no read succeeded", Remedy::MoreSuccesses)
-    } else if final_reads == 0 && promise < Promise::Fresh {
+    } else if final_reads == 0 && promise < StoreGuarantee::Fresh {
         (ReasonCode::NoFinalRead, "no read succeeded in the final phase", Remedy::MoreRecovery)
     } else {
         return None;
@@ -193,7 +198,7 @@ fn idle(promise: Promise, [reads, final_reads]: [usize; 2], is_written: bool) ->
 }
 
 /// Returns the history with each delete replaced by a write of nil.
-fn as_registers(history: &History, is_keyed: bool) -> History {
+fn to_register_history(history: &History, is_keyed: bool) -> History {
     let mut history = history.clone();
     for event in history.events.iter_mut().filter(|event| event.f == "delete") {
         let key = event.value.as_pair().filter(|_| is_keyed).map(|(key, _)| key.clone());
@@ -203,21 +208,25 @@ fn as_registers(history: &History, is_keyed: bool) -> History {
     history
 }
 
-impl<'h> Key<'h> {
-    fn add(&mut self, write: Op<'h>, value: &'h Value) {
+impl<'h> KeyOps<'h> {
+    fn add_write(&mut self, write: Op<'h>, value: &'h Value) {
         let writes = self.writes.entry(value).or_default();
         if write.outcome() == Kind::Fail {
             writes.failed = Some(write);
             return;
         }
-        let last = writes.possible.last().map(|(_, last)| *last).filter(|it| end(it) > end(write));
+        let last = writes
+            .possible
+            .last()
+            .map(|(_, last)| *last)
+            .filter(|it| write_end(it) > write_end(write));
         writes.possible.push((write.start, last.unwrap_or(write)));
         if write.outcome() == Kind::Ok {
-            self.acknowledged.push((end(write), write));
+            self.acknowledged.push((write_end(write), write));
         }
     }
 
-    fn order(&mut self) {
+    fn sort_acknowledged(&mut self) {
         sort::by_key(&mut self.acknowledged[..], |(end, _)| *end);
         for at in 1..self.acknowledged.len() {
             let before = self.acknowledged[at - 1].1;
@@ -228,47 +237,53 @@ impl<'h> Key<'h> {
     }
 
     /// Returns the latest-ending write from which `read` could have obtained `value`.
-    fn source(&self, read: Op<'h>, value: &Value) -> Option<Op<'h>> {
+    fn latest_source_write(&self, read: Op<'h>, value: &Value) -> Option<Op<'h>> {
         last_before(&self.writes.get(value)?.possible, read.end.unwrap_or(usize::MAX))
     }
 
-    fn judge(&self, name: &Value, promise: Promise, found: &mut Anomalies) {
+    fn check(&self, name: &Value, promise: StoreGuarantee, found: &mut Anomalies) {
         let key = if name.is_nil() { "the key".into() } else { format!("key {}", name.to_edn()) };
         let mut add = |class: &'static Class, title: String, ops: &[Option<Op<'h>>]| {
             let ops = ops.iter().flatten().copied();
-            found.add(class, || Anomaly::about(class, title, ("key", name), ops));
+            found.add(class, || Anomaly::with_subject(class, title, ("key", name), ops));
         };
-        let differing = self.differing();
+        let differing = self.find_diverging_reads();
         if let Some([(a, first), (b, second)]) = differing {
             let title = format!(
                 "at the end of the run, {} read {} from {key}, but {} read {}",
-                client(a),
-                shown(first),
-                client(b),
-                shown(second)
+                format_client(a),
+                format_value(first),
+                format_client(b),
+                format_value(second)
             );
             add(
                 &DIVERGED,
                 title,
-                &[self.source(a, first), self.source(b, second), Some(a), Some(b)],
+                &[
+                    self.latest_source_write(a, first),
+                    self.latest_source_write(b, second),
+                    Some(a),
+                    Some(b),
+                ],
             );
         }
         for &(read, value) in &self.reads {
-            let told = || format!("{} read {} from {key}", client(read), shown(value));
-            let source = self.source(read, value);
+            let told =
+                || format!("{} read {} from {key}", format_client(read), format_value(value));
+            let source = self.latest_source_write(read, value);
             if source.is_none() && !value.is_nil() {
-                let (class, why, write) = self.unwritten(value);
+                let (class, why, write) = self.classify_unwritten_read(value);
                 add(class, format!("{}, {why}", told()), &[write, Some(read)]);
                 continue;
             }
             let newer = last_before(&self.acknowledged, read.start);
-            let Some(newer) = newer.filter(|it| source.is_none_or(|old| end(old) < it.start))
+            let Some(newer) = newer.filter(|it| source.is_none_or(|old| write_end(old) < it.start))
             else {
                 continue;
             };
             let (class, least, when) = match read.is_final() && differing.is_none() {
-                true => (&FORGOTTEN_WRITE, Promise::Durable, "at the end, "),
-                false => (&STALE_READ, Promise::Fresh, ""),
+                true => (&FORGOTTEN_WRITE, StoreGuarantee::Durable, "at the end, "),
+                false => (&STALE_READ, StoreGuarantee::Fresh, ""),
             };
             if promise >= least {
                 let title = format!("{when}{} after {}", told(), describe_write(newer, name));
@@ -278,18 +293,22 @@ impl<'h> Key<'h> {
     }
 
     /// Returns two final reads that differ although no write can have taken effect between them.
-    fn differing(&self) -> Option<[(Op<'h>, &'h Value); 2]> {
+    fn find_diverging_reads(&self) -> Option<[(Op<'h>, &'h Value); 2]> {
         let finals = || self.reads.iter().copied().filter(|(read, _)| read.is_final());
         let begin = finals().map(|(read, _)| read.start).min()?;
         let is_settled = |(read, value): &(Op<'h>, &Value)| {
-            self.source(read, value).map_or(value.is_nil(), |write| end(write) < begin)
+            self.latest_source_write(read, value)
+                .map_or(value.is_nil(), |write| write_end(write) < begin)
         };
         let first = finals().find(is_settled)?;
         Some([first, finals().filter(is_settled).find(|(_, value)| *value != first.1)?])
     }
 
     /// Classifies a read of `value` that no write explains.
-    fn unwritten(&self, value: &Value) -> (&'static Class, &'static str, Option<Op<'h>>) {
+    fn classify_unwritten_read(
+        &self,
+        value: &Value,
+    ) -> (&'static Class, &'static str, Option<Op<'h>>) {
         let writes = self.writes.get(value);
         match (writes.and_then(|it| it.possible.first()), writes.and_then(|it| it.failed)) {
             (Some((_, later)), _) => {
@@ -308,15 +327,21 @@ fn last_before<'h>(ops: &[(usize, Op<'h>)], place: usize) -> Option<Op<'h>> {
     ops[..ops.partition_point(|(at, _)| *at < place)].last().map(|(_, op)| *op)
 }
 
-pub(super) fn shown(value: &Value) -> String {
+pub(super) fn format_value(value: &Value) -> String {
     if value.is_nil() { "nothing".to_owned() } else { value.to_edn() }
 }
 
 /// Describes a write, such as `client 2 had written 7`.
 fn describe_write(write: Op<'_>, key: &Value) -> String {
-    let written = parts(&write.invocation.value, !key.is_nil()).filter(|_| write.f() == "write");
+    let written =
+        split_key(&write.invocation.value, !key.is_nil()).filter(|_| write.f() == "write");
     match written {
-        Some((_, value)) => format!("{} had written {}", client(write), value.to_edn()),
-        None => format!("{} had deleted it", client(write)),
+        Some((_, value)) => format!("{} had written {}", format_client(write), value.to_edn()),
+        None => format!("{} had deleted it", format_client(write)),
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::StoreGuarantee as Promise;

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_history::{History, Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
 use crate::base::anomaly::{Anomalies, Anomaly, DUPLICATE_ID, ID_GAP, NON_MONOTONIC_ID, OpRef};
-use crate::base::intern::FixedMap;
+use crate::base::intern::DeterministicMap;
 use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 
@@ -45,25 +45,25 @@ pub fn check(history: &History, options: &Options) -> Outcome {
         if operation.outcome() == Kind::Ok && !operation.value().is_nil() {
             acknowledged.push((operation.value(), operation));
         } else if operation.outcome() == Kind::Ok && problems.len() < PROBLEMS_MAX {
-            problems.push(operation.misfit("a successful generate must return an id"));
+            problems.push(operation.shape_problem("a successful generate must return an id"));
         }
     }
     let mut anomalies = Anomalies::default();
     if options.is_monotonic {
-        falling(&acknowledged, &mut anomalies);
+        check_monotonic(&acknowledged, &mut anomalies);
     }
-    let duplicates = duplicates(&acknowledged);
+    let duplicates = find_duplicates(&acknowledged);
     if options.is_dense {
         acknowledged.sort_by_key(|(id, _)| *id);
         let missed_count = attempted_count - acknowledged.len() as u64;
-        problems.extend(gap(&acknowledged, missed_count, &mut anomalies));
+        problems.extend(check_dense(&acknowledged, missed_count, &mut anomalies));
     }
     let ids = || acknowledged.iter().map(|(id, _)| *id);
     let range = [ids().min(), ids().max()];
     let range = range.map(|end| end.cloned().unwrap_or_default());
 
     for (id, given) in &duplicates {
-        anomalies.add(&DUPLICATE_ID, || duplicate(id, given));
+        anomalies.add(&DUPLICATE_ID, || duplicate_anomaly(id, given));
     }
     let (verdict, reason) = if !anomalies.is_empty() {
         (Verdict::Broken, None)
@@ -80,26 +80,26 @@ pub fn check(history: &History, options: &Options) -> Outcome {
             ("attempted-count", Value::uint(attempted_count)),
             ("acknowledged-count", Value::uint(acknowledged.len() as u64)),
             ("duplicated-count", Value::uint(duplicates.len() as u64)),
-            ("duplicated", worst(&duplicates)),
+            ("duplicated", most_duplicated(&duplicates)),
             ("range", Value::list(range)),
         ],
     );
     outcome.anomalies = anomalies.into_vec();
     outcome.reason = reason;
-    if let Some(id) = in_two_lists(&acknowledged) {
+    if let Some(id) = find_shared_number(&acknowledged) {
         let note = format!(
             "each list counts as one id; if the lists are batches of ids, {} was issued twice, so \
              record one event per id",
             id.to_edn()
         );
-        outcome.add("note", note.into());
+        outcome.add_entry("note", note.into());
     }
-    outcome.capped_by(problems)
+    outcome.with_problems(problems)
 }
 
 /// Returns a number that appears twice if all ids are lists of more than two numbers. Such lists
 /// may be batches, unlike `[node counter]` pairs.
-fn in_two_lists<'h>(acknowledged: &[(&'h Value, &Operation<'h>)]) -> Option<&'h Value> {
+fn find_shared_number<'h>(acknowledged: &[(&'h Value, &Operation<'h>)]) -> Option<&'h Value> {
     let mut seen = BTreeSet::new();
     for (id, _) in acknowledged {
         let numbers = id.as_list().filter(|list| list.len() > 2)?;
@@ -114,10 +114,10 @@ fn in_two_lists<'h>(acknowledged: &[(&'h Value, &Operation<'h>)]) -> Option<&'h 
 }
 
 /// Returns the ids that were issued more than once, each with its operations.
-fn duplicates<'h>(
+fn find_duplicates<'h>(
     given: &[(&'h Value, &'h Operation<'h>)],
 ) -> BTreeMap<&'h Value, Vec<&'h Operation<'h>>> {
-    let mut first: FixedMap<&Value, &Operation<'_>> = FixedMap::default();
+    let mut first: DeterministicMap<&Value, &Operation<'_>> = DeterministicMap::default();
     first.reserve(given.len());
     let mut duplicates: BTreeMap<&Value, Vec<&Operation<'_>>> = BTreeMap::new();
     for &(id, operation) in given {
@@ -130,7 +130,7 @@ fn duplicates<'h>(
 
 /// Finds ids that are not greater than all previously issued ids. `given` must be in order of
 /// invocation.
-fn falling(given: &[(&Value, &Operation<'_>)], anomalies: &mut Anomalies) {
+fn check_monotonic(given: &[(&Value, &Operation<'_>)], anomalies: &mut Anomalies) {
     let mut ended: Vec<usize> = (0..given.len()).collect();
     sort::by_key(&mut ended[..], |&at| given[at].1.end);
     let mut ended = ended.into_iter().peekable();
@@ -152,7 +152,7 @@ fn falling(given: &[(&Value, &Operation<'_>)], anomalies: &mut Anomalies) {
                     operation.invocation.process.to_value().to_edn(),
                     id.to_edn()
                 );
-                let ops = vec![OpRef::of(first), OpRef::of(operation)];
+                let ops = vec![OpRef::from_operation(first), OpRef::from_operation(operation)];
                 Anomaly::new(&NON_MONOTONIC_ID, title, ops)
             });
         }
@@ -161,13 +161,13 @@ fn falling(given: &[(&Value, &Operation<'_>)], anomalies: &mut Anomalies) {
 
 /// Reports a gap if more ids are missing than there were unsuccessful requests. Returns a problem
 /// for the first id that is not an integer.
-fn gap(
+fn check_dense(
     sorted: &[(&Value, &Operation<'_>)],
     missed_count: u64,
     anomalies: &mut Anomalies,
 ) -> Option<Problem> {
     let int = |&(id, operation): &(&Value, &Operation<'_>)| {
-        id.as_int().ok_or_else(|| operation.misfit("dense ids must be integers"))
+        id.as_int().ok_or_else(|| operation.shape_problem("dense ids must be integers"))
     };
     let ids: Result<Vec<i64>, Problem> = sorted.iter().map(int).collect();
     let ids = match ids {
@@ -187,14 +187,16 @@ fn gap(
             ids[widest - 1],
             ids[widest]
         );
-        let ops = sorted[widest - 1..=widest].iter().map(|(_, operation)| OpRef::of(operation));
+        let ops = sorted[widest - 1..=widest]
+            .iter()
+            .map(|(_, operation)| OpRef::from_operation(operation));
         Anomaly::new(&ID_GAP, title, ops.collect())
     });
     None
 }
 
 /// Returns the most frequently duplicated ids, with their counts.
-fn worst(duplicates: &BTreeMap<&Value, Vec<&Operation<'_>>>) -> Value {
+fn most_duplicated(duplicates: &BTreeMap<&Value, Vec<&Operation<'_>>>) -> Value {
     let mut list: Vec<(&Value, usize)> =
         duplicates.iter().map(|(id, given)| (*id, given.len())).collect();
     sort::by_key(&mut list[..], |&(_, count)| Reverse(count));
@@ -202,8 +204,8 @@ fn worst(duplicates: &BTreeMap<&Value, Vec<&Operation<'_>>>) -> Value {
     Value::map(list.into_iter().map(|(id, count)| (id.clone(), Value::uint(count as u64))))
 }
 
-fn duplicate(id: &Value, given: &[&Operation<'_>]) -> Anomaly {
+fn duplicate_anomaly(id: &Value, given: &[&Operation<'_>]) -> Anomaly {
     let title = format!("the id {} was issued {} times", id.to_edn(), given.len());
-    let ops = given.iter().take(64).map(|operation| OpRef::of(operation)).collect();
+    let ops = given.iter().take(64).map(|operation| OpRef::from_operation(operation)).collect();
     Anomaly::new(&DUPLICATE_ID, title, ops)
 }

@@ -6,11 +6,13 @@ use squall_check::{Outcome, Verdict};
 use squall_history::History;
 
 use crate::external_histories;
-use crate::generate::cases;
-use crate::transactions::{Family, history, is_strictly_serializable, snapshots, steps};
+use crate::generate::config_with_cases;
+use crate::transactions::{
+    Family, generate_history, is_strictly_serializable, snapshot_isolation_history, steps_strategy,
+};
 
-fn judge(history: &History) -> Outcome {
-    rw_register(history, &Options::strict_serializable(), &Registers::usual())
+fn check_history(history: &History) -> Outcome {
+    rw_register(history, &Options::strict_serializable(), &Registers::standard())
 }
 
 #[test]
@@ -24,7 +26,7 @@ fn three_concurrent_transactions_can_conflict() {
             "1 ok txn [[:w :y 1] [:w :x 6]]",
             last,
         ];
-        judge(&external_histories::history(&lines))
+        check_history(&external_histories::parse_history(&lines))
     };
     let wrong = judge("2 ok txn [[:r :y 1] [:r :x 4]]");
     assert_eq!(wrong.verdict, Verdict::Broken);
@@ -35,22 +37,22 @@ fn three_concurrent_transactions_can_conflict() {
 }
 
 proptest! {
-    #![proptest_config(cases(400))]
+    #![proptest_config(config_with_cases(400))]
 
     #[test]
-    fn small_histories_agree_with_brute_force(steps in steps(18), kind in 0..3_u8) {
+    fn small_histories_agree_with_brute_force(steps in steps_strategy(18), kind in 0..3_u8) {
         let history = match kind {
-            0 => snapshots(Family::RwRegister, &steps[..steps.len().min(14)]),
-            kind => history(Family::RwRegister, &steps, 7, kind == 1),
+            0 => snapshot_isolation_history(Family::RwRegister, &steps[..steps.len().min(14)]),
+            kind => generate_history(Family::RwRegister, &steps, 7, kind == 1),
         };
-        let outcome = judge(&history);
+        let outcome = check_history(&history);
         let is_right = is_strictly_serializable(Family::RwRegister, &history);
         let is_broken = outcome.verdict == Verdict::Broken;
-        prop_assert_eq!(is_broken, !is_right, "{:?}\n{}", outcome, jsonl(&history));
+        prop_assert_eq!(is_broken, !is_right, "{:?}\n{}", outcome, to_jsonl(&history));
         prop_assert!(outcome.verdict != Verdict::Unknown, "{:?}", outcome);
     }
 }
 
-fn jsonl(history: &History) -> String {
+fn to_jsonl(history: &History) -> String {
     squall_history::jsonl::write(history)
 }

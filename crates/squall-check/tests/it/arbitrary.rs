@@ -6,11 +6,11 @@ use squall_check::linear::{FailedCas, NilRead};
 use squall_check::{
     FaultSpan, Outcome, Verdict, answers, echo, isolation, linear, set_full, statistics, unique_ids,
 };
-use squall_history::{Event, History, Kind, Process, Value, name};
+use squall_history::{Event, History, Kind, Process, Value, to_name};
 
-use crate::generate::cases;
+use crate::generate::config_with_cases;
 
-fn value() -> impl Strategy<Value = Value> {
+fn arb_value() -> impl Strategy<Value = Value> {
     let leaf = prop_oneof![
         Just(Value::Nil),
         (0..4_i64).prop_map(Value::Int),
@@ -32,7 +32,7 @@ fn value() -> impl Strategy<Value = Value> {
     leaf.prop_recursive(3, 12, 4, |inner| prop::collection::vec(inner, 0..4).prop_map(Value::from))
 }
 
-fn event() -> impl Strategy<Value = Event> {
+fn arb_event() -> impl Strategy<Value = Event> {
     let kind =
         prop::sample::select(vec![Kind::Invoke, Kind::Invoke, Kind::Ok, Kind::Fail, Kind::Info]);
     let process = prop_oneof![
@@ -62,19 +62,18 @@ fn event() -> impl Strategy<Value = Event> {
         "txn",
     ];
     let f = prop::sample::select(functions);
-    (kind, process, f, value(), 0..5_u64, any::<bool>(), prop::option::of(value())).prop_map(
-        |(kind, process, f, value, time, is_final, error)| {
-            let mut event = Event::new(kind, process, name(f), value);
+    (kind, process, f, arb_value(), 0..5_u64, any::<bool>(), prop::option::of(arb_value()))
+        .prop_map(|(kind, process, f, value, time, is_final, error)| {
+            let mut event = Event::new(kind, process, to_name(f), value);
             event.time = time;
             event.is_final = is_final;
             event.exception = error.clone().map(Box::new);
             event.error = error;
             event
-        },
-    )
+        })
 }
 
-fn all(history: &History) -> Vec<Outcome> {
+fn run_all_checkers(history: &History) -> Vec<Outcome> {
     let faults = vec![FaultSpan { begin_ns: 1, end_ns: 2 }];
     let mut outcomes = vec![
         echo::check(history, &echo::Options { faults: faults.clone() }),
@@ -93,7 +92,7 @@ fn all(history: &History) -> Vec<Outcome> {
                 linearizable_keys: true,
                 version_order: vec![("x".into(), vec![2.into(), Value::Nil, 1.into()])],
                 initial: vec![("x".into(), Value::list([0.into()]))],
-                ..isolation::Registers::usual()
+                ..isolation::Registers::standard()
             },
         ),
     ];
@@ -111,12 +110,12 @@ fn all(history: &History) -> Vec<Outcome> {
 }
 
 proptest! {
-    #![proptest_config(cases(300))]
+    #![proptest_config(config_with_cases(300))]
 
     #[test]
-    fn every_checker_returns_a_verdict(events in prop::collection::vec(event(), 0..24)) {
+    fn every_checker_returns_a_verdict(events in prop::collection::vec(arb_event(), 0..24)) {
         let history = History::new(events);
-        let outcomes = all(&history);
+        let outcomes = run_all_checkers(&history);
         for outcome in &outcomes {
             prop_assert_eq!(outcome.result.get("valid?"), Some(&outcome.verdict.valid()));
             let is_open = matches!(outcome.verdict, Verdict::Unknown | Verdict::NotExercised);
@@ -126,6 +125,6 @@ proptest! {
             let pretty = outcome.result.to_edn_pretty();
             prop_assert!(Value::from_edn(&pretty).is_ok(), "{}", pretty);
         }
-        prop_assert_eq!(outcomes, all(&history));
+        prop_assert_eq!(outcomes, run_all_checkers(&history));
     }
 }

@@ -1,17 +1,17 @@
 //! Tests the chat checker: a correct server must pass whatever happens to its requests, and each
 //! injected bug must be reported.
 
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_check::{Verdict, chat};
 use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::generate::seeds;
-use crate::simulated::Chance;
+use crate::simulated_objects::SplitMix64;
 
 /// A bug injected into the chat server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mistake {
+pub(crate) enum InjectedBug {
     RepeatTwice,
     SkipNumber,
     RepeatLast,
@@ -22,15 +22,15 @@ pub(crate) enum Mistake {
     SayFirst,
 }
 
-const MISTAKES: &[(Mistake, &str)] = &[
-    (Mistake::RepeatTwice, "duplicate"),
-    (Mistake::SkipNumber, "skipped-message"),
-    (Mistake::RepeatLast, "repeated-message"),
-    (Mistake::ForgetLast, "unseen"),
-    (Mistake::SwapNumbers, "inconsistent-offsets"),
-    (Mistake::Rename, "wrong-sender"),
-    (Mistake::Invent, "phantom"),
-    (Mistake::SayFirst, "order"),
+const MISTAKES: &[(InjectedBug, &str)] = &[
+    (InjectedBug::RepeatTwice, "duplicate"),
+    (InjectedBug::SkipNumber, "skipped-message"),
+    (InjectedBug::RepeatLast, "repeated-message"),
+    (InjectedBug::ForgetLast, "unseen"),
+    (InjectedBug::SwapNumbers, "inconsistent-offsets"),
+    (InjectedBug::Rename, "wrong-sender"),
+    (InjectedBug::Invent, "phantom"),
+    (InjectedBug::SayFirst, "order"),
 ];
 
 /// Number of chat users.
@@ -44,9 +44,9 @@ fn event(process: i64, kind: Kind, f: &'static str, value: Value, is_final: bool
 
 /// Generates a history in which users take turns posting and reading. Some posts get no response
 /// and are retried.
-fn history(seed: u64, mistake: Option<Mistake>) -> History {
-    let mut chance = Chance(seed);
-    let is = |it: Mistake| mistake == Some(it);
+fn generate_history(seed: u64, mistake: Option<InjectedBug>) -> History {
+    let mut chance = SplitMix64(seed);
+    let is = |it: InjectedBug| mistake == Some(it);
     let (mut messages, mut events) = (Vec::<(i64, i64)>::new(), Vec::new());
     let mut cursors = [0_usize; 3];
     let process = |person: i64, is_lost: bool, next: &mut i64| {
@@ -54,7 +54,7 @@ fn history(seed: u64, mistake: Option<Mistake>) -> History {
         *next += i64::from(is_lost);
         now
     };
-    let mut lives = [0_i64; 3];
+    let mut incarnations = [0_i64; 3];
     for text in 0..20_i64 {
         let person = text % PEOPLE;
         let at = usize::try_from(person).expect("few people");
@@ -65,16 +65,16 @@ fn history(seed: u64, mistake: Option<Mistake>) -> History {
             Value::record(all.into_iter().chain(sequence))
         };
         let is_lost = chance.below(4) == 0;
-        let times = if is_lost || is(Mistake::RepeatTwice) && text == 7 { 2 } else { 1 };
+        let times = if is_lost || is(InjectedBug::RepeatTwice) && text == 7 { 2 } else { 1 };
         for time in 0..times {
             let is_unheard = is_lost && time == 0;
-            let client = process(person, is_unheard, &mut lives[at]);
+            let client = process(person, is_unheard, &mut incarnations[at]);
             events.push(event(client, Kind::Invoke, "say", said(None), false));
             let place = messages.iter().position(|(_, known)| *known == text);
-            let is_new = place.is_none() || is(Mistake::RepeatTwice) && text == 7;
+            let is_new = place.is_none() || is(InjectedBug::RepeatTwice) && text == 7;
             if is_new && !(is_unheard && chance.below(2) == 0) {
                 match mistake {
-                    Some(Mistake::SayFirst) if text == 9 => messages.insert(4, (person, text)),
+                    Some(InjectedBug::SayFirst) if text == 9 => messages.insert(4, (person, text)),
                     _ => messages.push((person, text)),
                 }
             }
@@ -86,52 +86,52 @@ fn history(seed: u64, mistake: Option<Mistake>) -> History {
             events.push(event(client, kind, "say", said(place), false));
         }
         if chance.below(2) == 0 {
-            let client = process(person, false, &mut lives[at]);
-            read(&mut events, client, &messages, &mut cursors[at], mistake, false);
+            let client = process(person, false, &mut incarnations[at]);
+            push_read(&mut events, client, &messages, &mut cursors[at], mistake, false);
         }
     }
-    if is(Mistake::ForgetLast) {
+    if is(InjectedBug::ForgetLast) {
         messages.truncate(17);
         cursors = [0; 3];
     }
     for person in 0..PEOPLE {
         let at = usize::try_from(person).expect("few people");
-        let client = process(person, false, &mut lives[at]);
+        let client = process(person, false, &mut incarnations[at]);
         cursors[at] = 0;
         for _ in 0..4 {
-            read(&mut events, client, &messages, &mut cursors[at], mistake, true);
+            push_read(&mut events, client, &messages, &mut cursors[at], mistake, true);
         }
     }
     History::new(events)
 }
 
-fn read(
+fn push_read(
     events: &mut Vec<Event>,
     client: i64,
     messages: &[(i64, i64)],
     cursor: &mut usize,
-    mistake: Option<Mistake>,
+    mistake: Option<InjectedBug>,
     is_final: bool,
 ) {
-    let is = |it: Mistake| mistake == Some(it);
+    let is = |it: InjectedBug| mistake == Some(it);
     let asked = [("room", 0.into()), ("since", Value::uint(*cursor as u64)), ("limit", 10.into())];
     let invoked = Value::record(asked.clone());
     events.push(event(client, Kind::Invoke, "history", invoked, is_final));
-    let first = if is(Mistake::RepeatLast) { cursor.saturating_sub(1) } else { *cursor };
+    let first = if is(InjectedBug::RepeatLast) { cursor.saturating_sub(1) } else { *cursor };
     let news = messages.iter().enumerate().skip(first).take(10);
     let shown = news.map(|(place, (person, text))| {
         let mut number = place as u64 + 1;
-        if is(Mistake::SkipNumber) && number > 5 {
+        if is(InjectedBug::SkipNumber) && number > 5 {
             number += 1;
         }
         let mut text = *text;
-        if is(Mistake::SwapNumbers) && client % PEOPLE == 1 && (3..5).contains(&place) {
+        if is(InjectedBug::SwapNumbers) && client % PEOPLE == 1 && (3..5).contains(&place) {
             text = messages[7 - place].1;
         }
-        if is(Mistake::Invent) && place == 6 {
+        if is(InjectedBug::Invent) && place == 6 {
             text = 1_000;
         }
-        let person = if is(Mistake::Rename) && place == 6 { person + 1 } else { *person };
+        let person = if is(InjectedBug::Rename) && place == 6 { person + 1 } else { *person };
         Value::list([Value::uint(number), format!("u{person}").into(), text.into()])
     });
     let shown = Value::list(shown.collect::<Vec<_>>());
@@ -141,15 +141,15 @@ fn read(
 }
 
 /// Returns the history of a correct server for an even seed, and of a buggy one for an odd seed.
-pub(crate) fn any(seed: u64) -> History {
+pub(crate) fn random_history(seed: u64) -> History {
     let wrong = MISTAKES[usize::try_from(seed / 2).unwrap_or(0) % MISTAKES.len()].0;
-    history(seed, (seed % 2 == 1).then_some(wrong))
+    generate_history(seed, (seed % 2 == 1).then_some(wrong))
 }
 
 #[test]
 fn correct_chat_passes() {
     for seed in seeds(1_000) {
-        let history = history(seed, None);
+        let history = generate_history(seed, None);
         let outcome = chat::check(&history);
         let text = || format!("seed {seed}: {outcome:#?}\n{}", edn::write(&history));
         assert_eq!(outcome.verdict, Verdict::Held, "{}", text());
@@ -162,7 +162,7 @@ fn every_injected_bug_is_reported() {
         // The bug has no visible effect in some runs, because the request was lost or no client
         // read at the time.
         let is_named = |seed: &u64| {
-            let outcome = chat::check(&history(*seed, Some(mistake)));
+            let outcome = chat::check(&generate_history(*seed, Some(mistake)));
             outcome.anomalies.iter().any(|it| it.class.name == class)
         };
         let named = (0..50).filter(is_named).count();
@@ -189,10 +189,10 @@ fn message_lost_after_being_read_is_detected() {
     let judge = |last: &[String]| {
         let lines = [&begun, last].concat();
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-        crate::external_histories::judged(
+        crate::external_histories::check_history(
             Some("chat"),
-            crate::external_histories::history(&lines),
-            Reading::usual(),
+            crate::external_histories::parse_history(&lines),
+            CheckSettings::standard(),
         )
         .0
     };

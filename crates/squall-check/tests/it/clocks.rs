@@ -5,12 +5,12 @@ use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::generate::seeds;
-use crate::simulated::Chance;
+use crate::simulated_objects::SplitMix64;
 
 const NODES: usize = 3;
 
 /// An event on a node, with its causal predecessors.
-struct Happened {
+struct NodeEvent {
     node: usize,
     is_sent: bool,
     letter: i64,
@@ -20,8 +20,8 @@ struct Happened {
 
 /// Generates message events among three nodes. If `lies` is set, some timestamp components are
 /// raised or lowered.
-fn events(chance: &mut Chance, has_vectors: bool, lies: bool) -> Vec<Happened> {
-    let mut events: Vec<Happened> = Vec::new();
+fn generate_events(chance: &mut SplitMix64, has_vectors: bool, lies: bool) -> Vec<NodeEvent> {
+    let mut events: Vec<NodeEvent> = Vec::new();
     let mut clocks = [[0_i64; NODES]; NODES];
     let mut under_way: Vec<(usize, usize)> = Vec::new();
     for number in 0..12_i64 {
@@ -45,12 +45,18 @@ fn events(chance: &mut Chance, has_vectors: bool, lies: bool) -> Vec<Happened> {
         if got.is_none() {
             under_way.push((events.len(), (node + 1 + chance.below(NODES - 1)) % NODES));
         }
-        events.push(Happened { node, is_sent: got.is_none(), letter, stamp: clocks[node], causes });
+        events.push(NodeEvent {
+            node,
+            is_sent: got.is_none(),
+            letter,
+            stamp: clocks[node],
+            causes,
+        });
     }
     events
 }
 
-fn history(events: &[Happened], has_vectors: bool) -> History {
+fn build_history(events: &[NodeEvent], has_vectors: bool) -> History {
     let mut history = History::default();
     let mut add = |node: usize, kind, f: &'static str, value| {
         let process = Process::Client(i64::try_from(node).expect("small"));
@@ -83,7 +89,7 @@ fn history(events: &[Happened], has_vectors: bool) -> History {
 
 /// Returns whether the timestamps reflect causality. A Lamport timestamp must exceed those of its
 /// causes, and a vector timestamp must exceed exactly those of its causes.
-fn are_right(events: &[Happened], has_vectors: bool) -> bool {
+fn are_timestamps_valid(events: &[NodeEvent], has_vectors: bool) -> bool {
     let mut led: Vec<Vec<bool>> = Vec::new();
     for event in events {
         let mut all = vec![false; events.len()];
@@ -93,7 +99,7 @@ fn are_right(events: &[Happened], has_vectors: bool) -> bool {
         }
         led.push(all);
     }
-    let is_less = |a: &Happened, b: &Happened| {
+    let is_less = |a: &NodeEvent, b: &NodeEvent| {
         a.stamp != b.stamp && a.stamp.iter().zip(b.stamp).all(|(a, b)| *a <= b)
     };
     (0..events.len()).all(|effect| {
@@ -104,9 +110,9 @@ fn are_right(events: &[Happened], has_vectors: bool) -> bool {
     })
 }
 
-pub(crate) fn any(seed: u64) -> History {
+pub(crate) fn random_history(seed: u64) -> History {
     let has_vectors = seed % 4 > 1;
-    history(&events(&mut Chance(seed), has_vectors, seed % 2 == 1), has_vectors)
+    build_history(&generate_events(&mut SplitMix64(seed), has_vectors, seed % 2 == 1), has_vectors)
 }
 
 #[test]
@@ -114,10 +120,10 @@ fn timestamp_verdicts_match_the_definition() {
     let mut counts = [0, 0];
     for seed in seeds(4_000) {
         let has_vectors = seed % 4 > 1;
-        let events = events(&mut Chance(seed), has_vectors, seed % 2 == 1);
-        let history = history(&events, has_vectors);
+        let events = generate_events(&mut SplitMix64(seed), has_vectors, seed % 2 == 1);
+        let history = build_history(&events, has_vectors);
         let outcome = clocks::check(&history);
-        let is_right = are_right(&events, has_vectors);
+        let is_right = are_timestamps_valid(&events, has_vectors);
         counts[usize::from(is_right)] += 1;
         let expected = if is_right { Verdict::Held } else { Verdict::Broken };
         let is_empty = !events.iter().any(|event| !event.is_sent);
@@ -131,7 +137,7 @@ fn timestamp_verdicts_match_the_definition() {
 #[test]
 fn only_vector_clocks_detect_concurrency() {
     let count = |seed: u64| {
-        let outcome = clocks::check(&any(seed));
+        let outcome = clocks::check(&random_history(seed));
         outcome.result.get("concurrent-count").and_then(Value::as_int).unwrap()
     };
     assert_eq!((count(0), count(4)), (0, 0));
@@ -149,8 +155,13 @@ fn message_must_be_logged_and_have_a_sender() {
             "1 invoke diary! nil",
             "1 ok diary! [[\"got\" 7 5]]",
         ];
-        let history = crate::external_histories::history(&lines);
-        crate::external_histories::judged(Some("clocks"), history, crate::metamorphic::reading()).0
+        let history = crate::external_histories::parse_history(&lines);
+        crate::external_histories::check_history(
+            Some("clocks"),
+            history,
+            crate::metamorphic::default_reading(),
+        )
+        .0
     };
     assert_eq!(judged("[\"sent\" 7 4]"), "clocks held");
     assert_eq!(judged("[\"sent\" 7 5]"), "clocks broken effect-before-cause");

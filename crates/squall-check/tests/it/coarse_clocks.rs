@@ -1,15 +1,15 @@
 //! Histories recorded with a clock so coarse that several events share a timestamp.
 
 use squall_check::Verdict;
-use squall_check::checkers::{self, Reading};
+use squall_check::checkers::{self, CheckSettings};
 use squall_history::formats;
 
-use crate::formats::Draws;
+use crate::formats::Rng;
 
 /// Simulates register operations at exact times, and records them with a clock resolution of
 /// `tick`.
-fn lines(seed: u64, tick: usize) -> String {
-    let mut random = Draws(seed);
+fn generate_lines(seed: u64, tick: usize) -> String {
+    let mut random = Rng(seed);
     let mut free_from = [0; 3];
     let mut ops = Vec::new();
     for _ in 0..24 {
@@ -35,24 +35,24 @@ fn lines(seed: u64, tick: usize) -> String {
 }
 
 /// Returns the verdict, and whether it depends on the order of events with equal timestamps.
-fn judged(text: &str) -> (Verdict, bool) {
+fn check_text(text: &str) -> (Verdict, bool) {
     let format = formats::detect(text.as_bytes()).expect("a form");
     let mut history = (format.read)(text.as_bytes()).expect("a history").history;
     let checker = checkers::find("register").expect("a checker");
-    checker.respell(&mut history);
-    let mut reading = Reading::usual().of(&history);
+    checker.normalize(&mut history);
+    let mut reading = CheckSettings::standard().infer_from(&history);
     reading.registers.initial = vec![(squall_history::Value::Nil, 0.into())];
-    let verdict = checker.judge(&history, &reading).verdict;
-    (verdict, verdict == Verdict::Broken && checker.depends_on_moments(&history, &reading))
+    let verdict = checker.check_history(&history, &reading).verdict;
+    (verdict, verdict == Verdict::Broken && checker.depends_on_timestamp_ties(&history, &reading))
 }
 
 #[test]
 fn coarse_clock_does_not_break_a_valid_history() {
     let mut asked = 0;
     for seed in 0..400 {
-        assert_eq!(judged(&lines(seed, 1)), (Verdict::Held, false), "seed {seed}");
-        let (verdict, depends) = judged(&lines(seed, 25));
-        assert!(verdict == Verdict::Held || depends, "seed {seed}:\n{}", lines(seed, 25));
+        assert_eq!(check_text(&generate_lines(seed, 1)), (Verdict::Held, false), "seed {seed}");
+        let (verdict, depends) = check_text(&generate_lines(seed, 25));
+        assert!(verdict == Verdict::Held || depends, "seed {seed}:\n{}", generate_lines(seed, 25));
         asked += u32::from(depends);
     }
     assert!((1..200).contains(&asked), "{asked}");
@@ -67,6 +67,6 @@ fn client_operations_with_equal_timestamps_keep_their_order() {
              {{\"process\":0,\"f\":\"read\",\"value\":{read},\"start\":2,\"end\":3}}\n"
         )
     };
-    assert_eq!(judged(&lines(2)), (Verdict::Held, false));
-    assert_eq!(judged(&lines(1)), (Verdict::Broken, false));
+    assert_eq!(check_text(&lines(2)), (Verdict::Held, false));
+    assert_eq!(check_text(&lines(1)), (Verdict::Broken, false));
 }

@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 
 use squall_check::ANOMALIES;
-use squall_check::consistency::{Model, implied, is_backed, not_ruled_out, prohibited, ruled_out};
+use squall_check::consistency::{
+    Model, has_evidence_for, implied_anomalies, not_ruled_out, prohibited_anomalies, ruled_out,
+};
 
-fn model(name: &str) -> Model {
-    Model::named(name).unwrap_or_else(|| panic!("{name}"))
+fn model_by_name(name: &str) -> Model {
+    Model::from_name(name).unwrap_or_else(|| panic!("{name}"))
 }
 
-fn friendly(models: &[Model]) -> Vec<&'static str> {
+fn friendly_names(models: &[Model]) -> Vec<&'static str> {
     let mut names: Vec<&str> = models.iter().map(|model| model.friendly()).collect();
     names.sort_unstable();
     names
@@ -41,7 +43,7 @@ fn weakest_models_ruled_out() {
         ("G2-item-realtime", &["strict-serializable"]),
     ] {
         for anomaly in anomalies.split(' ') {
-            assert_eq!(friendly(&ruled_out([anomaly]).weakest), weakest, "{anomaly}");
+            assert_eq!(friendly_names(&ruled_out([anomaly]).weakest), weakest, "{anomaly}");
         }
     }
     assert_eq!(ruled_out([]).weakest, []);
@@ -53,8 +55,8 @@ fn anomalies_prohibited_by_read_committed() {
          duplicate-elements cyclic-versions PL-1-cycle-exists PL-2-cycle-exists thin-air-read"
         .split_whitespace()
         .collect();
-    assert_eq!(prohibited(&[model("read-committed")]), expected);
-    assert_eq!(prohibited(&[]), BTreeSet::new());
+    assert_eq!(prohibited_anomalies(&[model_by_name("read-committed")]), expected);
+    assert_eq!(prohibited_anomalies(&[]), BTreeSet::new());
 }
 
 #[test]
@@ -74,23 +76,26 @@ fn strongest_models_not_ruled_out() {
 #[test]
 fn relations_are_partial_orders() {
     for a in Model::all() {
-        assert_eq!(Model::named(a.canonical()), Some(a));
-        assert_eq!(Model::named(a.friendly()), Some(a));
+        assert_eq!(Model::from_name(a.canonical()), Some(a));
+        assert_eq!(Model::from_name(a.friendly()), Some(a));
         assert_eq!(format!("{a:?}"), a.canonical());
         for b in Model::all() {
             let both = a.implies(b) && b.implies(a);
             assert_eq!(both, a == b, "{a:?} {b:?}");
             // A stronger model prohibits everything that a weaker one does.
-            assert!(!a.implies(b) || prohibited(&[a]).is_superset(&prohibited(&[b])));
+            assert!(
+                !a.implies(b)
+                    || prohibited_anomalies(&[a]).is_superset(&prohibited_anomalies(&[b]))
+            );
             // Stronger models come first in the table.
             assert!(!a.implies(b) || a <= b, "{a:?} {b:?}");
         }
     }
-    assert_eq!(model("conflict-serializable"), model("PL-3"));
-    assert_eq!(model("strong-serializable"), Model::STRICT_SERIALIZABLE);
-    assert_eq!(Model::named("eventual"), None);
-    assert!(implied(["G0"]).contains("G1-realtime"));
-    assert!(!implied(["G1c"]).contains("G2"));
+    assert_eq!(model_by_name("conflict-serializable"), model_by_name("PL-3"));
+    assert_eq!(model_by_name("strong-serializable"), Model::STRICT_SERIALIZABLE);
+    assert_eq!(Model::from_name("eventual"), None);
+    assert!(implied_anomalies(["G0"]).contains("G1-realtime"));
+    assert!(!implied_anomalies(["G1c"]).contains("G2"));
 }
 
 /// Evidence for a model also supports all weaker models, whichever anomalies were found.
@@ -101,7 +106,7 @@ fn evidence_for_a_model_supports_weaker_models() {
         let out = ruled_out([class.name]);
         let is_backed = |model: Model| {
             let is_out = out.weakest.contains(&model) || out.others.contains(&model);
-            !is_out && is_backed(model, [class.name], true)
+            !is_out && has_evidence_for(model, [class.name], true)
         };
         for strong in Model::all().filter(|&model| is_backed(model)) {
             for weak in Model::all().filter(|&weak| strong.implies(weak)) {
@@ -111,7 +116,7 @@ fn evidence_for_a_model_supports_weaker_models() {
         doubtful_count += Model::all().filter(|&model| !is_backed(model)).count();
     }
     assert!(doubtful_count > 200, "{doubtful_count}");
-    assert!(Model::all().all(|model| is_backed(model, [], true)));
+    assert!(Model::all().all(|model| has_evidence_for(model, [], true)));
 }
 
 /// Checks that every name in the tables is defined, since a typo would otherwise go unnoticed.
@@ -121,10 +126,10 @@ fn every_model_can_be_ruled_out_or_forbids_nothing() {
          writes-follow-reads monotonic-reads monotonic-writes read-your-writes";
     let free: BTreeSet<&str> = free.split_whitespace().collect();
     for model in Model::all() {
-        let forbids_nothing = prohibited(&[model]).is_empty();
+        let forbids_nothing = prohibited_anomalies(&[model]).is_empty();
         assert_eq!(forbids_nothing, free.contains(model.canonical()), "{model:?}");
     }
-    let strict = prohibited(&[Model::STRICT_SERIALIZABLE]);
+    let strict = prohibited_anomalies(&[Model::STRICT_SERIALIZABLE]);
     let weakest_fall = |name: &&str| ruled_out([*name]).weakest.is_empty();
     assert_eq!(strict.iter().find(|name| weakest_fall(name)), None);
 }

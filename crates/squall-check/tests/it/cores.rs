@@ -1,17 +1,17 @@
 //! History minimization: which operations can be removed, and the smallest subhistory with the same
 //! anomaly.
 
-use squall_check::checkers::{self, Checker, Reading};
+use squall_check::checkers::{self, CheckSettings, Checker};
 use squall_check::linear::FailedCas;
 use squall_check::{Anomaly, Verdict};
 use squall_history::formats::edn;
 use squall_history::{History, Kind, Value};
 
-use crate::diagnostics::one_by_one;
-use crate::generate::{Shape, register};
+use crate::diagnostics::sequential_history;
+use crate::generate::{HistoryParams, register_history};
 use crate::logs;
-use crate::metamorphic::{choices, families, reading, serial};
-use crate::simulated::{Chance, owner_mutex};
+use crate::metamorphic::{all_fixtures, default_reading, random_steps, serial_history};
+use crate::simulated_objects::{SplitMix64, owner_mutex};
 
 /// Number of histories per family.
 const HISTORIES: u64 = 1_000;
@@ -21,18 +21,18 @@ type Case = (&'static str, fn(u64) -> History);
 
 fn cases() -> Vec<Case> {
     let more: [Case; 4] = [
-        ("kafka", commits),
-        ("kafka", commits_beside),
+        ("kafka", commit_history),
+        ("kafka", embedded_commit_history),
         // Clients release only locks that they acquired.
-        ("mutex", |seed| owner_mutex(1).history(&mut Chance(seed), 8, seed % 2 == 1)),
-        ("kafka", subscribed),
+        ("mutex", |seed| owner_mutex(1).generate_history(&mut SplitMix64(seed), 8, seed % 2 == 1)),
+        ("kafka", subscriber_history),
     ];
-    families().iter().map(|family| (family.name, family.history)).chain(more).collect()
+    all_fixtures().iter().map(|family| (family.name, family.generate_history)).chain(more).collect()
 }
 
 /// Generates a history in which clients commit offsets and list the committed offsets.
-fn commits(seed: u64) -> History {
-    serial(seed, |chance, _, _| {
+fn commit_history(seed: u64) -> History {
+    serial_history(seed, |chance, _, _| {
         let offset = i64::try_from(chance.below(4)).expect("small");
         let offsets = Value::map([("x".into(), offset.into())]);
         match chance.below(3) {
@@ -42,9 +42,9 @@ fn commits(seed: u64) -> History {
     })
 }
 
-/// Like `commits`, but embeds the offsets in other operations, as the workload's clients do.
-fn commits_beside(seed: u64) -> History {
-    let mut history = commits(seed);
+/// Like `commit_history`, but embeds the offsets in other operations, as the workload's clients do.
+fn embedded_commit_history(seed: u64) -> History {
+    let mut history = commit_history(seed);
     for event in &mut history.events {
         let (is_commit, is_end) = (event.f == "commit_offsets", event.kind != Kind::Invoke);
         let offsets = std::mem::take(&mut event.value);
@@ -59,28 +59,28 @@ fn commits_beside(seed: u64) -> History {
 }
 
 /// Generates a history of subscribed consumers, whose polls may skip messages.
-fn subscribed(seed: u64) -> History {
-    let chance = &mut Chance(seed);
-    let shape = logs::Shape { keys: 1, ops: 12, has_faults: true, has_end: false };
-    let mut calls = logs::right(chance, shape);
+fn subscriber_history(seed: u64) -> History {
+    let chance = &mut SplitMix64(seed);
+    let shape = logs::HistoryParams { keys: 1, ops: 12, has_faults: true, has_end: false };
+    let mut calls = logs::generate_valid_calls(chance, shape);
     if seed % 2 == 1 {
         let at = chance.below(calls.len());
-        calls[at].moves_mut().into_iter().take(1).for_each(|step| step.offset = Some(1));
+        calls[at].message_ops_mut().into_iter().take(1).for_each(|step| step.offset = Some(1));
     }
     calls.retain(|call| call.polls().next().is_none() || chance.below(4) > 0);
-    let mut history = logs::history(&calls);
+    let mut history = logs::build_history(&calls);
     for event in history.events.iter_mut().filter(|event| event.f == "assign") {
         event.f = "subscribe".into();
     }
     history
 }
 
-fn invocations(history: &History) -> Vec<u64> {
+fn invocation_indices(history: &History) -> Vec<u64> {
     history.operations().list.iter().map(|op| op.invocation.index).collect()
 }
 
-fn breaks(checker: &Checker, history: &History) -> Vec<Anomaly> {
-    let outcome = (checker.check)(history, &reading());
+fn find_violations(checker: &Checker, history: &History) -> Vec<Anomaly> {
+    let outcome = (checker.check)(history, &default_reading());
     if outcome.verdict == Verdict::Broken { outcome.anomalies } else { Vec::new() }
 }
 
@@ -91,16 +91,16 @@ fn removing_dependent_groups_keeps_a_history_valid() {
         let mut left_count = 0;
         for seed in 0..HISTORIES {
             let history = history_of(seed);
-            if !breaks(checker, &history).is_empty() {
+            if !find_violations(checker, &history).is_empty() {
                 continue;
             }
-            let chance = &mut Chance(seed);
-            let all = invocations(&history);
+            let chance = &mut SplitMix64(seed);
+            let all = invocation_indices(&history);
             let share = 2 + chance.below(6);
             let gone: Vec<u64> = all.iter().copied().filter(|_| chance.below(share) == 0).collect();
-            let left = checker.leave_out(&history, &reading(), &gone);
+            let left = checker.remove_operations(&history, &default_reading(), &gone);
             left_count += left.events.len();
-            let found = breaks(checker, &left);
+            let found = find_violations(checker, &left);
             let text = || format!("{}\n\n{}", edn::write(&history), edn::write(&left));
             assert!(found.is_empty(), "{name}, seed {seed}: {found:?}\n{}", text());
         }
@@ -116,22 +116,22 @@ fn core_is_minimal_and_shows_the_same_anomaly() {
         let mut cores_count = 0;
         for seed in 0..HISTORIES {
             let history = history_of(seed);
-            let mut outcome = (checker.check)(&history, &reading());
-            checker.find_cores(&history, &reading(), &mut outcome);
+            let mut outcome = (checker.check)(&history, &default_reading());
+            checker.find_cores(&history, &default_reading(), &mut outcome);
             for anomaly in &outcome.anomalies {
                 let Some(core) = &anomaly.core else { continue };
                 assert!(!anomaly.is_allowed, "{name}, seed {seed}: {}", anomaly.title);
                 cores_count += 1;
                 let is_same =
                     |found: &[Anomaly]| found.iter().any(|other| other.class == anomaly.class);
-                let part = core.of(&history);
+                let part = core.extract_from(&history);
                 let text = || format!("{}\n\n{}", edn::write(&history), edn::write(&part));
                 let what = format!("{name}, seed {seed}, {}", anomaly.class.name);
-                assert!(is_same(&breaks(checker, &part)), "{what}:\n{}", text());
+                assert!(is_same(&find_violations(checker, &part)), "{what}:\n{}", text());
                 assert!(core.is_minimal, "{what}: not finished");
-                for op in invocations(&part) {
-                    let less = checker.leave_out(&part, &reading(), &[op]);
-                    assert!(!is_same(&breaks(checker, &less)), "{what}: {op}\n{}", text());
+                for op in invocation_indices(&part) {
+                    let less = checker.remove_operations(&part, &default_reading(), &[op]);
+                    assert!(!is_same(&find_violations(checker, &less)), "{what}: {op}\n{}", text());
                 }
             }
         }
@@ -154,8 +154,8 @@ fn a_stale_read_needs_three_operations() {
         [write(4), read(4), write(2), read(2), write(4), write(0), read(4), write(4), read(4)];
     let history = edn::read(text.concat().as_bytes()).expect("a history").history;
     let checker = checkers::find("register").expect("a name");
-    let mut outcome = (checker.check)(&history, &reading());
-    checker.find_cores(&history, &reading(), &mut outcome);
+    let mut outcome = (checker.check)(&history, &default_reading());
+    checker.find_cores(&history, &default_reading(), &mut outcome);
     let core = outcome.anomalies[0].core.as_ref().expect("a core");
     assert_eq!(core.ops.iter().map(|op| op.invoke).collect::<Vec<_>>(), [8, 10, 12]);
 }
@@ -174,8 +174,8 @@ fn a_long_history_takes_few_trials() {
     let text: String = written.chain([stale.to_owned()]).collect();
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let checker = checkers::find("register").expect("a name");
-    let mut outcome = (checker.check)(&history, &reading());
-    checker.find_cores(&history, &reading(), &mut outcome);
+    let mut outcome = (checker.check)(&history, &default_reading());
+    checker.find_cores(&history, &default_reading(), &mut outcome);
     let core = outcome.anomalies[0].core.as_ref().expect("a core");
     assert!(core.is_minimal && core.ops.len() == 3, "{core:?}");
     assert!(core.trials < 9, "{}", core.trials);
@@ -193,7 +193,7 @@ fn wrongly_failed_cas_needs_two_operations() {
          {:process 0 :type :fail :f :cas :value [1 2]}";
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let checker = checkers::find("register").expect("a name");
-    let reading = Reading { failed_cas: FailedCas::Observe, ..reading() };
+    let reading = CheckSettings { failed_cas: FailedCas::Observe, ..default_reading() };
     let mut outcome = (checker.check)(&history, &reading);
     checker.find_cores(&history, &reading, &mut outcome);
     let core = outcome.anomalies[0].core.as_ref().expect("a core");
@@ -211,8 +211,8 @@ fn failed_cas_does_not_constrain_unknown_operations() {
          {:process 2 :type :ok :f :read :value 1}";
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let checker = checkers::find("register").expect("a name");
-    let mut outcome = (checker.check)(&history, &reading());
-    checker.find_cores(&history, &reading(), &mut outcome);
+    let mut outcome = (checker.check)(&history, &default_reading());
+    checker.find_cores(&history, &default_reading(), &mut outcome);
     let core = outcome.anomalies[0].core.as_ref().expect("a core");
     assert_eq!(core.ops.iter().map(|op| op.invoke).collect::<Vec<_>>(), [2, 3]);
 }
@@ -220,7 +220,7 @@ fn failed_cas_does_not_constrain_unknown_operations() {
 /// A poll may skip messages only in a history with a subscription.
 #[test]
 fn polls_are_removed_with_the_last_subscription() {
-    let history = one_by_one(&[
+    let history = sequential_history(&[
         "0 send [[:send :k 1]] -> [[:send :k [0 1]]]",
         "0 send [[:send :k 2]] -> [[:send :k [1 2]]]",
         "0 send [[:send :k 3]] -> [[:send :k [2 3]]]",
@@ -230,12 +230,12 @@ fn polls_are_removed_with_the_last_subscription() {
         "2 poll [[:poll]] -> [[:poll {:k [[1 2]]}]]",
     ]);
     let checker = checkers::find("kafka").expect("a name");
-    let found = breaks(checker, &history);
+    let found = find_violations(checker, &history);
     assert!(found.is_empty(), "{found:?}");
-    let left = checker.leave_out(&history, &reading(), &[6]);
-    assert!(breaks(checker, &left).is_empty(), "{}", edn::write(&left));
+    let left = checker.remove_operations(&history, &default_reading(), &[6]);
+    assert!(find_violations(checker, &left).is_empty(), "{}", edn::write(&left));
     let unsubscribed = History::new(history.events.into_iter().filter(|e| e.f != "subscribe"));
-    assert_eq!(breaks(checker, &unsubscribed)[0].class.name, "poll-skip");
+    assert_eq!(find_violations(checker, &unsubscribed)[0].class.name, "poll-skip");
 }
 
 /// The core of a read of a value that was never written needs at most two operations.
@@ -245,9 +245,9 @@ fn core_of_an_impossible_read_is_minimal() {
     let mut counts = [0, 0];
     for (seed, failed_cas) in (0..10_000).zip([FailedCas::Drop, FailedCas::Observe].iter().cycle())
     {
-        let reading = Reading { failed_cas: *failed_cas, ..reading() };
-        let shape = Shape { unique: false, keys: 1, ops_max: 6, lies: true };
-        let history = register(&choices(seed), shape);
+        let reading = CheckSettings { failed_cas: *failed_cas, ..default_reading() };
+        let shape = HistoryParams { unique: false, keys: 1, ops_max: 6, lies: true };
+        let history = register_history(&random_steps(seed), shape);
         let mut outcome = (checker.check)(&history, &reading);
         checker.find_cores(&history, &reading, &mut outcome);
         let Some(anomaly) = outcome.anomalies.first() else { continue };

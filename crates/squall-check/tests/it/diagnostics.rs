@@ -1,13 +1,13 @@
 //! The diagnostics that accompany a verdict.
 
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_check::consistency::Model;
 use squall_check::isolation::{Registers, ThinAir};
 use squall_check::linear::{self, specs};
 use squall_check::{Verdict, answers};
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::external_histories::{history, judged};
+use crate::external_histories::{check_history, parse_history};
 
 #[test]
 fn edge_has_both_endpoints_and_a_reason() {
@@ -17,7 +17,7 @@ fn edge_has_both_endpoints_and_a_reason() {
         "1 invoke txn [[:r :x nil]]",
         "1 ok txn [[:r :x nil]]",
     ];
-    let (said, outcome) = judged(None, history(&lines), Reading::usual());
+    let (said, outcome) = check_history(None, parse_history(&lines), CheckSettings::standard());
     assert_eq!(said, "rw-register broken G-single-item-realtime");
     let told = outcome.anomalies[0].to_value();
     let edges = told.get("edges").and_then(Value::as_list).expect("edges");
@@ -28,14 +28,14 @@ fn edge_has_both_endpoints_and_a_reason() {
     assert_eq!(names[2..], [":x", "1"]);
     assert!(rw.get("why").and_then(Value::as_text).is_some_and(|why| why.contains("key :x")));
     // Even if unexplained values may be initial values, a written value comes after them.
-    let registers = Registers { thin_air: ThinAir::Initial, ..Registers::usual() };
-    let lenient = Reading { registers, ..Reading::usual() };
-    assert_eq!(judged(None, history(&lines), lenient).0, said);
+    let registers = Registers { thin_air: ThinAir::Initial, ..Registers::standard() };
+    let lenient = CheckSettings { registers, ..CheckSettings::standard() };
+    assert_eq!(check_history(None, parse_history(&lines), lenient).0, said);
 }
 
 #[test]
 fn answers_are_counted_by_kind() {
-    let mut history = history(&[
+    let mut history = parse_history(&[
         "0 invoke put 1",
         "0 fail put 1",
         "1 invoke put 1",
@@ -58,7 +58,9 @@ fn malformed_send_may_explain_a_poll() {
     let poll = ["1 invoke poll [[:poll]]", "1 ok poll [[:poll {\"k\" [[0 5]]}]]"];
     let sent = ["0 invoke send [[:send \"k\" 4]]", "0 ok send [[:send \"k\" [1 4]]]"];
     let strange = ["0 invoke send [[:put 5]]", "0 ok send [[:put 5]]"];
-    let says = |lines: &[[&str; 2]]| judged(None, history(&lines.concat()), Reading::usual()).0;
+    let says = |lines: &[[&str; 2]]| {
+        check_history(None, parse_history(&lines.concat()), CheckSettings::standard()).0
+    };
     assert_eq!(says(&[sent, poll]), "kafka broken phantom");
     assert_eq!(says(&[strange, sent, poll]), "kafka unknown unseen");
 }
@@ -67,7 +69,10 @@ fn malformed_send_may_explain_a_poll() {
 fn an_element_cannot_be_read_before_its_add() {
     let read = ["1 invoke read nil", "1 ok read [1]"];
     let lines = [read, ["0 invoke add 1", "0 ok add 1"]].concat();
-    assert_eq!(judged(Some("set"), history(&lines), Reading::usual()).0, "set broken future-read");
+    assert_eq!(
+        check_history(Some("set"), parse_history(&lines), CheckSettings::standard()).0,
+        "set broken future-read"
+    );
 }
 
 #[test]
@@ -83,7 +88,7 @@ fn lock_state_is_reported() {
     let lines = [hold(0, 2), hold(1, 1)].concat();
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
     let options = linear::Options::register();
-    let outcome = linear::check_spec(&specs::Fenced, &history(&lines), &options);
+    let outcome = linear::check_spec(&specs::Fenced, &parse_history(&lines), &options);
     let title = "no order of the operations explains acquire 1 by client 1: \
                  after all other operations the state is free, last token 2";
     assert_eq!(outcome.anomalies[0].title, title);
@@ -93,7 +98,7 @@ fn lock_state_is_reported() {
 fn no_checker_is_inferred_for_unknown_functions() {
     for known in ["add-and-get 1", "contains 1", "enqueue 1", "acquire nil", "get 1", "next nil"] {
         let lines = [format!("0 invoke {known}"), "1 invoke dance nil".to_owned()];
-        let history = history(&[&lines[0], &lines[1]]);
+        let history = parse_history(&[&lines[0], &lines[1]]);
         let guess = squall_check::checkers::guess(&history).map(|checker| checker.name);
         assert_eq!(guess, None, "{known}");
     }
@@ -104,10 +109,10 @@ fn no_checker_is_inferred_for_unknown_functions() {
 fn write_cycle_rules_out_read_uncommitted() {
     let ruled_out = |lines: &[&str], order: [(&str, [i64; 2]); 2], model: &str| {
         let order = order.map(|(key, values)| (Value::keyword(key), values.map(Value::Int).into()));
-        let registers = Registers { version_order: order.into(), ..Registers::usual() };
-        let models = Model::named(model).into_iter().collect();
-        let reading = Reading { registers, models, ..Reading::usual() };
-        let (said, outcome) = judged(None, history(lines), reading);
+        let registers = Registers { version_order: order.into(), ..Registers::standard() };
+        let models = Model::from_name(model).into_iter().collect();
+        let reading = CheckSettings { registers, models, ..CheckSettings::standard() };
+        let (said, outcome) = check_history(None, parse_history(lines), reading);
         let class = said.strip_prefix("rw-register broken ").expect("it is broken").to_owned();
         (class, outcome.result.get("not").expect("models").to_edn())
     };
@@ -145,7 +150,7 @@ fn response_for_another_key_is_a_mismatch() {
         "1 invoke dequeue [\"a\" nil]",
         "1 ok dequeue [\"a\" 1]",
     ];
-    let (said, outcome) = judged(None, history(&lines), Reading::usual());
+    let (said, outcome) = check_history(None, parse_history(&lines), CheckSettings::standard());
     assert_eq!(said, "fifo unknown");
     assert!(outcome.problems[0].hint.contains("a different key"), "{:?}", outcome.problems);
 }
@@ -154,7 +159,7 @@ fn response_for_another_key_is_a_mismatch() {
 #[test]
 fn operation_without_an_invocation_is_drawn_as_a_point() {
     let lines = ["0 invoke generate nil", "0 ok generate 7", "1 ok generate 7"];
-    let (said, outcome) = judged(None, history(&lines), Reading::usual());
+    let (said, outcome) = check_history(None, parse_history(&lines), CheckSettings::standard());
     assert_eq!(said, "unique-ids broken duplicate-id");
     let text = outcome.explain();
     let point = text.lines().find(|line| line.contains("client 1")).expect("a line");
@@ -173,13 +178,13 @@ fn write_without_a_key_is_reported_even_if_its_outcome_is_unknown() {
         "2 ok read [\"x\" 1]",
     ];
     let options = linear::Options { is_keyed: true, ..linear::Options::register() };
-    let outcome = linear::check(&history(&lines), &options);
+    let outcome = linear::check(&parse_history(&lines), &options);
     assert_eq!(outcome.problems.len(), 1);
 }
 
 /// Returns the invocation and completion of a successful operation, given as `0 read nil -> 1`, or
 /// as `0 write 1` if it has no result.
-fn ends(operation: &str) -> [String; 2] {
+fn event_lines(operation: &str) -> [String; 2] {
     let (asked, answered) = operation.split_once(" -> ").unwrap_or((operation, ""));
     let words: Vec<&str> = asked.splitn(3, ' ').collect();
     let [client, f, argument] = words[..] else { panic!("{operation}") };
@@ -187,25 +192,32 @@ fn ends(operation: &str) -> [String; 2] {
     [format!("{client} invoke {f} {argument}"), format!("{client} ok {f} {answer}")]
 }
 
-fn of_lines(lines: &[String]) -> History {
-    history(&lines.iter().map(String::as_str).collect::<Vec<_>>())
+fn history_from_lines(lines: &[String]) -> History {
+    parse_history(&lines.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
 /// Builds a history of sequential, successful operations.
-pub(crate) fn one_by_one(operations: &[&str]) -> History {
-    of_lines(&operations.iter().flat_map(|operation| ends(operation)).collect::<Vec<_>>())
+pub(crate) fn sequential_history(operations: &[&str]) -> History {
+    history_from_lines(
+        &operations.iter().flat_map(|operation| event_lines(operation)).collect::<Vec<_>>(),
+    )
 }
 
 /// Builds a history of `count` concurrent operations, optionally preceded by `first`.
-fn at_once(first: Option<&str>, count: usize, operation: impl Fn(usize) -> String) -> History {
-    let (begins, ends_of_all): (Vec<String>, Vec<String>) =
-        (1..=count).map(|client| ends(&format!("{client} {}", operation(client))).into()).unzip();
-    let first = first.into_iter().flat_map(|first| ends(&format!("0 {first}")));
-    of_lines(&first.chain(begins).chain(ends_of_all).collect::<Vec<_>>())
+fn concurrent_history(
+    first: Option<&str>,
+    count: usize,
+    operation: impl Fn(usize) -> String,
+) -> History {
+    let (begins, ends_of_all): (Vec<String>, Vec<String>) = (1..=count)
+        .map(|client| event_lines(&format!("{client} {}", operation(client))).into())
+        .unzip();
+    let first = first.into_iter().flat_map(|first| event_lines(&format!("0 {first}")));
+    history_from_lines(&first.chain(begins).chain(ends_of_all).collect::<Vec<_>>())
 }
 
 /// Returns a step budget that suffices for a few operations, but not for [`MANY`].
-fn few_steps() -> linear::Options {
+fn small_budget_options() -> linear::Options {
     let register = linear::Options::register();
     linear::Options { steps_max: 5, uses_special_cases: false, ..register }
 }
@@ -233,24 +245,27 @@ fn read_only_operations_cost_no_steps() {
         ),
     ];
     for (name, first, look) in cases {
-        let spec = linear::named(name).expect("a specification");
-        let outcome = spec.check(&at_once(Some(first), MANY, |_| look.to_owned()), &few_steps());
+        let spec = linear::find_spec(name).expect("a specification");
+        let outcome = spec.check(
+            &concurrent_history(Some(first), MANY, |_| look.to_owned()),
+            &small_budget_options(),
+        );
         assert_eq!(outcome.verdict, Verdict::Held, "{name}: {:?}", outcome.reason);
     }
 }
 
 #[test]
 fn independent_operations_are_checked_separately() {
-    type Touch = fn(usize) -> String;
-    let cases: [(&str, Touch); 4] = [
+    type OpFormatter = fn(usize) -> String;
+    let cases: [(&str, OpFormatter); 4] = [
         ("set", |at| format!("add {at}")),
         ("id-gen", |at| format!("next nil -> {at}")),
         ("multi-register", |at| format!("write [[{at} 1]]")),
         ("txn-map", |at| format!("txn [[:w {at} 1]]")),
     ];
     for (name, touch) in cases {
-        let spec = linear::named(name).expect("a specification");
-        let outcome = spec.check(&at_once(None, MANY, touch), &few_steps());
+        let spec = linear::find_spec(name).expect("a specification");
+        let outcome = spec.check(&concurrent_history(None, MANY, touch), &small_budget_options());
         assert_eq!(outcome.verdict, Verdict::Held, "{name}: {:?}", outcome.reason);
     }
 }
@@ -279,8 +294,8 @@ fn object_state_is_reported() {
     ];
     let options = linear::Options { uses_special_cases: false, ..linear::Options::register() };
     for &(name, operations, state) in cases {
-        let spec = linear::named(name).expect("a specification");
-        let outcome = spec.check(&one_by_one(operations), &options);
+        let spec = linear::find_spec(name).expect("a specification");
+        let outcome = spec.check(&sequential_history(operations), &options);
         let title = outcome.anomalies.first().map_or("", |anomaly| &anomaly.title);
         assert!(
             title.ends_with(&format!("after all other operations the state is {state}")),
@@ -292,7 +307,7 @@ fn object_state_is_reported() {
 /// etcd deletes a half-open range, which excludes the second key.
 #[test]
 fn deleted_range_is_half_open() {
-    let spec = linear::named("etcd-kv").expect("a specification");
+    let spec = linear::find_spec("etcd-kv").expect("a specification");
     let verdict = |found: &str| {
         let get = format!("0 get {found}");
         let operations = [
@@ -302,7 +317,7 @@ fn deleted_range_is_half_open() {
             "0 delete [2 3] -> [[2 3] [1 5]]",
             &get,
         ];
-        spec.check(&one_by_one(&operations), &linear::Options::register()).verdict
+        spec.check(&sequential_history(&operations), &linear::Options::register()).verdict
     };
     for kept in ["1 -> [1 [:a 2 2 1 5]]", "3 -> [3 [:c 4 4 1 5]]", "2 -> [2 [nil 0 0 0 5]]"] {
         assert_eq!(verdict(kept), Verdict::Held, "{kept}");
@@ -315,9 +330,9 @@ fn deleted_range_is_half_open() {
 fn no_edges_are_inferred_from_an_inconsistent_order() {
     // The first transaction saw the second's append to z, yet appended to y before it. The order of
     // their appends to x is unknown.
-    let (_, outcome) = judged(
+    let (_, outcome) = check_history(
         None,
-        one_by_one(&[
+        sequential_history(&[
             "0 txn [[:append :x 1] [:append :y 3]]",
             "1 txn [[:append :x 2] [:append :y 1] [:r :z nil]] \
              -> [[:append :x 2] [:append :y 1] [:r :z [1]]]",
@@ -325,7 +340,7 @@ fn no_edges_are_inferred_from_an_inconsistent_order() {
             "2 txn [[:r :x nil] [:r :y nil]] -> [[:r :x [1 2]] [:r :y [1 2]]]",
             "2 txn [[:r :x nil] [:r :y nil]] -> [[:r :x [1 3]] [:r :y [1 3]]]",
         ]),
-        Reading::usual(),
+        CheckSettings::standard(),
     );
     let circle = outcome.anomalies.iter().find(|anomaly| anomaly.class.name == "G1c");
     let circle = circle.expect("a circle");
@@ -348,7 +363,8 @@ fn lost_updates_are_detected_despite_an_inconsistent_order() {
         "4 txn [[:r :x nil] [:append :x 4]] -> [[:r :x [1 3]] [:append :x 4]]",
         "5 txn [[:r :x nil] [:append :x 5]] -> [[:r :x [1 3]] [:append :x 5]]",
     ];
-    let (_, outcome) = judged(None, one_by_one(&operations), Reading::usual());
+    let (_, outcome) =
+        check_history(None, sequential_history(&operations), CheckSettings::standard());
     let classes: Vec<&str> = outcome.anomalies.iter().map(|found| found.class.name).collect();
     assert_eq!(classes, ["incompatible-order", "incompatible-order", "lost-update"]);
 }
@@ -368,7 +384,8 @@ fn abandoned_search_reports_its_depth() {
     let deepest = |steps_max: u64| {
         let register = linear::Options::register();
         let options = linear::Options { steps_max, uses_special_cases: false, ..register };
-        let reason = linear::check(&history(&lines), &options).reason.expect("it is given up");
+        let reason =
+            linear::check(&parse_history(&lines), &options).reason.expect("it is given up");
         reason.numbers.iter().find(|(name, _)| *name == "deepest_op").map(|&(_, index)| index)
     };
     // Until the search has backtracked, it has no deepest attempt to report.
@@ -389,9 +406,10 @@ fn process_order_applies_only_to_completed_operations() {
         "1 ok txn [[:r :x 1]]",
     ];
     let verdict = |lines: &[&str]| {
-        let registers = Registers { sequential_keys: true, wfr_keys: false, ..Registers::usual() };
-        let reading = Reading { registers, ..Reading::usual() };
-        judged(None, history(lines), reading).0
+        let registers =
+            Registers { sequential_keys: true, wfr_keys: false, ..Registers::standard() };
+        let reading = CheckSettings { registers, ..CheckSettings::standard() };
+        check_history(None, parse_history(lines), reading).0
     };
     // A process that continues after an unknown outcome is reported as a separate problem.
     assert_eq!(verdict(&lines), "rw-register unknown");
@@ -412,7 +430,7 @@ fn certain_order_is_explained_without_an_assumption() {
         "0 ok txn [[:r :x 1] [:w :x 2]]",
         "1 ok txn [[:r :x 2] [:w :x 1]]",
     ];
-    let (_, outcome) = judged(None, history(&lines), Reading::usual());
+    let (_, outcome) = check_history(None, parse_history(&lines), CheckSettings::standard());
     let circle = outcome.anomalies.iter().find(|found| found.class.name == "cyclic-versions");
     let title = "versions 1, 2 of key :x have a cyclic order";
     assert_eq!(circle.map(|found| &*found.title), Some(title));
@@ -422,7 +440,9 @@ fn certain_order_is_explained_without_an_assumption() {
 #[test]
 fn session_must_see_only_its_acknowledged_adds() {
     let lines = ["0 invoke add 5", "0 ok add 5", "0 invoke read nil", "0 ok read 0"];
-    let says = |lines: &[&str]| judged(Some("g-counter"), history(lines), Reading::usual()).0;
+    let says = |lines: &[&str]| {
+        check_history(Some("g-counter"), parse_history(lines), CheckSettings::standard()).0
+    };
     assert_eq!(says(&lines), "g-counter broken non-monotonic-read");
     let lost = lines.map(|line| line.replace("ok add", "info add"));
     // A process that continues after an unknown outcome is reported as a separate problem.
@@ -434,8 +454,8 @@ fn session_must_see_only_its_acknowledged_adds() {
 fn appends_are_charged_only_for_the_added_text() {
     let piece = "a".repeat(1000);
     let appends: Vec<String> = (0..100).map(|_| format!("0 append [:k {piece:?}]")).collect();
-    let history = one_by_one(&appends.iter().map(String::as_str).collect::<Vec<_>>());
-    let spec = linear::named("kv").expect("a specification");
+    let history = sequential_history(&appends.iter().map(String::as_str).collect::<Vec<_>>());
+    let spec = linear::find_spec("kv").expect("a specification");
     let verdict = |memo_bytes_max: usize| {
         let usual = linear::Options::register();
         let options = linear::Options { memo_bytes_max, uses_special_cases: false, ..usual };
@@ -452,7 +472,7 @@ fn mutual_polls_are_explained() {
         "0 ok txn [[:send :a [0 1]] [:poll {:b [[0 2]]}]]",
         "1 ok txn [[:send :b [0 2]] [:poll {:a [[0 1]]}]]",
     ];
-    let (said, outcome) = judged(None, history(&lines), Reading::usual());
+    let (said, outcome) = check_history(None, parse_history(&lines), CheckSettings::standard());
     assert_eq!(said, "kafka broken G1c");
     let title =
         "T1 to T2 form a cycle: each polled or appended after a message from the previous one";
@@ -461,15 +481,19 @@ fn mutual_polls_are_explained() {
 
 #[test]
 fn nil_cannot_be_enqueued() {
-    let (said, outcome) =
-        judged(None, one_by_one(&["0 enqueue nil", "0 dequeue nil"]), Reading::usual());
+    let (said, outcome) = check_history(
+        None,
+        sequential_history(&["0 enqueue nil", "0 dequeue nil"]),
+        CheckSettings::standard(),
+    );
     assert_eq!((&*said, &*outcome.problems[0].hint), ("fifo unknown", "nil cannot be enqueued"));
 }
 
 #[test]
 fn wrong_store_model_hints_at_the_right_one() {
     let operations = ["0 put [:k \"a\"]", "0 get [:j nil]"];
-    let (said, outcome) = judged(Some("kv"), one_by_one(&operations), Reading::usual());
+    let (said, outcome) =
+        check_history(Some("kv"), sequential_history(&operations), CheckSettings::standard());
     assert_eq!(said, "kv unknown");
     assert!(outcome.problems[0].hint.contains("kv-delete"), "{:?}", outcome.problems);
 }
@@ -478,13 +502,17 @@ fn wrong_store_model_hints_at_the_right_one() {
 #[test]
 fn lock_names_may_be_numbers() {
     let operations = ["0 acquire 1", "0 acquire 2", "0 release 1", "0 release 2"];
-    assert_eq!(judged(None, one_by_one(&operations), Reading::usual()).0, "owner-mutex held");
+    assert_eq!(
+        check_history(None, sequential_history(&operations), CheckSettings::standard()).0,
+        "owner-mutex held"
+    );
 }
 
 /// Either of two values may have been dequeued, so the report names neither.
 #[test]
 fn unknown_dequeue_leaves_the_remaining_value_unnamed() {
-    let history = one_by_one(&["0 enqueue 1", "0 enqueue 2", "0 enqueue 3", "1 dequeue nil -> 3"]);
+    let history =
+        sequential_history(&["0 enqueue 1", "0 enqueue 2", "0 enqueue 3", "1 dequeue nil -> 3"]);
     let title = |history: &History| {
         let outcome = linear::check_spec(&specs::Fifo, history, &linear::Options::register());
         outcome.anomalies[0].title.clone()

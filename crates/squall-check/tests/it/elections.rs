@@ -1,15 +1,15 @@
 //! Tests the election checker on the leaders and terms reported to clients.
 
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::external_histories;
-use crate::simulated::Chance;
+use crate::simulated_objects::SplitMix64;
 
 /// Generates a history in which two nodes follow a series of leaders. With an odd seed, some
 /// responses may be wrong.
-pub(crate) fn any(seed: u64) -> History {
-    let chance = &mut Chance(seed);
+pub(crate) fn random_history(seed: u64) -> History {
+    let chance = &mut SplitMix64(seed);
     let mut history = History::default();
     let mut terms = [1_i64; 2];
     for number in 0..10 {
@@ -53,10 +53,10 @@ fn each_election_guarantee_is_checked() {
             lines.push(format!("{client} ok {f} {{:term {term} :leader {leader}}}"));
         }
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-        let judged = external_histories::judged(
+        let judged = external_histories::check_history(
             Some("election"),
-            external_histories::history(&lines),
-            Reading::usual(),
+            external_histories::parse_history(&lines),
+            CheckSettings::standard(),
         );
         assert_eq!(judged.0, format!("election {verdict}"), "{told}");
     }

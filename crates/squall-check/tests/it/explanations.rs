@@ -1,6 +1,6 @@
 //! Human-readable explanations of anomalies.
 
-use squall_check::checkers::{Reading, find};
+use squall_check::checkers::{CheckSettings, find};
 use squall_history::formats::edn;
 
 /// Renders the most severe anomaly, with and without its core.
@@ -16,7 +16,7 @@ fn a_proof_is_drawn() {
         {:process 3 :type :invoke :f :read :value nil}
         {:process 3 :type :ok :f :read :value 1}";
     let history = edn::read(text.as_bytes()).expect("a history").history;
-    let (checker, reading) = (find("register").expect("a checker"), Reading::usual());
+    let (checker, reading) = (find("register").expect("a checker"), CheckSettings::standard());
     let mut outcome = (checker.check)(&history, &reading);
     let brief = "broken
   not-linearizable: client 3 read 1, but the value was 3
@@ -46,7 +46,7 @@ fn pending_operations_are_drawn_open_ended() {
         {:process 2 :type :invoke :f :cas :value [3 0]}
         {:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value 3}";
     let history = edn::read(text.as_bytes()).expect("a history").history;
-    let (checker, reading) = (find("register").expect("a checker"), Reading::usual());
+    let (checker, reading) = (find("register").expect("a checker"), CheckSettings::standard());
     let mut outcome = (checker.check)(&history, &reading);
     checker.find_cores(&history, &reading, &mut outcome);
     let drawn = "
@@ -69,7 +69,7 @@ fn summary_describes_the_operations_drawn_below_it() {
     };
     let text = swaps.map(swap).concat();
     let history = edn::read(text.as_bytes()).expect("a history").history;
-    let (checker, reading) = (find("register").expect("a checker"), Reading::usual());
+    let (checker, reading) = (find("register").expect("a checker"), CheckSettings::standard());
     let mut outcome = (checker.check)(&history, &reading);
     assert!(outcome.explain().contains(": client 5 replaced 2, but client 8 did not start"));
     checker.find_cores(&history, &reading, &mut outcome);

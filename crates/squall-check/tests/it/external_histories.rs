@@ -1,20 +1,20 @@
 //! Small histories that follow other tools' conventions, each checked with the matching checker.
 
-use squall_check::checkers::{self, Reading};
+use squall_check::checkers::{self, CheckSettings};
 use squall_check::linear::NilRead;
 use squall_check::{Outcome, Verdict};
-use squall_history::{Event, History, Kind, Process, Value, name};
+use squall_history::{Event, History, Kind, Process, Value, to_name};
 
 /// Parses events such as `0 ok read 1`. A `!` after the function, as in `read!`, marks the final
 /// phase.
-pub(crate) fn history(lines: &[&str]) -> History {
+pub(crate) fn parse_history(lines: &[&str]) -> History {
     let event = |line: &&str| {
         let words: Vec<&str> = line.splitn(4, ' ').collect();
         let [process, kind, f, value] = words[..] else { panic!("{line}") };
         let process = Process::Client(process.parse().expect("a number"));
         let kind = Kind::parse(kind).expect("a kind");
         let value = Value::from_edn(value).expect("a value");
-        let mut event = Event::new(kind, process, name(f.trim_end_matches('!')), value);
+        let mut event = Event::new(kind, process, to_name(f.trim_end_matches('!')), value);
         event.is_final = f.ends_with('!');
         event
     };
@@ -23,25 +23,25 @@ pub(crate) fn history(lines: &[&str]) -> History {
 
 /// Returns a summary of the chosen checker, the verdict and the most severe anomaly class, along
 /// with the outcome.
-pub(crate) fn judged(
+pub(crate) fn check_history(
     model: Option<&str>,
     mut history: History,
-    reading: Reading,
+    reading: CheckSettings,
 ) -> (String, Outcome) {
     let checker = model.map_or_else(|| checkers::guess(&history), checkers::find);
     let checker = checker.expect("a checker");
-    checker.respell(&mut history);
-    let outcome = checker.judge(&history, &reading.of(&history));
+    checker.normalize(&mut history);
+    let outcome = checker.check_history(&history, &reading.infer_from(&history));
     let found = outcome.anomalies.first().map_or("", |anomaly| anomaly.class.name);
     (format!("{} {} {found}", checker.name, outcome.verdict.as_str()).trim().to_owned(), outcome)
 }
 
-fn says(lines: &[&str]) -> String {
-    judged(None, history(lines), Reading::usual()).0
+fn summarize(lines: &[&str]) -> String {
+    check_history(None, parse_history(lines), CheckSettings::standard()).0
 }
 
-fn says_as(model: &str, lines: &[&str]) -> String {
-    judged(Some(model), history(lines), Reading::usual()).0
+fn summarize_with_model(model: &str, lines: &[&str]) -> String {
+    check_history(Some(model), parse_history(lines), CheckSettings::standard()).0
 }
 
 #[test]
@@ -54,21 +54,21 @@ fn pending_add_may_take_effect_between_final_reads() {
         "1 invoke read! nil",
         "1 ok read! [7]",
     ];
-    assert_eq!(says(&lines), "set-full held");
+    assert_eq!(summarize(&lines), "set-full held");
     // If the add was acknowledged earlier, the first read must contain the element.
     let [add, read, found, added, rest @ ..] = lines;
     let lost = [&[add, added, read, found][..], &rest].concat();
-    assert_eq!(says(&lost), "set-full broken not-converged");
+    assert_eq!(summarize(&lost), "set-full broken not-converged");
     // An add abandoned before the final phase takes effect by then or never.
     let given_up = [&[add, "0 info add 7", read, found][..], &rest].concat();
-    assert_eq!(says(&given_up), "set-full broken not-converged");
+    assert_eq!(summarize(&given_up), "set-full broken not-converged");
 }
 
 #[test]
 fn echo_may_be_bare_or_wrapped_in_a_body() {
-    assert_eq!(says(&["0 invoke echo \"hi\"", "0 ok echo \"hi\""]), "echo held");
-    assert_eq!(says(&["0 invoke echo \"hi\"", "0 ok echo {\"echo\" \"hi\"}"]), "echo held");
-    let other = says(&["0 invoke echo \"hi\"", "0 ok echo \"ho\""]);
+    assert_eq!(summarize(&["0 invoke echo \"hi\"", "0 ok echo \"hi\""]), "echo held");
+    assert_eq!(summarize(&["0 invoke echo \"hi\"", "0 ok echo {\"echo\" \"hi\"}"]), "echo held");
+    let other = summarize(&["0 invoke echo \"hi\"", "0 ok echo \"ho\""]);
     assert_eq!(other, "echo broken request-mismatch");
 }
 
@@ -87,7 +87,7 @@ fn the_name_of_a_lock_may_be_a_number() {
     };
     let says = |lines: Vec<String>, model: Option<&str>| {
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-        judged(model, history(&lines), Reading::usual()).0
+        check_history(model, parse_history(&lines), CheckSettings::standard()).0
     };
     assert_eq!(says(twice(5, [5, 6]), None), "fenced held");
     assert_eq!(says(twice(5, [5, 3]), None), "fenced broken token-not-increasing");
@@ -116,7 +116,8 @@ fn writes_with_a_token_belong_to_the_lock() {
         ]
         .into()
     };
-    let says = |lines: Vec<String>| says(&lines.iter().map(String::as_str).collect::<Vec<_>>());
+    let says =
+        |lines: Vec<String>| summarize(&lines.iter().map(String::as_str).collect::<Vec<_>>());
     assert_eq!(says(lines(["L", "L"])), "fenced broken stale-write-accepted");
     // The token could belong to either of two locks.
     assert_eq!(says(lines(["L", "M"])), "fenced unknown");
@@ -132,7 +133,7 @@ fn value_comparison_on_a_missing_key_fails() {
     let asked = r#"[["value" "!=" "k" "a"]] [["put" "k" "b"]] []"#;
     let answered = |answer: &str| {
         let lines = [format!("0 invoke txn [{asked}]"), format!("0 ok txn [[{asked}] {answer}]")];
-        says_as("etcd-kv", &[&lines[0], &lines[1]])
+        summarize_with_model("etcd-kv", &[&lines[0], &lines[1]])
     };
     assert_eq!(answered("[false 1 []]"), "etcd-kv held");
     assert_eq!(answered("[true 2 [nil]]"), "etcd-kv broken not-linearizable");
@@ -141,14 +142,14 @@ fn value_comparison_on_a_missing_key_fails() {
 #[test]
 fn counter_read_cannot_include_a_future_add() {
     let lines = ["1 invoke read! nil", "1 ok read! 5", "0 invoke add 5", "0 ok add 5"];
-    assert_eq!(says(&lines), "counter broken counter-out-of-bounds");
+    assert_eq!(summarize(&lines), "counter broken counter-out-of-bounds");
 }
 
 #[test]
 fn duplicate_set_element_is_detected() {
     let lines = ["0 invoke add 1", "0 ok add 1", "1 invoke read nil", "1 ok read [1 1]"];
-    assert_eq!(says_as("set", &lines), "set unknown");
-    assert_eq!(says(&lines), "set-full broken duplicated");
+    assert_eq!(summarize_with_model("set", &lines), "set unknown");
+    assert_eq!(summarize(&lines), "set-full broken duplicated");
 }
 
 #[test]
@@ -162,13 +163,13 @@ fn keys_are_detected_in_alternative_read_formats() {
         ["1 invoke read [\"x\" nil]", "1 ok read [\"x\" 1]"],
     ];
     for read in reads {
-        assert_eq!(says(&[write, other, read].concat()), "register held", "{read:?}");
+        assert_eq!(summarize(&[write, other, read].concat()), "register held", "{read:?}");
         let stale = [write, ["0 invoke write [\"x\" 3]", "0 ok write [\"x\" 3]"], read].concat();
-        assert!(says(&stale).starts_with("register broken"), "{read:?}");
+        assert!(summarize(&stale).starts_with("register broken"), "{read:?}");
     }
     // If no read names a key, the pairs are plain values.
     let values = ["0 invoke write [1 2]", "0 ok write [1 2]", "1 invoke read nil", "1 ok read 1"];
-    assert_eq!(says(&values), "register broken thin-air-read");
+    assert_eq!(summarize(&values), "register broken thin-air-read");
 }
 
 /// JSON object keys are always strings.
@@ -183,8 +184,11 @@ fn numeric_log_keys_may_be_returned_as_strings() {
         ]
     };
     for key in ["0", "\"0\""] {
-        let (_, outcome) =
-            judged(None, history(&lines(key).each_ref().map(String::as_str)), Reading::usual());
+        let (_, outcome) = check_history(
+            None,
+            parse_history(&lines(key).each_ref().map(String::as_str)),
+            CheckSettings::standard(),
+        );
         assert_eq!(outcome.anomalies, [], "{key}");
     }
 }
@@ -194,14 +198,14 @@ fn nil_read_after_a_write_gets_a_note() {
     let write = ["0 invoke write 1", "0 ok write 1", "0 invoke read nil", "0 ok read 1"];
     let lines = [&write[..], &["1 invoke read nil", "1 ok read nil"]].concat();
     let note = |lines: &[&str], reading| {
-        let (said, outcome) = judged(None, history(lines), reading);
+        let (said, outcome) = check_history(None, parse_history(lines), reading);
         (said, outcome.result.get("note").is_some())
     };
-    assert_eq!(note(&lines, Reading::usual()), ("register held".to_owned(), true));
+    assert_eq!(note(&lines, CheckSettings::standard()), ("register held".to_owned(), true));
     // A read that starts before the write may return nil.
     let begun = [&["1 invoke read nil"], &write[..], &["1 ok read nil"]].concat();
-    assert_eq!(note(&begun, Reading::usual()), ("register held".to_owned(), false));
-    let strict = Reading { nil_read: NilRead::Initial, ..Reading::usual() };
+    assert_eq!(note(&begun, CheckSettings::standard()), ("register held".to_owned(), false));
+    let strict = CheckSettings { nil_read: NilRead::Initial, ..CheckSettings::standard() };
     assert_eq!(note(&lines, strict).0, "register broken not-linearizable");
 }
 
@@ -219,14 +223,15 @@ fn real_time_orders_the_versions_of_registers() {
     ]
     .concat();
     let stale: Vec<&str> = stale.iter().map(String::as_str).collect();
-    let (said, outcome) = judged(None, history(&stale), Reading::usual());
+    let (said, outcome) = check_history(None, parse_history(&stale), CheckSettings::standard());
     assert_eq!(said, "rw-register broken cyclic-versions");
     let not = outcome.result.get("not").expect("what is ruled out").to_edn();
     assert_eq!(not, "#{:strict-serializable}");
     // A model without real-time order allows the stale read.
-    let model = squall_check::consistency::Model::named("serializable");
-    let reading = Reading { models: model.into_iter().collect(), ..Reading::usual() };
-    assert_eq!(judged(None, history(&stale), reading).0, "rw-register held");
+    let model = squall_check::consistency::Model::from_name("serializable");
+    let reading =
+        CheckSettings { models: model.into_iter().collect(), ..CheckSettings::standard() };
+    assert_eq!(check_history(None, parse_history(&stale), reading).0, "rw-register held");
 }
 
 /// A client retries a failed append in a transaction with another append.
@@ -241,7 +246,7 @@ fn failed_append_may_be_retried_after_another() {
         |list: &str| ["1 invoke txn [[:r :k]]".to_owned(), format!("1 ok txn [[:r :k {list}]]")];
     let says = |list: &str| {
         let read = read(list);
-        says(&[&refused[..], &repeated, &[&read[0], &read[1]]].concat())
+        summarize(&[&refused[..], &repeated, &[&read[0], &read[1]]].concat())
     };
     assert_eq!(says("[6 5]"), "list-append held");
     assert_eq!(says("[5 6]"), "list-append broken incompatible-order");
@@ -256,14 +261,19 @@ fn register_function_aliases_are_recognised() {
                 let (first, second) = (format!("0 invoke {write} 7"), format!("0 ok {write} 7"));
                 let (asked, said) =
                     (format!("1 invoke {read} nil"), format!("1 ok {read} {found}"));
-                judged(model, history(&[&first, &second, &asked, &said]), Reading::usual()).0
+                check_history(
+                    model,
+                    parse_history(&[&first, &second, &asked, &said]),
+                    CheckSettings::standard(),
+                )
+                .0
             };
             assert_eq!(judge(7), "register held", "{write}");
             assert_eq!(judge(8), "register broken thin-air-read", "{write}");
         }
     }
     // A register that is given scalars never returns a collection.
-    let set = history(&["0 invoke set 7", "0 ok set 7", "1 invoke get nil", "1 ok get [7]"]);
+    let set = parse_history(&["0 invoke set 7", "0 ok set 7", "1 invoke get nil", "1 ok get [7]"]);
     assert!(checkers::guess(&set).is_none());
 }
 
@@ -272,7 +282,7 @@ fn a_store_without_any_key_has_one_value() {
     let lines = |found: &str| {
         let found = format!("1 ok get {found}");
         let lines = ["0 invoke put 7", "0 ok put nil", "0 invoke delete nil", "0 ok delete true"];
-        says(&[&lines[..], &["1 invoke get nil", &found]].concat())
+        summarize(&[&lines[..], &["1 invoke get nil", &found]].concat())
     };
     assert_eq!(lines("nil"), "kv-delete held");
     assert_eq!(lines("7"), "kv-delete broken not-linearizable");
@@ -285,8 +295,11 @@ fn append_may_return_a_length() {
         let (asked, said) = (format!("0 invoke append {asked}"), format!("0 ok append {said}"));
         let key = if asked.contains('x') { "\"x\"" } else { "nil" };
         let read = format!("0 invoke get {key}");
-        assert_eq!(says(&[&asked, &said, &read, "0 ok get \"a\""]), "kv held", "{said}");
-        assert_eq!(says(&[&asked, &said, &read, "0 ok get \"\""]), "kv broken not-linearizable");
+        assert_eq!(summarize(&[&asked, &said, &read, "0 ok get \"a\""]), "kv held", "{said}");
+        assert_eq!(
+            summarize(&[&asked, &said, &read, "0 ok get \"\""]),
+            "kv broken not-linearizable"
+        );
     }
 }
 
@@ -303,10 +316,10 @@ fn lengths_in_transactions_are_distinguished_from_mismatches() {
             "1 invoke txn [[:r :x nil]]",
             &read,
         ];
-        let mut history = history(&lines);
+        let mut history = parse_history(&lines);
         let checker = checkers::find("list-append").expect("a checker");
         let has_lengths = checker.restore_arguments(&mut history);
-        (has_lengths, judged(None, history, Reading::usual()).1.verdict)
+        (has_lengths, check_history(None, history, CheckSettings::standard()).1.verdict)
     };
     assert_eq!(judge([1, 2], "[7 9]"), (true, Verdict::Held));
     assert_eq!(judge([7, 9], "[7 9]"), (false, Verdict::Held));
@@ -316,17 +329,17 @@ fn lengths_in_transactions_are_distinguished_from_mismatches() {
 }
 
 /// Formats successful operations as event lines, given each one's function, argument and result.
-fn calls(all: &[(&str, &str, &str)]) -> Vec<String> {
+fn format_calls(all: &[(&str, &str, &str)]) -> Vec<String> {
     let lines = all
         .iter()
         .flat_map(|(f, asked, said)| [format!("0 invoke {f} {asked}"), format!("0 ok {f} {said}")]);
     lines.collect()
 }
 
-fn says_of(model: Option<&str>, all: &[(&str, &str, &str)]) -> String {
-    let lines = calls(all);
+fn summarize_calls(model: Option<&str>, all: &[(&str, &str, &str)]) -> String {
+    let lines = format_calls(all);
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-    judged(model, history(&lines), Reading::usual()).0
+    check_history(model, parse_history(&lines), CheckSettings::standard()).0
 }
 
 #[test]
@@ -339,17 +352,17 @@ fn unknown_functions_are_not_silently_ignored() {
         ("counter", &[("increment", "1", "1"), ("read!", "nil", "1")]),
         ("owner-mutex", &[("acquire", "nil", "nil"), ("unlock", "nil", "nil")]),
     ] {
-        assert_eq!(says_of(Some(model), all), format!("{model} unknown"), "{all:?}");
+        assert_eq!(summarize_calls(Some(model), all), format!("{model} unknown"), "{all:?}");
     }
     // A duplicate ID is a violation regardless of what the unrecognized operations did.
     let twice = [("generate", "nil", "1"), ("create", "nil", "7"), ("generate", "nil", "1")];
-    assert_eq!(says_of(Some("unique-ids"), &twice), "unique-ids broken duplicate-id");
+    assert_eq!(summarize_calls(Some("unique-ids"), &twice), "unique-ids broken duplicate-id");
 }
 
 #[test]
 fn unparsable_amount_gives_unknown() {
     assert_eq!(
-        says_of(None, &[("add", "\"5\"", "\"5\""), ("read!", "nil", "5")]),
+        summarize_calls(None, &[("add", "\"5\"", "\"5\""), ("read!", "nil", "5")]),
         "counter unknown"
     );
 }
@@ -358,10 +371,10 @@ fn unparsable_amount_gives_unknown() {
 fn missing_key_error_after_a_put_is_a_lost_write() {
     for error in ["key-does-not-exist", "20", "[20 \"not found\"]"] {
         let lines = ["0 invoke put [\"x\" 1]", "0 ok put [\"x\" 1]", "1 invoke get [\"x\" nil]"];
-        let mut history = history(&[&lines[..], &["1 fail get [\"x\" nil]"]].concat());
+        let mut history = parse_history(&[&lines[..], &["1 fail get [\"x\" nil]"]].concat());
         let last = history.events.last_mut().expect("an event");
         last.error = Some(Value::from_edn(error).expect("EDN"));
-        let (said, _) = judged(None, history, Reading::usual());
+        let (said, _) = check_history(None, history, CheckSettings::standard());
         assert!(said.starts_with("kv-delete broken"), "{error}: {said}");
     }
 }
@@ -385,40 +398,40 @@ fn server_result_is_not_a_request_mismatch() {
         // A numeric response could be a different element.
         (&[("add", "1", "2"), ("read!", "nil", "[1]")], "set-full broken request-mismatch"),
     ] {
-        assert_eq!(says_of(None, all), said, "{all:?}");
+        assert_eq!(summarize_calls(None, all), said, "{all:?}");
     }
     let tried =
         ["0 invoke acquire nil", "0 ok acquire true", "1 invoke acquire nil", "1 ok acquire false"];
-    assert_eq!(says_as("owner-mutex", &tried), "owner-mutex held");
+    assert_eq!(summarize_with_model("owner-mutex", &tried), "owner-mutex held");
 }
 
 #[test]
 fn nil_get_means_the_same_with_and_without_keys() {
     let bare = [("put", "7", "nil"), ("get", "nil", "nil")];
-    assert_eq!(says_of(None, &bare), "kv-delete broken not-linearizable");
+    assert_eq!(summarize_calls(None, &bare), "kv-delete broken not-linearizable");
     let keyed = [("put", "[\"x\" 7]", "nil"), ("get", "[\"x\" nil]", "nil")];
-    assert_eq!(says_of(None, &keyed), "kv-delete broken not-linearizable");
+    assert_eq!(summarize_calls(None, &keyed), "kv-delete broken not-linearizable");
     let before = [("get", "nil", "nil"), ("put", "7", "nil"), ("get", "nil", "7")];
-    assert_eq!(says_of(None, &before), "kv-delete held");
+    assert_eq!(summarize_calls(None, &before), "kv-delete held");
 }
 
 #[test]
 fn unknown_bank_function_may_change_the_total() {
     let all = [("read", "nil", "{0 5 1 5}"), ("deposit", "3", "3"), ("read", "nil", "{0 5 1 8}")];
-    assert_eq!(says_of(Some("bank"), &all), "bank unknown");
-    assert_eq!(says_of(Some("bank"), &[all[0], all[2]]), "bank broken wrong-total");
+    assert_eq!(summarize_calls(Some("bank"), &all), "bank unknown");
+    assert_eq!(summarize_calls(Some("bank"), &[all[0], all[2]]), "bank broken wrong-total");
 }
 
 #[test]
 fn violation_of_a_stricter_guarantee_is_noted() {
     let stricter = |all: &[(&str, &str, &str)]| {
-        let lines = calls(all);
-        let mut history = history(&lines.iter().map(String::as_str).collect::<Vec<_>>());
+        let lines = format_calls(all);
+        let mut history = parse_history(&lines.iter().map(String::as_str).collect::<Vec<_>>());
         let checker = checkers::guess(&history).expect("a checker");
-        checker.respell(&mut history);
-        let reading = Reading::usual().of(&history);
-        let verdict = checker.judge(&history, &reading).verdict;
-        checker.broken_if_stricter(&history, &reading, verdict).map(|it| it.name)
+        checker.normalize(&mut history);
+        let reading = CheckSettings::standard().infer_from(&history);
+        let verdict = checker.check_history(&history, &reading).verdict;
+        checker.find_stricter_rejecting_checker(&history, &reading, verdict).map(|it| it.name)
     };
     let late = [("add", "1", "1"), ("read", "nil", "[]"), ("read", "nil", "[1]")];
     assert_eq!(stricter(&late), Some("set"));
@@ -430,11 +443,11 @@ fn violation_of_a_stricter_guarantee_is_noted() {
 #[test]
 fn request_is_shown_if_the_response_adds_nothing() {
     let all = [("write", "1", "1"), ("cas", "[2 3]", "true"), ("read", "nil", "3")];
-    let lines = calls(&all);
-    let (_, outcome) = judged(
+    let lines = format_calls(&all);
+    let (_, outcome) = check_history(
         None,
-        history(&lines.iter().map(String::as_str).collect::<Vec<_>>()),
-        Reading::usual(),
+        parse_history(&lines.iter().map(String::as_str).collect::<Vec<_>>()),
+        CheckSettings::standard(),
     );
     let texts: Vec<&str> = outcome.anomalies[0].ops.iter().map(|op| op.text.as_str()).collect();
     assert!(texts.contains(&"cas [2 3]"), "{texts:?}");
@@ -445,10 +458,10 @@ fn request_is_shown_if_the_response_adds_nothing() {
 fn add_returning_false_may_or_may_not_be_present() {
     for found in ["[]", "[1]"] {
         let all = [("add", "1", "false"), ("add", "2", "2"), ("read!", "nil", found)];
-        assert!(says_of(None, &all).starts_with("set-full broken"), "{found}");
+        assert!(summarize_calls(None, &all).starts_with("set-full broken"), "{found}");
         let found = found.replace(']', " 2]");
         let all = [("add", "1", "false"), ("add", "2", "2"), ("read!", "nil", &found)];
-        assert_eq!(says_of(None, &all), "set-full held", "{found}");
+        assert_eq!(summarize_calls(None, &all), "set-full held", "{found}");
     }
 }
 
@@ -457,16 +470,16 @@ fn common_lock_refusals_are_recognised() {
     for no in ["\"busy\"", "\"DENIED\"", "false", "\"false\"", "nil"] {
         let lines = ["0 invoke acquire \"L\"", "0 ok acquire \"OK\"", "1 invoke acquire \"L\""];
         let refused = format!("1 ok acquire {no}");
-        assert_eq!(says(&[&lines[..], &[&refused]].concat()), "owner-mutex held", "{no}");
+        assert_eq!(summarize(&[&lines[..], &[&refused]].concat()), "owner-mutex held", "{no}");
         let got = "1 ok acquire \"OK\"";
-        let found = says(&[&lines[..], &[got]].concat());
+        let found = summarize(&[&lines[..], &[got]].concat());
         assert_eq!(found, "owner-mutex broken mutual-exclusion");
     }
     let cas = |answer: &str| {
         let second = format!("0 ok cas {answer}");
         let lines = ["0 invoke write 5", "0 ok write 5", "0 invoke cas [5 6]", "0 ok cas \"OK\""];
         let lines = [&lines[..], &["0 invoke cas [5 7]", &second]].concat();
-        says(&[&lines[..], &["0 invoke read nil", "0 ok read 6"]].concat())
+        summarize(&[&lines[..], &["0 invoke read nil", "0 ok read 6"]].concat())
     };
     assert_eq!(cas("nil"), "register held");
     assert_eq!(cas("\"OK\""), "register broken double-cas");
@@ -475,22 +488,22 @@ fn common_lock_refusals_are_recognised() {
 #[test]
 fn total_or_length_is_not_a_request_mismatch() {
     let sum = [("add", "3", "3"), ("add", "4", "7"), ("read!", "nil", "7")];
-    assert_eq!(says_of(None, &sum), "counter held");
+    assert_eq!(summarize_calls(None, &sum), "counter held");
     let lengths = [("enqueue", "10", "1"), ("enqueue", "20", "2"), ("dequeue", "nil", "10")];
-    assert_eq!(says_of(None, &lengths), "fifo held");
+    assert_eq!(summarize_calls(None, &lengths), "fifo held");
     assert_eq!(
-        says_of(None, &[lengths[0], lengths[1], ("dequeue", "nil", "20")]),
+        summarize_calls(None, &[lengths[0], lengths[1], ("dequeue", "nil", "20")]),
         "fifo broken order"
     );
     // The response is too large to be the queue's length.
     let other = [("enqueue", "10", "20"), ("dequeue", "nil", "10")];
-    assert_eq!(says_of(None, &other), "fifo broken request-mismatch");
+    assert_eq!(summarize_calls(None, &other), "fifo broken request-mismatch");
 }
 
 #[test]
 fn response_may_omit_the_argument() {
     let all = [("add", "1", "1"), ("contains", "1", "true"), ("remove", "1", "true")];
-    let then = |answer| says_of(None, &[&all[..], &[("contains", "1", answer)]].concat());
+    let then = |answer| summarize_calls(None, &[&all[..], &[("contains", "1", answer)]].concat());
     assert_eq!(then("false"), "set held");
     assert_eq!(then("true"), "set broken not-linearizable");
 }
@@ -499,9 +512,9 @@ fn response_may_omit_the_argument() {
 fn a_success_with_an_error_proves_nothing() {
     let lines = ["0 invoke put [\"x\" 1]", "0 ok put [\"x\" 1]", "1 invoke get [\"x\" nil]"];
     let says = |error: Option<Value>| {
-        let mut history = history(&[&lines[..], &["1 ok get [\"x\" nil]"]].concat());
+        let mut history = parse_history(&[&lines[..], &["1 ok get [\"x\" nil]"]].concat());
         history.events.last_mut().expect("an event").error = error;
-        judged(Some("kv-delete"), history, Reading::usual()).0
+        check_history(Some("kv-delete"), history, CheckSettings::standard()).0
     };
     assert_eq!(says(Some("connection reset".into())), "kv-delete held");
     assert_eq!(says(Some("".into())), "kv-delete broken not-linearizable");
@@ -512,9 +525,9 @@ fn a_success_with_an_error_proves_nothing() {
 fn common_not_found_errors_are_recognised() {
     let lines = ["0 invoke put [\"x\" 1]", "0 ok put [\"x\" 1]", "1 invoke get [\"x\" nil]"];
     let says = |error: &str| {
-        let mut history = history(&[&lines[..], &["1 fail get [\"x\" nil]"]].concat());
+        let mut history = parse_history(&[&lines[..], &["1 fail get [\"x\" nil]"]].concat());
         history.events.last_mut().expect("an event").error = Some(error.into());
-        judged(None, history, Reading::usual()).1.verdict
+        check_history(None, history, CheckSettings::standard()).1.verdict
     };
     for error in ["Not Found", "no such key", "KeyError: 'x'", "404", "ErrNoKey", "redis: nil"] {
         assert_eq!(says(error), Verdict::Broken, "{error}");
@@ -531,17 +544,17 @@ fn transfers_may_open_accounts() {
         ("transfer", "{:from :a :to :b :amount 4}", "nil"),
         ("read", "nil", "{:a 6 :b 4}"),
     ];
-    assert_eq!(says_of(None, &all), "bank held");
+    assert_eq!(summarize_calls(None, &all), "bank held");
     let other = ("read", "nil", "{:a 6 :c 4}");
-    assert_eq!(says_of(None, &[all[0], all[1], other]), "bank broken unexpected-key");
+    assert_eq!(summarize_calls(None, &[all[0], all[1], other]), "bank broken unexpected-key");
 }
 
 #[test]
 fn cas_may_return_the_previous_value() {
     let all = [("write", "1", "nil"), ("cas", "[1 2]", "1"), ("read", "nil", "2")];
-    assert_eq!(says_of(None, &all), "register held");
+    assert_eq!(summarize_calls(None, &all), "register held");
     let refused = [("write", "1", "nil"), ("cas", "[3 2]", "1"), ("read", "nil", "1")];
-    assert_eq!(says_of(None, &refused), "register held");
+    assert_eq!(summarize_calls(None, &refused), "register held");
     let all = [("write", "1", "nil"), ("cas", "[1 2]", "1"), ("read", "nil", "1")];
-    assert!(says_of(None, &all).starts_with("register broken"));
+    assert!(summarize_calls(None, &all).starts_with("register broken"));
 }

@@ -4,7 +4,7 @@
 //! Keys and values use the same few numbers, so only the format distinguishes them.
 
 use squall_check::Verdict;
-use squall_check::checkers::{self, Doubt, Guessed, Reading};
+use squall_check::checkers::{self, Ambiguity, CheckSettings, InferredSettings};
 use squall_check::linear::NilRead;
 use squall_history::formats::{self, edn};
 use squall_history::{Event, History, Kind, Process, Value, jsonl, text};
@@ -14,9 +14,9 @@ const OPS_MAX: u64 = 8;
 const CLIENTS: usize = 3;
 
 /// The random number generator for one history.
-pub(crate) struct Draws(pub(crate) u64);
+pub(crate) struct Rng(pub(crate) u64);
 
-impl Draws {
+impl Rng {
     pub(crate) fn below(&mut self, bound: u64) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -35,13 +35,13 @@ enum Object {
 }
 
 impl Object {
-    fn key(self, draws: &mut Draws) -> Value {
-        let key = self.value(draws);
-        if key.is_nil() { self.key(draws) } else { key }
+    fn random_key(self, draws: &mut Rng) -> Value {
+        let key = self.random_value(draws);
+        if key.is_nil() { self.random_key(draws) } else { key }
     }
 
     /// Returns a random value, which may equal a key.
-    fn value(self, draws: &mut Draws) -> Value {
+    fn random_value(self, draws: &mut Rng) -> Value {
         let number = i64::try_from(draws.below(3)).expect("a small number") + 1;
         match self {
             Self::Register => number.into(),
@@ -54,7 +54,7 @@ impl Object {
         }
     }
 
-    fn initial(self) -> Value {
+    fn initial_value(self) -> Value {
         if self == Self::Text { "".into() } else { Value::Nil }
     }
 
@@ -81,7 +81,7 @@ struct Op {
 }
 
 impl Op {
-    fn reads(&self) -> bool {
+    fn is_read(&self) -> bool {
         matches!(self.f, "read" | "get")
     }
 
@@ -105,10 +105,10 @@ impl Op {
 }
 
 /// Generates operations of a few clients on two keys. Some responses are wrong.
-fn operations(object: Object, seed: u64) -> Vec<Op> {
-    let mut draws = Draws(seed);
-    let keys = [object.key(&mut draws), object.key(&mut draws)];
-    let mut states = vec![object.initial(); 2];
+fn generate_operations(object: Object, seed: u64) -> Vec<Op> {
+    let mut draws = Rng(seed);
+    let keys = [object.random_key(&mut draws), object.random_key(&mut draws)];
+    let mut states = vec![object.initial_value(); 2];
     let mut free_from = [0; CLIENTS];
     let mut ops = Vec::new();
     for at in 0..2 + draws.below(OPS_MAX - 1) {
@@ -118,9 +118,11 @@ fn operations(object: Object, seed: u64) -> Vec<Op> {
         // identifies the model.
         let f = object.functions()[if at < 2 { at } else { draws.below(4) }];
         let argument = match f {
-            "cas" => Value::list([object.value(&mut draws), object.value(&mut draws)]),
+            "cas" => {
+                Value::list([object.random_value(&mut draws), object.random_value(&mut draws)])
+            }
             "read" | "get" => Value::Nil,
-            _ => object.value(&mut draws),
+            _ => object.random_value(&mut draws),
         };
         // Each operation takes effect at a distinct time, but may overlap with others.
         let moment = 100 * (at + 2);
@@ -137,10 +139,10 @@ fn operations(object: Object, seed: u64) -> Vec<Op> {
             start: start * CLIENTS + client,
             end: end * CLIENTS + client,
         };
-        if op.reads() {
+        if op.is_read() {
             op.result = states[which].clone();
             if draws.below(8) == 0 {
-                op.result = object.value(&mut draws);
+                op.result = object.random_value(&mut draws);
             }
         }
         match op.step(&states[which]) {
@@ -155,29 +157,29 @@ fn operations(object: Object, seed: u64) -> Vec<Op> {
 
 /// Returns whether the operations on each key have a valid linearization.
 fn is_linearizable(object: Object, ops: &[Op]) -> bool {
-    fn goes_on(left: &[&Op], state: &Value) -> bool {
+    fn can_linearize(left: &[&Op], state: &Value) -> bool {
         let first_end = left.iter().map(|op| op.end).min();
         left.is_empty()
             || left.iter().enumerate().any(|(at, op)| {
                 let others = || [&left[..at], &left[at + 1..]].concat();
                 Some(op.start) < first_end
-                    && op.step(state).is_some_and(|after| goes_on(&others(), &after))
+                    && op.step(state).is_some_and(|after| can_linearize(&others(), &after))
             })
     }
     ops.iter().all(|one| {
         let same = ops.iter().filter(|op| op.key == one.key && op.outcome == Kind::Ok);
-        goes_on(&same.collect::<Vec<_>>(), &object.initial())
+        can_linearize(&same.collect::<Vec<_>>(), &object.initial_value())
     })
 }
 
 /// The location of the key in an event.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Keys {
+enum KeyPosition {
     /// In every value: `[KEY VALUE]`.
     Paired,
     /// In the request, but not in the response.
     Asked,
-    /// Like [`Keys::Asked`], but a read's argument is the bare key.
+    /// Like [`KeyPosition::Asked`], but a read's argument is the bare key.
     Bare,
     /// In a separate field.
     Field,
@@ -186,7 +188,7 @@ enum Keys {
 }
 
 /// Returns the events in order, each with its key if the key goes in a separate field.
-fn events(ops: &[Op], keys: Keys) -> Vec<(Option<Value>, Event)> {
+fn to_events(ops: &[Op], keys: KeyPosition) -> Vec<(Option<Value>, Event)> {
     let mut moments: Vec<(usize, &Op, Kind)> = Vec::new();
     for op in ops {
         moments.extend([(op.start, op, Kind::Invoke), (op.end, op, op.outcome)]);
@@ -194,14 +196,14 @@ fn events(ops: &[Op], keys: Keys) -> Vec<(Option<Value>, Event)> {
     moments.sort_by_key(|(moment, ..)| *moment);
     let event = |(_, op, kind): (usize, &Op, Kind)| {
         let is_asked = kind == Kind::Invoke;
-        let value = if op.reads() && !is_asked { &op.result } else { &op.argument };
+        let value = if op.is_read() && !is_asked { &op.result } else { &op.argument };
         let pair = Value::list([op.key.clone(), value.clone()]);
         let (field, value) = match keys {
-            Keys::Field => (Some(&op.key), value.clone()),
-            Keys::FieldAsked => (Some(&op.key).filter(|_| is_asked), value.clone()),
-            Keys::Bare if op.reads() && is_asked => (None, op.key.clone()),
-            Keys::Asked | Keys::Bare if !is_asked => (None, value.clone()),
-            Keys::Paired | Keys::Asked | Keys::Bare => (None, pair),
+            KeyPosition::Field => (Some(&op.key), value.clone()),
+            KeyPosition::FieldAsked => (Some(&op.key).filter(|_| is_asked), value.clone()),
+            KeyPosition::Bare if op.is_read() && is_asked => (None, op.key.clone()),
+            KeyPosition::Asked | KeyPosition::Bare if !is_asked => (None, value.clone()),
+            KeyPosition::Paired | KeyPosition::Asked | KeyPosition::Bare => (None, pair),
         };
         (field.cloned(), Event::new(kind, Process::Client(op.process), op.f, value))
     };
@@ -209,7 +211,7 @@ fn events(ops: &[Op], keys: Keys) -> Vec<(Option<Value>, Event)> {
 }
 
 /// Formats each event as a line of JSON or EDN.
-fn lines(events: &[(Option<Value>, Event)], is_edn: bool) -> String {
+fn format_lines(events: &[(Option<Value>, Event)], is_edn: bool) -> String {
     let line = |(key, event): &(Option<Value>, Event)| {
         let Event { kind, process, f, value, .. } = event;
         let (kind, process) = (kind.as_str(), process.to_value().to_edn());
@@ -230,10 +232,10 @@ fn lines(events: &[(Option<Value>, Event)], is_edn: bool) -> String {
 }
 
 /// Formats each operation as a line of JSON, in arbitrary order.
-fn spans(ops: &[Op]) -> String {
+fn format_spans(ops: &[Op]) -> String {
     let line = |op: &Op| {
         let Op { process, f, key, argument, result, outcome, start, end } = op;
-        let value = if op.reads() { result } else { argument };
+        let value = if op.is_read() { result } else { argument };
         let (key, value, kind) = (key.to_json(), value.to_json(), outcome.as_str());
         format!(
             "{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",\"key\":{key},\
@@ -244,47 +246,50 @@ fn spans(ops: &[Op]) -> String {
 }
 
 /// Returns the name and text of every encoding of the history.
-fn texts(ops: &[Op]) -> Vec<(String, String)> {
-    let paired = History::new(events(ops, Keys::Paired).into_iter().map(|(_, event)| event));
+fn all_encodings(ops: &[Op]) -> Vec<(String, String)> {
+    let paired =
+        History::new(to_events(ops, KeyPosition::Paired).into_iter().map(|(_, event)| event));
     let mut all = vec![
         ("our JSON lines".to_owned(), jsonl::write(&paired)),
         ("EDN tuples".to_owned(), edn::write(&paired)),
         ("history.txt".to_owned(), text::write(&paired)),
     ];
-    all.push(("whole operations".to_owned(), spans(ops)));
-    for keys in [Keys::Asked, Keys::Bare, Keys::Field, Keys::FieldAsked] {
+    all.push(("whole operations".to_owned(), format_spans(ops)));
+    for keys in [KeyPosition::Asked, KeyPosition::Bare, KeyPosition::Field, KeyPosition::FieldAsked]
+    {
         for is_edn in [false, true] {
             let name = format!("{} with keys {keys:?}", if is_edn { "EDN" } else { "JSON" });
-            all.push((name, lines(&events(ops, keys), is_edn)));
+            all.push((name, format_lines(&to_events(ops, keys), is_edn)));
         }
     }
     all
 }
 
 /// Checks a history the way `squall check` does, and returns the checker's name and the verdict.
-fn judged(text: &str) -> (&'static str, Verdict) {
+fn check_text(text: &str) -> (&'static str, Verdict) {
     let format = formats::detect(text.as_bytes()).expect("a form");
     let mut history = (format.read)(text.as_bytes()).expect("a history").history;
     let checker = checkers::guess(&history).expect("a checker");
-    checker.respell(&mut history);
-    let reading = Reading { nil_read: NilRead::Any, ..Reading::usual() }.of(&history);
+    checker.normalize(&mut history);
+    let reading =
+        CheckSettings { nil_read: NilRead::Any, ..CheckSettings::standard() }.infer_from(&history);
     let verdict = (checker.check)(&history, &reading).verdict;
-    let guessed = Guessed { model: true, keys: true };
-    let doubt = checker.doubt(&history, &reading, verdict, guessed);
+    let guessed = InferredSettings { model: true, keys: true };
+    let doubt = checker.find_ambiguity(&history, &reading, verdict, guessed);
     // The checker may ask whether keys that differ only in type are the same key. Here they are
     // distinct.
-    assert!(matches!(doubt, None | Some(Doubt::KeyTypes)), "{doubt:?}:\n{text}");
+    assert!(matches!(doubt, None | Some(Ambiguity::KeyTypes)), "{doubt:?}:\n{text}");
     (checker.name, verdict)
 }
 
-fn every_form_gets_the_verdict_of_all_orders(object: Object, checker: &str) {
+fn assert_all_formats_match_oracle(object: Object, checker: &str) {
     let mut counts = [0, 0];
     for seed in 0..HISTORIES {
-        let ops = operations(object, seed);
+        let ops = generate_operations(object, seed);
         let is_right = is_linearizable(object, &ops);
         counts[usize::from(is_right)] += 1;
-        for (form, text) in texts(&ops) {
-            let (name, verdict) = judged(&text);
+        for (form, text) in all_encodings(&ops) {
+            let (name, verdict) = check_text(&text);
             assert_eq!(name, checker, "{form}, seed {seed}:\n{text}");
             assert_eq!(
                 verdict != Verdict::Broken,
@@ -298,16 +303,16 @@ fn every_form_gets_the_verdict_of_all_orders(object: Object, checker: &str) {
 
 #[test]
 fn register_verdict_is_the_same_in_every_format() {
-    every_form_gets_the_verdict_of_all_orders(Object::Register, "register");
+    assert_all_formats_match_oracle(Object::Register, "register");
 }
 
 #[test]
 fn numbers_and_numeric_strings_are_distinct_keys_and_values() {
-    every_form_gets_the_verdict_of_all_orders(Object::Mixed, "register");
+    assert_all_formats_match_oracle(Object::Mixed, "register");
 }
 
 /// The formats include Porcupine's log, which is EDN with a separate key field.
 #[test]
 fn kv_verdict_is_the_same_in_every_format() {
-    every_form_gets_the_verdict_of_all_orders(Object::Text, "kv");
+    assert_all_formats_match_oracle(Object::Text, "kv");
 }

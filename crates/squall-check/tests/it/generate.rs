@@ -4,20 +4,20 @@ use proptest::prelude::*;
 use squall_history::{Event, History, Kind, Process, Value};
 
 /// Returns the number of histories that `cargo xtask oracles` requested, if any.
-pub(crate) fn asked() -> Option<u64> {
+pub(crate) fn requested_history_count() -> Option<u64> {
     std::env::var("SQUALL_ORACLE_HISTORIES").ok()?.parse().ok()
 }
 
 /// Returns one seed per requested history, or `usual` seeds by default.
 pub(crate) fn seeds(usual: u64) -> std::ops::Range<u64> {
-    0..asked().unwrap_or(usual)
+    0..requested_history_count().unwrap_or(usual)
 }
 
 /// Returns a configuration with the requested number of cases, or `usual` by default. Failures are
 /// not saved to disk.
-pub(crate) fn cases(usual: u32) -> ProptestConfig {
+pub(crate) fn config_with_cases(usual: u32) -> ProptestConfig {
     let usual = ProptestConfig { cases: usual, failure_persistence: None, ..Default::default() };
-    let Some(asked) = asked() else { return usual };
+    let Some(asked) = requested_history_count() else { return usual };
     let cases = u32::try_from(asked).unwrap_or(u32::MAX);
     // Some tests discard invalid histories, so more cases also produce more rejects.
     let max_global_rejects = usual.max_global_rejects.max(cases);
@@ -26,18 +26,18 @@ pub(crate) fn cases(usual: u32) -> ProptestConfig {
 
 /// Counts of mutated histories, and of those in which the injected anomaly was reported.
 #[derive(Default)]
-pub(crate) struct Changed {
+pub(crate) struct MutationStats {
     pub tried: u64,
     /// Histories to which the mutation did not apply, or that remained valid after it.
     pub discarded: u64,
     pub named: u64,
 }
 
-impl Changed {
+impl MutationStats {
     /// Prints the counts, and asserts that at least 95% of the anomalies were reported and fewer
     /// than 30% of the histories were discarded.
     #[expect(clippy::print_stdout, reason = "the shares are figures that somebody may ask for")]
-    pub(crate) fn judge(&self, change: &str) {
+    pub(crate) fn assert_detection_rate(&self, change: &str) {
         let Self { tried, discarded, named } = *self;
         let changed = tried - discarded;
         println!("changed: {change}: {named} of {changed} named, {discarded} of {tried} discarded");
@@ -61,7 +61,7 @@ pub(crate) struct Step {
 }
 
 /// Returns a strategy that generates steps for up to `processes` clients.
-pub(crate) fn steps(processes: usize, count: usize) -> impl Strategy<Value = Vec<Step>> {
+pub(crate) fn arb_steps(processes: usize, count: usize) -> impl Strategy<Value = Vec<Step>> {
     let step = (0..processes, 0..3_usize, 0..3_i64, 0..3_i64, 0..10_u8, 0..8_u8)
         .prop_map(|(process, f, a, b, outcome, luck)| Step { process, f, a, b, outcome, luck });
     prop::collection::vec(step, 2..count)
@@ -69,7 +69,7 @@ pub(crate) fn steps(processes: usize, count: usize) -> impl Strategy<Value = Vec
 
 /// Parameters of a generated register history.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Shape {
+pub(crate) struct HistoryParams {
     /// Whether every write uses a distinct value.
     pub unique: bool,
     /// Number of keys; with more than one, values are pairs.
@@ -80,20 +80,20 @@ pub(crate) struct Shape {
     pub lies: bool,
 }
 
-struct Pending {
+struct PendingOp {
     f: &'static str,
     key: i64,
     argument: Value,
     invoked_effect: Option<Option<Value>>,
-    luck: u8,
-    lie: i64,
+    roll: u8,
+    wrong_value: i64,
 }
 
 /// Builds the history of a correct register, with some wrong results if `shape.lies` is set.
-pub(crate) fn register(steps: &[Step], shape: Shape) -> History {
+pub(crate) fn register_history(steps: &[Step], shape: HistoryParams) -> History {
     let mut history = History::default();
     let mut state = vec![Value::Nil; 8];
-    let mut pending: Vec<Option<Pending>> = (0..8).map(|_| None).collect();
+    let mut pending: Vec<Option<PendingOp>> = (0..8).map(|_| None).collect();
     let mut ids: Vec<i64> = (0..8).collect();
     let mut written = 10;
     let mut ops_count = 0;
@@ -121,8 +121,14 @@ pub(crate) fn register(steps: &[Step], shape: Shape) -> History {
                 1 => ("write", Value::Int(value)),
                 _ => ("cas", Value::from(vec![from, value])),
             };
-            let mut op =
-                Pending { f, key, argument, invoked_effect: None, luck: step.luck, lie: step.b };
+            let mut op = PendingOp {
+                f,
+                key,
+                argument,
+                invoked_effect: None,
+                roll: step.luck,
+                wrong_value: step.b,
+            };
             if step.luck % 2 == 1 {
                 op.invoked_effect = Some(apply(&mut state, &op));
             }
@@ -137,7 +143,7 @@ pub(crate) fn register(steps: &[Step], shape: Shape) -> History {
             None if step.outcome == 1 && step.luck < 4 => None,
             None => apply(&mut state, &op),
         };
-        let lies = shape.lies && op.luck < 3 && step.luck < 5;
+        let lies = shape.lies && op.roll < 3 && step.luck < 5;
         let (kind, value) = match (step.outcome, effect) {
             (1 | 2, _) => (Kind::Info, op.argument.clone()),
             // Reporting a failure for an operation that took effect is also a wrong result.
@@ -145,7 +151,7 @@ pub(crate) fn register(steps: &[Step], shape: Shape) -> History {
             (0, Some(_)) if shape.lies || op.f == "read" => (Kind::Fail, op.argument.clone()),
             (_, None) if lies => (Kind::Ok, op.argument.clone()),
             (_, None) => (Kind::Fail, op.argument.clone()),
-            (_, Some(_)) if lies && op.f == "read" => (Kind::Ok, Value::Int(op.lie)),
+            (_, Some(_)) if lies && op.f == "read" => (Kind::Ok, Value::Int(op.wrong_value)),
             (_, Some(result)) => (Kind::Ok, result),
         };
         if kind == Kind::Info {
@@ -157,7 +163,7 @@ pub(crate) fn register(steps: &[Step], shape: Shape) -> History {
 }
 
 /// Returns a correct register's response, or `None` if a compare-and-set finds a different value.
-fn apply(state: &mut [Value], op: &Pending) -> Option<Value> {
+fn apply(state: &mut [Value], op: &PendingOp) -> Option<Value> {
     let state = &mut state[usize::try_from(op.key).expect("small")];
     match op.f {
         "read" => Some(state.clone()),

@@ -1,50 +1,56 @@
 //! Inference of the model and conventions that a history does not state, and the handling of
 //! ambiguous cases.
 
-use squall_check::checkers::{self, Doubt, Guessed, OtherType, Reading, Sight};
+use squall_check::checkers::{
+    self, Ambiguity, CheckSettings, HistorySummary, InferredSettings, TypeMismatch,
+};
 use squall_check::linear::NilRead;
 use squall_check::{Outcome, Verdict};
 use squall_history::{History, Value, jsonl};
 
-use crate::external_histories::history;
+use crate::external_histories::parse_history;
 
 /// Checks a history the way `squall check` does. Returns the checker and verdict, or the question
 /// for the user.
-pub(crate) fn told(mut history: History, reading: Reading) -> (String, Outcome) {
+pub(crate) fn check_history(mut history: History, reading: CheckSettings) -> (String, Outcome) {
     let Some(checker) = checkers::guess(&history) else {
-        return ("which model?".to_owned(), Outcome::clone(&empty()));
+        return ("which model?".to_owned(), Outcome::clone(&empty_outcome()));
     };
-    let guessed = Guessed { model: true, keys: reading.is_keyed.is_none() };
-    checker.respell_as(&mut history, reading.is_keyed);
-    let reading = reading.of(&history);
+    let guessed = InferredSettings { model: true, keys: reading.is_keyed.is_none() };
+    checker.normalize_with_keys(&mut history, reading.is_keyed);
+    let reading = reading.infer_from(&history);
     let outcome = (checker.check)(&history, &reading);
-    let said = match checker.doubt(&history, &reading, outcome.verdict, guessed) {
-        Some(Doubt::Keys) => "which keys?".to_owned(),
-        Some(Doubt::Names) => "which locks?".to_owned(),
-        Some(Doubt::Answers) => "which answers?".to_owned(),
-        Some(Doubt::Tokens) => "which tokens?".to_owned(),
-        Some(Doubt::KeyTypes) => "which type?".to_owned(),
-        Some(Doubt::Model(other)) => format!("{} or {other}?", checker.name),
+    let said = match checker.find_ambiguity(&history, &reading, outcome.verdict, guessed) {
+        Some(Ambiguity::Keys) => "which keys?".to_owned(),
+        Some(Ambiguity::Names) => "which locks?".to_owned(),
+        Some(Ambiguity::Answers) => "which answers?".to_owned(),
+        Some(Ambiguity::Tokens) => "which tokens?".to_owned(),
+        Some(Ambiguity::KeyTypes) => "which type?".to_owned(),
+        Some(Ambiguity::Model(other)) => format!("{} or {other}?", checker.name),
         None => format!("{} {}", checker.name, outcome.verdict.as_str()),
     };
     (said, outcome)
 }
 
-fn empty() -> Outcome {
+fn empty_outcome() -> Outcome {
     let echo = checkers::find("echo").expect("a name");
-    (echo.check)(&History::default(), &Reading::usual())
+    (echo.check)(&History::default(), &CheckSettings::standard())
 }
 
-fn says(lines: &[&str]) -> String {
-    told(history(lines), Reading::usual()).0
+fn summarize(lines: &[&str]) -> String {
+    check_history(parse_history(lines), CheckSettings::standard()).0
 }
 
-fn says_if_keyed(is_keyed: bool, lines: &[&str]) -> String {
-    told(history(lines), Reading { is_keyed: Some(is_keyed), ..Reading::usual() }).0
+fn summarize_keyed(is_keyed: bool, lines: &[&str]) -> String {
+    check_history(
+        parse_history(lines),
+        CheckSettings { is_keyed: Some(is_keyed), ..CheckSettings::standard() },
+    )
+    .0
 }
 
 /// Checks a history whose events have a separate key field.
-fn says_of_fields(lines: &[(&str, &str)]) -> String {
+fn summarize_with_key_fields(lines: &[(&str, &str)]) -> String {
     let line = |(about, value): &(&str, &str)| {
         let [process, kind, f, key] = about.split(' ').collect::<Vec<_>>()[..] else {
             panic!("{about}");
@@ -57,7 +63,11 @@ fn says_of_fields(lines: &[(&str, &str)]) -> String {
         )
     };
     let text: String = lines.iter().map(line).collect();
-    told(jsonl::read(text.as_bytes()).expect("a history").history, Reading::usual()).0
+    check_history(
+        jsonl::read(text.as_bytes()).expect("a history").history,
+        CheckSettings::standard(),
+    )
+    .0
 }
 
 #[test]
@@ -66,22 +76,22 @@ fn response_equal_to_its_key_is_a_value() {
     for asked in ["[7 nil]", "7"] {
         let read = |value: u8| [format!("1 invoke read {asked}"), format!("1 ok read {value}")];
         let stale = [write(7), write(8), read(7)].concat();
-        assert_eq!(says(&stale.each_str()), "register broken", "{asked}");
+        assert_eq!(summarize(&stale.as_strs()), "register broken", "{asked}");
         let fresh = [write(8), write(7), read(7)].concat();
-        assert_eq!(says(&fresh.each_str()), "register held", "{asked}");
+        assert_eq!(summarize(&fresh.as_strs()), "register held", "{asked}");
     }
     // A delete returns a boolean, so a response that holds only the key just echoes the request.
     let deleted =
         ["0 invoke delete \"k\"", "0 ok delete \"k\"", "0 invoke get \"k\"", "0 ok get nil"];
-    assert_eq!(says(&deleted), "kv-delete held");
+    assert_eq!(summarize(&deleted), "kv-delete held");
 }
 
-trait EachStr {
-    fn each_str(&self) -> Vec<&str>;
+trait AsStrs {
+    fn as_strs(&self) -> Vec<&str>;
 }
 
-impl EachStr for Vec<String> {
-    fn each_str(&self) -> Vec<&str> {
+impl AsStrs for Vec<String> {
+    fn as_strs(&self) -> Vec<&str> {
         self.iter().map(String::as_str).collect()
     }
 }
@@ -96,9 +106,9 @@ fn ambiguous_pairs_prompt_only_if_the_verdict_depends_on_them() {
         "0 invoke cas [3 [3 4]]",
         "0 ok cas [3 [3 4]]",
     ];
-    assert_eq!(says(&swapped), "which keys?");
-    assert_eq!(says_if_keyed(true, &swapped), "register held");
-    assert_eq!(says_if_keyed(false, &swapped), "register broken");
+    assert_eq!(summarize(&swapped), "which keys?");
+    assert_eq!(summarize_keyed(true, &swapped), "register held");
+    assert_eq!(summarize_keyed(false, &swapped), "register broken");
     let answered = [
         "0 invoke write [1 5]",
         "0 ok write [1 5]",
@@ -107,13 +117,13 @@ fn ambiguous_pairs_prompt_only_if_the_verdict_depends_on_them() {
         "1 invoke read nil",
         "1 ok read [1 5]",
     ];
-    assert_eq!(says(&answered), "which keys?");
-    assert_eq!(says_if_keyed(true, &answered), "register held");
-    assert_eq!(says_if_keyed(false, &answered), "register broken");
+    assert_eq!(summarize(&answered), "which keys?");
+    assert_eq!(summarize_keyed(true, &answered), "register held");
+    assert_eq!(summarize_keyed(false, &answered), "register broken");
     // The user is not asked if both interpretations give the same verdict.
     let [one, ok, .., read, found] = answered;
-    assert_eq!(says(&[one, ok, read, found]), "register held");
-    assert_eq!(says(&[one, ok, read, "1 ok read [1 6]"]), "register broken");
+    assert_eq!(summarize(&[one, ok, read, found]), "register held");
+    assert_eq!(summarize(&[one, ok, read, "1 ok read [1 6]"]), "register broken");
 }
 
 /// A list that starts with the key may be either the value or a key-value pair.
@@ -121,15 +131,15 @@ fn ambiguous_pairs_prompt_only_if_the_verdict_depends_on_them() {
 fn responses_starting_with_the_key_prompt_only_if_it_matters() {
     let write = ["0 invoke write [1 [1 2]]", "0 ok write [1 2]"];
     let read = ["1 invoke read [1 nil]", "1 ok read [1 2]"];
-    assert_eq!(says(&[write, read].concat()), "which answers?");
+    assert_eq!(summarize(&[write, read].concat()), "which answers?");
     let plain = ["0 invoke write [1 2]", "0 ok write 2"];
-    assert_eq!(says(&[plain, read].concat()), "register held");
+    assert_eq!(summarize(&[plain, read].concat()), "register held");
     // Another response omits the key, so this response is assumed to omit it too.
     let bare = ["0 invoke write [1 9]", "0 ok write 9", "1 invoke read [1 nil]", "1 ok read 9"];
-    assert_eq!(says(&[&bare[..], &write, &read].concat()), "register held");
+    assert_eq!(summarize(&[&bare[..], &write, &read].concat()), "register held");
     // A separate key field resolves the ambiguity.
     let field = |answer| {
-        says_of_fields(&[
+        summarize_with_key_fields(&[
             ("0 invoke write 1", "[1,2]"),
             ("0 ok write 1", "[1,2]"),
             ("1 invoke read 1", "null"),
@@ -140,8 +150,8 @@ fn responses_starting_with_the_key_prompt_only_if_it_matters() {
     assert_eq!(field("2"), "register broken");
     // A key may itself be a list.
     let place = ["0 invoke write [[4 nil] 2]", "0 ok write 2", "1 invoke read [4 nil]"];
-    assert_eq!(says(&[&place[..], &["1 ok read 2"]].concat()), "register held");
-    assert_eq!(says(&[&place[..], &["1 ok read 3"]].concat()), "register broken");
+    assert_eq!(summarize(&[&place[..], &["1 ok read 2"]].concat()), "register held");
+    assert_eq!(summarize(&[&place[..], &["1 ok read 3"]].concat()), "register broken");
 }
 
 /// One key was never written, so its reads reveal nothing about the response format of the other
@@ -149,7 +159,7 @@ fn responses_starting_with_the_key_prompt_only_if_it_matters() {
 #[test]
 fn reads_of_unwritten_keys_do_not_affect_inference() {
     let answered = |answer| {
-        says_of_fields(&[
+        summarize_with_key_fields(&[
             ("0 invoke write 4", "[4,8]"),
             ("0 ok write 4", "null"),
             ("1 invoke read 5", "null"),
@@ -171,7 +181,7 @@ fn completion_may_omit_the_key_field() {
 {"process":0,"type":"invoke","f":"read","key":6}
 {"process":0,"type":"ok","f":"read","value":3}"#;
     let history = jsonl::read(text).expect("a history").history;
-    assert_eq!(told(history, Reading::usual()).0, "register held");
+    assert_eq!(check_history(history, CheckSettings::standard()).0, "register held");
 }
 
 /// The flag specifies that values have keys, but not whether responses repeat them.
@@ -179,14 +189,14 @@ fn completion_may_omit_the_key_field() {
 fn ambiguous_responses_prompt_even_if_keys_are_known() {
     let lines =
         ["0 invoke write [3 [3 6]]", "0 ok write nil", "1 invoke read 3", "1 ok read [3 6]"];
-    assert_eq!(says_if_keyed(true, &lines), "which answers?");
+    assert_eq!(summarize_keyed(true, &lines), "which answers?");
 }
 
 #[test]
 fn nil_get_selects_the_kv_delete_model() {
     let lines = |found: &str| {
         let found = format!("0 ok get {found}");
-        says(&["0 invoke get \"k\"", &found, "0 invoke put [\"k\" \"v\"]", "0 ok put nil"])
+        summarize(&["0 invoke get \"k\"", &found, "0 invoke put [\"k\" \"v\"]", "0 ok put nil"])
     };
     assert_eq!(lines("nil"), "kv-delete held");
     assert_eq!(lines("\"\""), "kv held");
@@ -238,7 +248,7 @@ fn key_field_works_for_every_object() {
     ];
     for (name, about, values) in held {
         let lines: Vec<_> = about.into_iter().zip(values).collect();
-        let said = says_of_fields(&lines);
+        let said = summarize_with_key_fields(&lines);
         let verdict = if name == "bank" { "not exercised" } else { "held" };
         assert_eq!(said, format!("{name} {verdict}"));
     }
@@ -248,21 +258,21 @@ fn key_field_works_for_every_object() {
         ("1 invoke acquire 1", "null"),
         ("1 ok acquire 1", "2"),
     ];
-    assert_eq!(says_of_fields(&lock), "fenced broken");
+    assert_eq!(summarize_with_key_fields(&lock), "fenced broken");
     let queue = [
         ("0 invoke enqueue 1", "[1,9]"),
         ("0 ok enqueue 1", "[1,9]"),
         ("1 invoke dequeue 1", "null"),
         ("1 ok dequeue 1", "9"),
     ];
-    assert_eq!(says_of_fields(&queue), "fifo broken");
+    assert_eq!(summarize_with_key_fields(&queue), "fifo broken");
 }
 
 #[test]
 fn collection_reads_are_not_inferred_as_a_register() {
     let lines = |read: &str| {
         let read = format!("1 ok read {read}");
-        says(&["0 invoke write 7", "0 ok write 7", "1 invoke read nil", &read])
+        summarize(&["0 invoke write 7", "0 ok write 7", "1 invoke read nil", &read])
     };
     assert_eq!(lines("#{7}"), "which model?");
     assert_eq!(lines("[7 7 7]"), "which model?");
@@ -276,11 +286,11 @@ fn collection_reads_are_not_inferred_as_a_register() {
         "1 invoke read nil",
         "1 ok read []",
     ];
-    assert_eq!(says(&odd), "register broken");
+    assert_eq!(summarize(&odd), "register broken");
     let set = checkers::find("set-full").expect("a name");
     let history =
-        history(&["0 invoke write 7", "0 ok write 7", "1 invoke read nil", "1 ok read #{7}"]);
-    assert_eq!((set.check)(&history, &Reading::usual()).verdict, Verdict::Held);
+        parse_history(&["0 invoke write 7", "0 ok write 7", "1 invoke read nil", "1 ok read #{7}"]);
+    assert_eq!((set.check)(&history, &CheckSettings::standard()).verdict, Verdict::Held);
 }
 
 #[test]
@@ -290,14 +300,14 @@ fn lock_ownership_prompts_only_if_it_matters() {
         |client: u8| [format!("{client} invoke release nil"), format!("{client} ok release nil")];
     let says = |client: u8| {
         let freed = freed(client);
-        says(&[taken[0], taken[1], &freed[0], &freed[1]])
+        summarize(&[taken[0], taken[1], &freed[0], &freed[1]])
     };
     assert_eq!(says(0), "owner-mutex held");
     assert_eq!(says(1), "owner-mutex or mutex?");
     let twice = [taken, taken].concat();
-    assert_eq!(self::says(&twice), "owner-mutex or reentrant?");
+    assert_eq!(summarize(&twice), "owner-mutex or reentrant?");
     let both = [taken, ["1 invoke acquire nil", "1 ok acquire nil"]].concat();
-    assert_eq!(self::says(&both), "owner-mutex broken");
+    assert_eq!(summarize(&both), "owner-mutex broken");
 }
 
 /// A numeric argument may be either the lock's name or a lease duration.
@@ -311,10 +321,10 @@ fn numeric_acquire_arguments_prompt_only_if_it_matters() {
             })
             .collect()
     };
-    assert_eq!(says(&both("30", "60").each_str()), "which locks?");
-    assert_eq!(says_if_keyed(true, &both("30", "60").each_str()), "owner-mutex held");
-    assert_eq!(says_if_keyed(false, &both("30", "60").each_str()), "owner-mutex broken");
-    assert_eq!(says(&both("30", "30").each_str()), "owner-mutex broken");
+    assert_eq!(summarize(&both("30", "60").as_strs()), "which locks?");
+    assert_eq!(summarize_keyed(true, &both("30", "60").as_strs()), "owner-mutex held");
+    assert_eq!(summarize_keyed(false, &both("30", "60").as_strs()), "owner-mutex broken");
+    assert_eq!(summarize(&both("30", "30").as_strs()), "owner-mutex broken");
 }
 
 /// A string argument is ambiguous too. It is taken to be a lock name if several clients acquire it.
@@ -327,16 +337,16 @@ fn per_client_lock_names_prompt_only_if_it_matters() {
         [format!("{client} invoke release {name}"), format!("{client} ok release nil")]
     };
     let both = [acquire(0, "\"a\""), acquire(1, "\"b\"")].concat();
-    assert_eq!(says(&both.each_str()), "which locks?");
-    assert_eq!(says_if_keyed(true, &both.each_str()), "owner-mutex held");
-    assert_eq!(says_if_keyed(false, &both.each_str()), "owner-mutex broken");
+    assert_eq!(summarize(&both.as_strs()), "which locks?");
+    assert_eq!(summarize_keyed(true, &both.as_strs()), "owner-mutex held");
+    assert_eq!(summarize_keyed(false, &both.as_strs()), "owner-mutex broken");
     let shared = [acquire(2, "\"b\""), release(2, "\"b\"")].concat();
-    assert_eq!(says(&[shared, both].concat().each_str()), "owner-mutex held");
+    assert_eq!(summarize(&[shared, both].concat().as_strs()), "owner-mutex held");
     // Per-client names have no effect when they accompany a lock name.
     let pairs = |locks: [&str; 2]| {
         let [one, other] = locks;
         let all = [acquire(0, &format!("[{one} \"a\"]")), acquire(1, &format!("[{other} \"b\"]"))];
-        says(&all.concat().each_str())
+        summarize(&all.concat().as_strs())
     };
     assert_eq!(pairs(["1", "1"]), "owner-mutex broken");
 }
@@ -349,9 +359,9 @@ fn functions_unique_to_a_model_select_it() {
         "0 invoke append [\"k\" 2]",
         "0 info append nil",
     ];
-    assert!(says(&puts).starts_with("kv "), "{}", says(&puts));
-    assert!(says(&["0 invoke dequeue nil", "0 ok dequeue nil"]).starts_with("fifo"));
-    assert_eq!(says(&["0 invoke read nil", "0 ok read 1"]), "which model?");
+    assert!(summarize(&puts).starts_with("kv "), "{}", summarize(&puts));
+    assert!(summarize(&["0 invoke dequeue nil", "0 ok dequeue nil"]).starts_with("fifo"));
+    assert_eq!(summarize(&["0 invoke read nil", "0 ok read 1"]), "which model?");
 }
 
 #[test]
@@ -362,14 +372,14 @@ fn names_and_revisions_distinguish_store_models() {
         "1 invoke read [[:x nil] [:y nil]]",
         "1 ok read [[:x 1] [:y 2]]",
     ];
-    assert_eq!(says(&several), "multi-register held");
+    assert_eq!(summarize(&several), "multi-register held");
     let etcd = [
         "0 invoke put [:k 1]",
         "0 ok put [[:k 1] 2]",
         "1 invoke get :k",
         "1 ok get [:k [1 2 2 1 2]]",
     ];
-    assert_eq!(says(&etcd), "etcd-kv held");
+    assert_eq!(summarize(&etcd), "etcd-kv held");
 }
 
 /// The response holds the previous value, which may equal the value being written.
@@ -377,11 +387,11 @@ fn names_and_revisions_distinguish_store_models() {
 fn response_may_omit_the_argument() {
     let put = ["0 invoke put-if-absent [1 5]", "0 ok put-if-absent true"];
     let again = ["1 invoke put-if-absent [1 6]", "1 ok put-if-absent true"];
-    assert_eq!(says(&put), "kv-delete held");
-    assert_eq!(says(&[put, again].concat()), "kv-delete broken");
+    assert_eq!(summarize(&put), "kv-delete held");
+    assert_eq!(summarize(&[put, again].concat()), "kv-delete broken");
     let swap = |old: &str| {
         let old = format!("1 ok get-and-set {old}");
-        says(&[put[0], put[1], "1 invoke get-and-set [1 7]", &old])
+        summarize(&[put[0], put[1], "1 invoke get-and-set [1 7]", &old])
     };
     assert_eq!(swap("5"), "kv-delete held");
     assert_eq!(swap("6"), "kv-delete broken");
@@ -409,7 +419,7 @@ fn response_may_be_a_plain_acknowledgement() {
                     format!("1 ok read [:k {found}]")
                 },
             ];
-            says(&lines.each_ref().map(String::as_str))
+            summarize(&lines.each_ref().map(String::as_str))
         };
         for (done, found, verdict) in [
             ("true", 6, "held"),
@@ -421,7 +431,7 @@ fn response_may_be_a_plain_acknowledgement() {
         }
     }
     let other = ["0 invoke write 5", "0 ok write 7"];
-    assert_eq!(says(&other), "register broken");
+    assert_eq!(summarize(&other), "register broken");
     for (model, add, read) in [
         ("set-full", "add 5", "read [5]"),
         ("fifo", "enqueue 5", "dequeue 5"),
@@ -437,7 +447,7 @@ fn response_may_be_a_plain_acknowledgement() {
             format!("1 invoke {g} {asked}"),
             format!("1 ok {read}"),
         ];
-        assert_eq!(says(&lines.each_ref().map(String::as_str)), format!("{model} held"));
+        assert_eq!(summarize(&lines.each_ref().map(String::as_str)), format!("{model} held"));
     }
 }
 
@@ -451,7 +461,7 @@ fn equal_numbers_are_one_value_for_every_model() {
                 format!("1 invoke {g} nil"),
                 format!("1 ok {g} {read}"),
             ];
-            says(&lines.each_ref().map(String::as_str))
+            summarize(&lines.each_ref().map(String::as_str))
         };
         assert_eq!(lines("write", "read", read), "register held", "{read}");
         assert_eq!(lines("add", "read", &format!("[{read}]")), "set-full held", "{read}");
@@ -466,8 +476,9 @@ fn value_of_a_different_type_is_reported() {
         let read = format!("1 ok read {read}");
         let written = format!("0 invoke write {written}");
         let lines = [&*written, "0 ok write nil", "1 invoke read nil", &read];
-        let (_, outcome) = told(history(&lines), Reading::usual());
-        OtherType::find(&history(&lines), &outcome).map(|found| (found.written, found.read))
+        let (_, outcome) = check_history(parse_history(&lines), CheckSettings::standard());
+        TypeMismatch::find(&parse_history(&lines), &outcome)
+            .map(|found| (found.written, found.read))
     };
     assert_eq!(find("4", "\"4\""), Some((4.into(), "4".into())));
     assert_eq!(find("\"4\"", "4"), Some(("4".into(), 4.into())));
@@ -480,21 +491,21 @@ fn initial_value_is_compared_numerically() {
     let fraction = Value::from_json("7.0").expect("a number");
     for lines in [["0 invoke cas [7 8]", "0 ok cas nil"], ["0 invoke cas [7.00 8]", "0 ok cas nil"]]
     {
-        let mut reading = Reading::usual();
+        let mut reading = CheckSettings::standard();
         reading.registers.initial = vec![(Value::Nil, fraction.clone())];
-        assert_eq!(told(history(&lines), reading).0, "register held");
+        assert_eq!(check_history(parse_history(&lines), reading).0, "register held");
     }
 }
 
 #[test]
 fn initial_values_are_detected_but_not_assumed() {
     let initial = |lines: &[&str]| {
-        let mut history = history(lines);
+        let mut history = parse_history(lines);
         let checker = checkers::guess(&history).expect("a checker");
-        checker.respell(&mut history);
-        let reading = Reading::usual().of(&history);
+        checker.normalize(&mut history);
+        let reading = CheckSettings::standard().infer_from(&history);
         let outcome = (checker.check)(&history, &reading);
-        let value = checker.initial_value(&history, &reading, &outcome);
+        let value = checker.infer_initial_value(&history, &reading, &outcome);
         (outcome.verdict, value.map(|value| value.to_edn()))
     };
     let is = |value: &str| (Verdict::Broken, Some(value.to_owned()));
@@ -518,18 +529,18 @@ fn initial_values_are_detected_but_not_assumed() {
     assert_eq!(initial(&txns), is("0"));
     // With an initial value set, a read of an empty register counts as a thin-air read.
     let checker = checkers::find("txn-map").expect("a name");
-    let mut reading = Reading { nil_read: NilRead::Initial, ..Reading::usual() };
-    assert_eq!((checker.check)(&history(&txns), &reading).verdict, Verdict::Broken);
+    let mut reading = CheckSettings { nil_read: NilRead::Initial, ..CheckSettings::standard() };
+    assert_eq!((checker.check)(&parse_history(&txns), &reading).verdict, Verdict::Broken);
     reading.registers.initial = vec![(Value::Nil, 0.into())];
-    assert_eq!((checker.check)(&history(&txns), &reading).verdict, Verdict::Held);
+    assert_eq!((checker.check)(&parse_history(&txns), &reading).verdict, Verdict::Held);
     reading.registers.initial = vec![(Value::keyword("x"), 1.into())];
-    assert_eq!((checker.check)(&history(&txns), &reading).verdict, Verdict::Broken);
+    assert_eq!((checker.check)(&parse_history(&txns), &reading).verdict, Verdict::Broken);
 }
 
 #[test]
 fn a_sight_can_be_built_from_its_fields() {
     // Callers may list every field in a struct literal, so adding a field would break them.
-    let sight = Sight {
+    let sight = HistorySummary {
         functions: ["read", "write"].into(),
         reads_lists: false,
         appends: false,

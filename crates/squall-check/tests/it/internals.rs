@@ -4,7 +4,7 @@
 
 #[path = "../../src/engines/isolation/components.rs"]
 mod components;
-#[path = "../../src/engines/linear/lately.rs"]
-mod lately;
 #[path = "../../src/engines/linear/memo.rs"]
 mod memo;
+#[path = "../../src/engines/linear/step_cache.rs"]
+mod step_cache;

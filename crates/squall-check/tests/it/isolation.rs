@@ -4,14 +4,14 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
-use squall_check::consistency::{Model, implied};
+use squall_check::consistency::{Model, implied_anomalies};
 use squall_check::isolation::{Options, list_append};
 use squall_check::{Outcome, Verdict};
 use squall_history::History;
 
-use crate::generate::cases;
+use crate::generate::config_with_cases;
 use crate::transactions::{
-    Clock, Family, Step, classes, is_serializable, is_strictly_serializable, steps,
+    Clock, Family, Step, cycle_classes, is_serializable, is_strictly_serializable, steps_strategy,
 };
 
 /// Transaction orders, each with the consistency model that respects it.
@@ -21,26 +21,26 @@ const CLOCKS: [(Clock, &str); 3] = [
     (Clock::Realtime, "strict-serializable"),
 ];
 
-fn model(name: &str) -> Model {
-    Model::named(name).expect("a model")
+fn parse_model(name: &str) -> Model {
+    Model::from_name(name).expect("a model")
 }
 
-fn history(steps: &[Step], txns_max: usize, is_right: bool) -> History {
-    crate::transactions::history(Family::ListAppend, steps, txns_max, is_right)
+fn generate_history(steps: &[Step], txns_max: usize, is_right: bool) -> History {
+    crate::transactions::generate_history(Family::ListAppend, steps, txns_max, is_right)
 }
 
-fn strict(history: &History) -> Outcome {
+fn check_strict(history: &History) -> Outcome {
     list_append(history, &Options::strict_serializable())
 }
 
-fn names(outcome: &Outcome) -> BTreeSet<&'static str> {
+fn anomaly_names(outcome: &Outcome) -> BTreeSet<&'static str> {
     outcome.anomalies.iter().map(|anomaly| anomaly.class.name).collect()
 }
 
 /// Asserts that the checker accepts strictly serializable histories and rejects all others.
-fn agrees(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
-    let history = history(steps, 6, is_right);
-    let outcome = strict(&history);
+fn assert_matches_oracle(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
+    let history = generate_history(steps, 6, is_right);
+    let outcome = check_strict(&history);
     let is_explained = is_strictly_serializable(Family::ListAppend, &history);
     let is_broken = outcome.verdict == Verdict::Broken;
     prop_assert_eq!(is_broken, !is_explained, "{:#?}\n{:?}", outcome.anomalies, history.events);
@@ -50,19 +50,19 @@ fn agrees(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
 }
 
 /// Asserts that the reported cycles imply the same anomaly classes as the set of all cycles.
-fn classes_agree(history: &History) -> Result<usize, TestCaseError> {
+fn assert_classes_match(history: &History) -> Result<usize, TestCaseError> {
     let mut count = 0;
     for (clock, name) in CLOCKS {
-        let outcome = list_append(history, &Options::models([model(name)]));
-        let mut all = names(&outcome);
+        let outcome = list_append(history, &Options::models([parse_model(name)]));
+        let mut all = anomaly_names(&outcome);
         if all.contains("incompatible-order") || all.contains("duplicate-elements") {
             continue;
         }
         all.retain(|name| name.starts_with('G') && !["G1a", "G1b"].contains(name));
-        let there = classes(history, clock);
+        let there = cycle_classes(history, clock);
         count += there.len();
-        let found = implied(all.iter().copied());
-        let expected = implied(there.iter().map(String::as_str));
+        let found = implied_anomalies(all.iter().copied());
+        let expected = implied_anomalies(there.iter().map(String::as_str));
         prop_assert!(found.is_subset(&expected), "{found:?} {expected:?}\n{:?}", history.events);
         for missing in expected.difference(&found) {
             // This is the only class that may be missed when writes form a cycle; see `cycles.rs`.
@@ -83,23 +83,23 @@ fn classes_agree(history: &History) -> Result<usize, TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(cases(500))]
+    #![proptest_config(config_with_cases(500))]
 
     #[test]
-    fn correct_stores_are_accepted(steps in steps(14)) {
-        agrees(&steps, true)?;
+    fn correct_stores_are_accepted(steps in steps_strategy(14)) {
+        assert_matches_oracle(&steps, true)?;
     }
 
     #[test]
-    fn invalid_histories_are_rejected(steps in steps(14)) {
-        agrees(&steps, false)?;
+    fn invalid_histories_are_rejected(steps in steps_strategy(14)) {
+        assert_matches_oracle(&steps, false)?;
     }
 
     #[test]
-    fn each_order_of_transactions_is_respected(steps in steps(14)) {
-        let history = history(&steps, 6, false);
+    fn each_order_of_transactions_is_respected(steps in steps_strategy(14)) {
+        let history = generate_history(&steps, 6, false);
         for (clock, name) in CLOCKS {
-            let outcome = list_append(&history, &Options::models([model(name)]));
+            let outcome = list_append(&history, &Options::models([parse_model(name)]));
             let is_explained = is_serializable(Family::ListAppend, &history, clock);
             let is_broken = outcome.verdict == Verdict::Broken;
             prop_assert_eq!(is_broken, !is_explained, "{}\n{:?}", name, history.events);
@@ -107,8 +107,8 @@ proptest! {
     }
 
     #[test]
-    fn classes_are_confirmed_by_enumerating_all_cycles(steps in steps(18)) {
-        classes_agree(&history(&steps, 8, false))?;
+    fn classes_are_confirmed_by_enumerating_all_cycles(steps in steps_strategy(18)) {
+        assert_classes_match(&generate_history(&steps, 8, false))?;
     }
 }
 
@@ -117,16 +117,16 @@ fn both_verdicts_and_all_classes_are_common() {
     let counts = RefCell::new((0, 0, BTreeSet::new()));
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     for _ in 0..1500 {
-        let tree = steps(18).new_tree(&mut runner).expect("steps");
+        let tree = steps_strategy(18).new_tree(&mut runner).expect("steps");
         let steps = proptest::strategy::ValueTree::current(&tree);
         let mut counts = counts.borrow_mut();
-        if agrees(&steps, false).expect("agreement") {
+        if assert_matches_oracle(&steps, false).expect("agreement") {
             counts.0 += 1;
         } else {
             counts.1 += 1;
         }
         for clock in [Clock::Realtime, Clock::Process] {
-            counts.2.extend(classes(&history(&steps, 8, false), clock));
+            counts.2.extend(cycle_classes(&generate_history(&steps, 8, false), clock));
         }
     }
     let (broken, held, classes) = counts.into_inner();
@@ -135,13 +135,15 @@ fn both_verdicts_and_all_classes_are_common() {
 }
 
 proptest! {
-    #![proptest_config(cases(100))]
+    #![proptest_config(config_with_cases(100))]
 
     #[test]
-    fn small_budget_never_gives_a_wrong_verdict(steps in steps(18), steps_max in 0..40_u64) {
-        let history = history(&steps, 8, false);
+    fn small_budget_never_gives_a_wrong_verdict(
+        steps in steps_strategy(18), steps_max in 0..40_u64,
+    ) {
+        let history = generate_history(&steps, 8, false);
         for name in ["strict-serializable", "consistent-view", "snapshot-isolation"] {
-            let whole = Options::models([model(name)]);
+            let whole = Options::models([parse_model(name)]);
             let small = Options { steps_max, ..whole.clone() };
             let (small, whole) = (list_append(&history, &small), list_append(&history, &whole));
             prop_assert!(small.verdict == whole.verdict || small.verdict == Verdict::Unknown);

@@ -9,17 +9,19 @@ use squall_check::isolation::{Options, list_append};
 use squall_check::{Outcome, Verdict};
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::transactions::{Family, history, is_strictly_serializable, mops, steps};
+use crate::transactions::{
+    Family, generate_history, is_strictly_serializable, micro_ops, steps_strategy,
+};
 
 /// A completed transaction: its process, its outcome and its value in EDN.
 pub(crate) type Txn<'t> = (i64, Kind, &'t str);
 
-pub(crate) fn value(text: &str) -> Value {
+pub(crate) fn parse_edn(text: &str) -> Value {
     Value::from_edn(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 /// Returns the transaction as it was invoked, without read results.
-pub(crate) fn asked(txn: &Value) -> Value {
+pub(crate) fn strip_read_results(txn: &Value) -> Value {
     let mop = |mop: &Value| match mop.as_list() {
         Some([f, key, _]) if f.as_text() == Some("r") => {
             Value::list([f.clone(), key.clone(), Value::Nil])
@@ -30,38 +32,39 @@ pub(crate) fn asked(txn: &Value) -> Value {
 }
 
 /// Builds a history in which the transactions run sequentially.
-pub(crate) fn serial(txns: &[Txn<'_>]) -> History {
+pub(crate) fn serial_history(txns: &[Txn<'_>]) -> History {
     let events = txns.iter().flat_map(|&(process, kind, text)| {
-        let txn = value(text);
-        let invocation = Event::new(Kind::Invoke, Process::Client(process), "txn", asked(&txn));
+        let txn = parse_edn(text);
+        let invocation =
+            Event::new(Kind::Invoke, Process::Client(process), "txn", strip_read_results(&txn));
         [invocation, Event::new(kind, Process::Client(process), "txn", txn)]
     });
     History::new(events)
 }
 
 /// Builds a history in which all transactions are concurrent.
-pub(crate) fn together(txns: &[&str]) -> History {
+pub(crate) fn concurrent_history(txns: &[&str]) -> History {
     let events = |kind: Kind| {
         (0_i64..).zip(txns).map(move |(process, text)| {
-            let txn = value(text);
-            let txn = if kind == Kind::Invoke { asked(&txn) } else { txn };
+            let txn = parse_edn(text);
+            let txn = if kind == Kind::Invoke { strip_read_results(&txn) } else { txn };
             Event::new(kind, Process::Client(process), "txn", txn)
         })
     };
     History::new(events(Kind::Invoke).chain(events(Kind::Ok)))
 }
 
-fn judge(history: &History, model: &str) -> Outcome {
-    list_append(history, &Options::models([Model::named(model).expect("a model")]))
+fn check_with_model(history: &History, model: &str) -> Outcome {
+    list_append(history, &Options::models([Model::from_name(model).expect("a model")]))
 }
 
-pub(crate) fn names(outcome: &Outcome) -> Vec<&'static str> {
+pub(crate) fn anomaly_names(outcome: &Outcome) -> Vec<&'static str> {
     let names: BTreeSet<&str> =
         outcome.anomalies.iter().map(|anomaly| anomaly.class.name).collect();
     names.into_iter().collect()
 }
 
-pub(crate) fn keywords(outcome: &Outcome, key: &str) -> Vec<String> {
+pub(crate) fn result_keywords(outcome: &Outcome, key: &str) -> Vec<String> {
     let (Value::Set(items) | Value::List(items)) = outcome.result.get(key).expect(key) else {
         panic!("{key} is no list")
     };
@@ -167,7 +170,7 @@ const CASES: &[Case] = &[
 ];
 
 /// Returns all permutations of `all`.
-fn orders<T: Copy>(all: &[T]) -> Vec<Vec<T>> {
+fn permutations<T: Copy>(all: &[T]) -> Vec<Vec<T>> {
     let Some((&first, rest)) = all.split_first() else { return vec![Vec::new()] };
     let insert = |order: Vec<T>| {
         (0..=order.len()).map(move |place| {
@@ -176,53 +179,58 @@ fn orders<T: Copy>(all: &[T]) -> Vec<Vec<T>> {
             order
         })
     };
-    orders(rest).into_iter().flat_map(insert).collect()
+    permutations(rest).into_iter().flat_map(insert).collect()
 }
 
 #[test]
 fn each_anomaly_class_is_reported() {
     let in_all_orders = |(txns, named, weakest): &Case| {
-        orders(txns).into_iter().map(move |txns| (txns, *named, *weakest)).collect::<Vec<_>>()
+        permutations(txns).into_iter().map(move |txns| (txns, *named, *weakest)).collect::<Vec<_>>()
     };
     for (txns, named, weakest) in CASES.iter().flat_map(in_all_orders) {
-        let outcome = judge(&together(&txns), "strict-serializable");
+        let outcome = check_with_model(&concurrent_history(&txns), "strict-serializable");
         assert_eq!(outcome.verdict, Verdict::Broken, "{txns:?}");
-        let is_tainted =
-            |name: &&str| outcome.result.get("anomalies").is_some_and(|all| tainted(all, name));
-        let clean: Vec<&str> = names(&outcome).into_iter().filter(|n| !is_tainted(n)).collect();
+        let is_tainted = |name: &&str| {
+            outcome.result.get("anomalies").is_some_and(|all| has_tainted_case(all, name))
+        };
+        let clean: Vec<&str> =
+            anomaly_names(&outcome).into_iter().filter(|n| !is_tainted(n)).collect();
         assert_eq!(clean, named, "{txns:?}");
-        let not = keywords(&outcome, "not");
+        let not = result_keywords(&outcome, "not");
         assert_eq!(not, weakest, "{txns:?}");
     }
 }
 
-fn tainted(anomalies: &Value, name: &str) -> bool {
+fn has_tainted_case(anomalies: &Value, name: &str) -> bool {
     let cases = anomalies.get(name).and_then(Value::as_list).unwrap_or_default();
     cases.iter().any(|case| case.get("tainted").is_some())
 }
 
 #[test]
 fn failed_appends_must_not_be_visible() {
-    let history = serial(&[
+    let history = serial_history(&[
         (0, Kind::Fail, "[[:append :x 1]]"),
         (1, Kind::Ok, "[[:append :x 2]]"),
         (2, Kind::Ok, "[[:r :x [1 2]]]"),
     ]);
-    let outcome = judge(&history, "read-committed");
-    assert_eq!(names(&outcome), ["G1a", "dirty-update"]);
+    let outcome = check_with_model(&history, "read-committed");
+    assert_eq!(anomaly_names(&outcome), ["G1a", "dirty-update"]);
     let titles: Vec<&str> = outcome.anomalies.iter().map(|a| a.title.as_str()).collect();
     assert_eq!(titles[0], "T2 read 1 from key :x, which T1 appended, but T1 failed");
     assert_eq!(titles[1], "T2 appended 2 to key :x after T1's 1, but T1 failed");
-    assert_eq!(judge(&history, "read-uncommitted").verdict, Verdict::Held);
+    assert_eq!(check_with_model(&history, "read-uncommitted").verdict, Verdict::Held);
     // An intervening transaction with an unknown outcome neither hides the anomaly nor causes one
     // by taking effect.
-    let history = serial(&[
+    let history = serial_history(&[
         (0, Kind::Fail, "[[:append :x 1]]"),
         (1, Kind::Info, "[[:append :x 2]]"),
         (2, Kind::Ok, "[[:append :x 3]]"),
         (3, Kind::Ok, "[[:r :x [1 2 3]]]"),
     ]);
-    assert_eq!(names(&judge(&history, "read-committed")), ["G1a", "dirty-update"]);
+    assert_eq!(
+        anomaly_names(&check_with_model(&history, "read-committed")),
+        ["G1a", "dirty-update"]
+    );
 }
 
 #[test]
@@ -248,33 +256,38 @@ fn stale_snapshots_violate_session_and_real_time_order() {
         ),
     ] {
         let txns = [(0, Kind::Ok, "[[:append :x 1]]"), (reader, Kind::Ok, "[[:r :x nil]]")];
-        let outcome = judge(&serial(&txns), model);
-        assert_eq!(names(&outcome), [class]);
+        let outcome = check_with_model(&serial_history(&txns), model);
+        assert_eq!(anomaly_names(&outcome), [class]);
         assert_eq!(outcome.anomalies[0].title, title);
-        let outcome = judge(&serial(&txns), "serializable");
-        assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Held, vec![]));
+        let outcome = check_with_model(&serial_history(&txns), "serializable");
+        assert_eq!((outcome.verdict, anomaly_names(&outcome)), (Verdict::Held, vec![]));
     }
     // A lost append.
-    let history = serial(&[
+    let history = serial_history(&[
         (0, Kind::Ok, "[[:append :x 1]]"),
         (1, Kind::Ok, "[[:append :x 2]]"),
         (2, Kind::Ok, "[[:append :x 3]]"),
         (3, Kind::Ok, "[[:r :x [1 3]]]"),
     ]);
-    assert!(names(&judge(&history, "strict-serializable")).contains(&"G-single-item-realtime"));
-    let order = serial(&[
+    assert!(
+        anomaly_names(&check_with_model(&history, "strict-serializable"))
+            .contains(&"G-single-item-realtime")
+    );
+    let order = serial_history(&[
         (0, Kind::Ok, "[[:append :x 1]]"),
         (1, Kind::Ok, "[[:append :x 2]]"),
         (2, Kind::Ok, "[[:r :x [2 1]]]"),
     ]);
-    assert_eq!(names(&judge(&order, "strict-serializable")), ["G0-realtime"]);
+    assert_eq!(anomaly_names(&check_with_model(&order, "strict-serializable")), ["G0-realtime"]);
 }
 
 /// Each explanation must also be accurate for read-only transactions.
 #[test]
 fn cycle_explanations_are_accurate() {
     let one_by_one = |txns: &[&str]| {
-        serial(&(0..).zip(txns).map(|(client, txn)| (client, Kind::Ok, *txn)).collect::<Vec<_>>())
+        serial_history(
+            &(0..).zip(txns).map(|(client, txn)| (client, Kind::Ok, *txn)).collect::<Vec<_>>(),
+        )
     };
     for (history, title) in [
         (
@@ -286,7 +299,7 @@ fn cycle_explanations_are_accurate() {
             "T2 must come before T1, although T1 finished before T2 began",
         ),
         (
-            together(&[
+            concurrent_history(&[
                 "[[:append :x 1]]",
                 "[[:r :x [1]] [:r :y nil]]",
                 "[[:r :x nil] [:append :y 1]]",
@@ -294,11 +307,15 @@ fn cycle_explanations_are_accurate() {
             "no serial order of T1, T2 and T3 explains their reads",
         ),
         (
-            together(&["[[:append :x 1] [:append :x 3]]", "[[:append :x 2]]", "[[:r :x [1 2 3]]]"]),
+            concurrent_history(&[
+                "[[:append :x 1] [:append :x 3]]",
+                "[[:append :x 2]]",
+                "[[:r :x [1 2 3]]]",
+            ]),
             "the appends of T1 and T2 have a cyclic order",
         ),
     ] {
-        assert_eq!(judge(&history, "strict-serializable").anomalies[0].title, title);
+        assert_eq!(check_with_model(&history, "strict-serializable").anomalies[0].title, title);
     }
 }
 
@@ -313,15 +330,15 @@ fn a_long_cycle_is_shown_by_the_transactions_that_matter() {
     let txns: Vec<Txn<'_>> = (0..).zip(&txns).map(|(at, txn)| (at, Kind::Ok, &**txn)).collect();
 
     // With real-time edges, the first and last transactions are enough.
-    let outcome = judge(&serial(&txns), "strict-serializable");
+    let outcome = check_with_model(&serial_history(&txns), "strict-serializable");
     let told = &outcome.anomalies[0];
     assert_eq!(told.class.name, "G-single-item-realtime");
     assert_eq!(told.ops.iter().map(|op| op.index).collect::<Vec<_>>(), [1, 19]);
-    assert!(names(&outcome).contains(&"G-single-item"));
+    assert!(anomaly_names(&outcome).contains(&"G-single-item"));
 
     // Without real-time edges, all ten are needed. The diagram shows those that the summary
     // mentions.
-    let outcome = judge(&serial(&txns), "serializable");
+    let outcome = check_with_model(&serial_history(&txns), "serializable");
     assert_eq!(outcome.anomalies[0].ops.len(), 10);
     let text = outcome.explain();
     for drawn in ["G-single-item: T10 did not see T1's append", "T1  client 0", "T10 client 9"] {
@@ -332,50 +349,50 @@ fn a_long_cycle_is_shown_by_the_transactions_that_matter() {
 /// A client reads an element that it appends later, in a transaction with an unknown outcome.
 #[test]
 fn session_reading_its_own_future_is_detected() {
-    let history = serial(&[
+    let history = serial_history(&[
         (0, Kind::Ok, "[[:r :x [1]]]"),
         (0, Kind::Info, "[[:append :x 1]]"),
         (1, Kind::Ok, "[[:r :x [1]]]"),
     ]);
-    let outcome = judge(&history, "strong-session-serializable");
-    assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Broken, vec!["G1c-process"]));
-    assert_eq!(judge(&history, "serializable").verdict, Verdict::Held);
+    let outcome = check_with_model(&history, "strong-session-serializable");
+    assert_eq!((outcome.verdict, anomaly_names(&outcome)), (Verdict::Broken, vec!["G1c-process"]));
+    assert_eq!(check_with_model(&history, "serializable").verdict, Verdict::Held);
 }
 
 #[test]
 fn undecidable_histories() {
     // No real-time order explains the read, but the missing element has no unique writer.
-    let twice = serial(&[
+    let twice = serial_history(&[
         (0, Kind::Ok, "[[:append :x 1]]"),
         (1, Kind::Ok, "[[:append :x 1]]"),
         (2, Kind::Ok, "[[:r :x []]]"),
     ]);
-    let outcome = judge(&twice, "serializable");
+    let outcome = check_with_model(&twice, "serializable");
     assert_eq!(outcome.verdict, Verdict::Unknown);
     let reason = outcome.reason.expect("a reason");
     assert_eq!(reason.code.as_str(), "values-not-unique");
     assert_eq!(reason.numbers, [("first", 1), ("second", 3)]);
     // A failed write and its retry do not count as two writers.
-    let again = serial(&[
+    let again = serial_history(&[
         (0, Kind::Fail, "[[:append :x 1]]"),
         (0, Kind::Ok, "[[:append :x 1]]"),
         (1, Kind::Ok, "[[:r :x [1]]]"),
     ]);
-    assert_eq!(judge(&again, "strict-serializable").verdict, Verdict::Held);
+    assert_eq!(check_with_model(&again, "strict-serializable").verdict, Verdict::Held);
 
-    let failed = serial(&[(0, Kind::Fail, "[[:append :x 1]]")]);
-    let lonely = together(&["[[:append :x 1]]", "[[:r :y nil]]"]);
-    let unread = together(&["[[:append :x 1]]", "[[:append :x 1]]"]);
+    let failed = serial_history(&[(0, Kind::Fail, "[[:append :x 1]]")]);
+    let lonely = concurrent_history(&["[[:append :x 1]]", "[[:r :y nil]]"]);
+    let unread = concurrent_history(&["[[:append :x 1]]", "[[:append :x 1]]"]);
     for (history, text) in [
         (unread, "no transaction depends on another"),
         (History::default(), "no transaction succeeded"),
         (failed, "no transaction succeeded"),
         (lonely, "no transaction depends on another"),
     ] {
-        let outcome = judge(&history, "strict-serializable");
+        let outcome = check_with_model(&history, "strict-serializable");
         assert_eq!(outcome.verdict, Verdict::NotExercised);
         assert_eq!(outcome.reason.as_ref().map(|reason| reason.text.as_str()), Some(text));
-        assert_eq!(keywords(&outcome, "anomaly-types"), ["empty-transaction-graph"]);
+        assert_eq!(result_keywords(&outcome, "anomaly-types"), ["empty-transaction-graph"]);
     }
 
     let small = Options { edges_max: 1, ..Options::strict_serializable() };
@@ -388,41 +405,44 @@ fn undecidable_histories() {
 fn malformed_transactions() {
     let good = [(0, Kind::Ok, "[[:append :x 1]]"), (1, Kind::Ok, "[[:r :x [1]]]")];
     for bad in ["7", "[[:r :x 3]]", "[[:cas :x 1]]", "[[:append :x]]", "[7]", "nil"] {
-        let mut history = serial(&good);
+        let mut history = serial_history(&good);
         for kind in [Kind::Invoke, Kind::Ok] {
-            history.push(Event::new(kind, Process::Client(9), "txn", value(bad)));
+            history.push(Event::new(kind, Process::Client(9), "txn", parse_edn(bad)));
         }
-        let outcome = judge(&history, "strict-serializable");
+        let outcome = check_with_model(&history, "strict-serializable");
         assert_eq!(outcome.verdict, Verdict::Unknown, "{bad}");
         assert_eq!(outcome.problems.len(), 1, "{bad}");
     }
     // The malformed transaction may have appended the element.
-    let mut history = serial(&[(1, Kind::Ok, "[[:r :x [1]]]")]);
-    history.push(Event::new(Kind::Invoke, Process::Client(9), "txn", value("[[:what :x 1]]")));
-    assert_eq!(judge(&history, "strict-serializable").verdict, Verdict::Unknown);
+    let mut history = serial_history(&[(1, Kind::Ok, "[[:r :x [1]]]")]);
+    history.push(Event::new(Kind::Invoke, Process::Client(9), "txn", parse_edn("[[:what :x 1]]")));
+    assert_eq!(check_with_model(&history, "strict-serializable").verdict, Verdict::Unknown);
     // The response does not match the request.
-    let mut history = serial(&good);
+    let mut history = serial_history(&good);
     for (kind, text) in [(Kind::Invoke, "[[:append :x 2]]"), (Kind::Ok, "[[:append :x 3]]")] {
-        history.push(Event::new(kind, Process::Client(9), "txn", value(text)));
+        history.push(Event::new(kind, Process::Client(9), "txn", parse_edn(text)));
     }
-    let outcome = judge(&history, "read-uncommitted");
-    assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Broken, vec!["request-mismatch"]));
+    let outcome = check_with_model(&history, "read-uncommitted");
+    assert_eq!(
+        (outcome.verdict, anomaly_names(&outcome)),
+        (Verdict::Broken, vec!["request-mismatch"])
+    );
 }
 
 /// A cycle that depends on a key with contradictory reads is reported, but is not a violation on
 /// its own.
 #[test]
 fn tainted_cycles_are_not_violations() {
-    let history = together(&[
+    let history = concurrent_history(&[
         "[[:append :x 1] [:append :y 1]]",
         "[[:append :x 2] [:append :y 2]]",
         "[[:r :x [1 2]] [:r :y [2 1]]]",
         "[[:r :x [2]]]",
     ]);
-    let outcome = judge(&history, "read-uncommitted");
-    assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Unknown, vec!["G0"]));
-    assert!(tainted(outcome.result.get("anomalies").expect("a map"), "G0"));
-    assert_eq!(judge(&history, "read-committed").verdict, Verdict::Broken);
+    let outcome = check_with_model(&history, "read-uncommitted");
+    assert_eq!((outcome.verdict, anomaly_names(&outcome)), (Verdict::Unknown, vec!["G0"]));
+    assert!(has_tainted_case(outcome.result.get("anomalies").expect("a map"), "G0"));
+    assert_eq!(check_with_model(&history, "read-committed").verdict, Verdict::Broken);
 }
 
 /// Mutates one read in an otherwise valid history.
@@ -431,14 +451,14 @@ fn dropping_the_last_element_of_a_read_is_detected() {
     let mut runner = TestRunner::deterministic();
     let (mut changed_count, mut lucky_count) = (0, 0);
     for _ in 0..600 {
-        let tree = steps(16).new_tree(&mut runner).expect("steps");
-        let mut history = history(Family::ListAppend, &tree.current(), 6, true);
+        let tree = steps_strategy(16).new_tree(&mut runner).expect("steps");
+        let mut history = generate_history(Family::ListAppend, &tree.current(), 6, true);
         let ops = history.operations().list;
         let is_long = |mop: &(bool, &Value, &Value)| {
             !mop.0 && mop.2.as_list().is_some_and(|list| !list.is_empty())
         };
         let mut reads = ops.iter().filter(|op| op.outcome() == Kind::Ok).filter_map(|op| {
-            let step = mops(op).iter().position(is_long)?;
+            let step = micro_ops(op).iter().position(is_long)?;
             Some((op.end?, step))
         });
         let Some((place, step)) = reads.next_back() else { continue };
@@ -454,7 +474,7 @@ fn dropping_the_last_element_of_a_read_is_detected() {
         changed_count += 1;
         let is_explained = is_strictly_serializable(Family::ListAppend, &history);
         lucky_count += usize::from(is_explained);
-        let outcome = judge(&history, "strict-serializable");
+        let outcome = check_with_model(&history, "strict-serializable");
         assert_eq!(outcome.verdict == Verdict::Broken, !is_explained, "{:?}", history.events);
     }
     assert!(changed_count > 150, "{changed_count}");
@@ -482,9 +502,9 @@ fn histories_without_invocations() {
         (late(1), "strict-serializable", Verdict::NotExercised),
         (late(0), session, Verdict::Broken),
     ] {
-        let mut history = serial(&txns);
+        let mut history = serial_history(&txns);
         history.events.retain(|event| event.kind != Kind::Invoke);
-        let outcome = judge(&history, model);
+        let outcome = check_with_model(&history, model);
         assert_eq!(outcome.verdict, verdict, "{model} {txns:?} {outcome:#?}");
         assert!(outcome.problems.is_empty(), "{outcome:#?}");
     }
@@ -492,9 +512,9 @@ fn histories_without_invocations() {
 
 /// Concurrent transactions, the models for which the verdict is uncertain, and some models that
 /// hold.
-type Doubtful = (&'static [&'static str], &'static str, &'static str);
+type UncertainCase = (&'static [&'static str], &'static str, &'static str);
 
-const DOUBTFUL: &[Doubtful] = &[
+const DOUBTFUL: &[UncertainCase] = &[
     // A fractured read.
     (
         &["[[:append :x 1] [:append :y 1]]", "[[:r :x [1]] [:r :y nil]]"],
@@ -533,22 +553,26 @@ const DOUBTFUL: &[Doubtful] = &[
 #[test]
 fn unchecked_anomalies_prevent_a_held_verdict() {
     for (txns, doubtful, held) in DOUBTFUL {
-        let history = together(txns);
+        let history = concurrent_history(txns);
         for model in held.split_whitespace() {
-            assert_eq!(judge(&history, model).verdict, Verdict::Held, "{model} {txns:?}");
+            assert_eq!(
+                check_with_model(&history, model).verdict,
+                Verdict::Held,
+                "{model} {txns:?}"
+            );
         }
         for model in doubtful.split_whitespace() {
-            let outcome = judge(&history, model);
+            let outcome = check_with_model(&history, model);
             assert_eq!(outcome.verdict, Verdict::Unknown, "{model} {txns:?}");
             let advice = outcome.reason.expect("a reason").how_to_decide;
             let words = advice.split([' ', ',']);
-            let named: Vec<&str> = words.filter(|word| Model::named(word).is_some()).collect();
-            let verdicts = named.iter().map(|model| judge(&history, model).verdict);
+            let named: Vec<&str> = words.filter(|word| Model::from_name(word).is_some()).collect();
+            let verdicts = named.iter().map(|model| check_with_model(&history, model).verdict);
             let verdicts: BTreeSet<Verdict> = verdicts.collect();
             assert_eq!(verdicts, [Verdict::Held, Verdict::Broken].into(), "{model}: {advice}");
         }
     }
-    let outcome = judge(&together(DOUBTFUL[0].0), "read-atomic");
+    let outcome = check_with_model(&concurrent_history(DOUBTFUL[0].0), "read-atomic");
     let reason = outcome.reason.expect("a reason");
     assert_eq!(
         (reason.text.as_str(), reason.how_to_decide.as_str()),
@@ -564,20 +588,21 @@ fn unchecked_anomalies_prevent_a_held_verdict() {
 /// Without a model, there is no guarantee to violate or to uphold.
 #[test]
 fn verdict_is_never_held_without_a_model() {
-    let history = serial(&[(0, Kind::Ok, "[[:append :x 1]]"), (1, Kind::Ok, "[[:r :x [1]]]")]);
+    let history =
+        serial_history(&[(0, Kind::Ok, "[[:append :x 1]]"), (1, Kind::Ok, "[[:r :x [1]]]")]);
     let outcome = list_append(&history, &Options::models([]));
     assert_eq!(outcome.verdict, Verdict::NotExercised);
     let text = outcome.reason.expect("a reason").text;
     assert_eq!(text, "no consistency model was specified");
     // A thin-air read is a violation even without a model.
-    let air = serial(&[(0, Kind::Ok, "[[:r :x [1]]]")]);
+    let air = serial_history(&[(0, Kind::Ok, "[[:r :x [1]]]")]);
     assert_eq!(list_append(&air, &Options::models([])).verdict, Verdict::Broken);
 }
 
 #[test]
 fn result_has_the_expected_fields() {
     let keys = |txns: &[Txn<'_>]| {
-        let outcome = judge(&serial(txns), "strict-serializable");
+        let outcome = check_with_model(&serial_history(txns), "strict-serializable");
         assert_eq!(outcome.verdict, Verdict::Held);
         let pairs = outcome.result.as_pairs().expect("a map").into_iter();
         pairs.map(|(key, _)| key.to_edn()).collect::<Vec<_>>().join(" ")
@@ -588,7 +613,7 @@ fn result_has_the_expected_fields() {
     assert_eq!(keys(&all_read), ":valid? :models :coverage");
     // A transaction that reads an unrelated key has no edges.
     let alone = [&all_read[..], &[(2, Kind::Ok, "[[:r :y nil]]")]].concat();
-    let outcome = judge(&serial(&alone), "serializable");
+    let outcome = check_with_model(&serial_history(&alone), "serializable");
     let coverage = outcome.result.get("coverage").expect("coverage");
     let count = |key| coverage.get(key).and_then(Value::as_int);
     assert_eq!((count("committed-count"), count("in-graph-count")), (Some(4), Some(3)));
@@ -600,8 +625,8 @@ fn result_has_the_expected_fields() {
 /// A cycle of three transactions comes first, but one of them forms a shorter cycle with a fourth.
 #[test]
 fn shortest_cycle_is_reported() {
-    let outcome = judge(
-        &together(&[
+    let outcome = check_with_model(
+        &concurrent_history(&[
             "[[:append :x 1] [:r :z [1]]]",
             "[[:r :x [1]] [:append :y 1]]",
             "[[:r :y [1]] [:append :z 1] [:r :w [1]]]",
@@ -616,11 +641,11 @@ fn shortest_cycle_is_reported() {
 /// Reading a failed transaction's appends is an anomaly, whatever their order.
 #[test]
 fn order_of_failed_appends_is_ignored() {
-    let history = serial(&[
+    let history = serial_history(&[
         (0, Kind::Fail, "[[:append :x 1] [:append :x 2]]"),
         (1, Kind::Ok, "[[:r :x [2 1]]]"),
     ]);
-    let outcome = judge(&history, "serializable");
-    assert_eq!(names(&outcome), ["G1a"]);
-    assert_eq!(outcome.anomalies[0].details.get("key"), Some(&value(":x")));
+    let outcome = check_with_model(&history, "serializable");
+    assert_eq!(anomaly_names(&outcome), ["G1a"]);
+    assert_eq!(outcome.anomalies[0].details.get("key"), Some(&parse_edn(":x")));
 }

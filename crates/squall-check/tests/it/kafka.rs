@@ -8,9 +8,11 @@ use squall_check::{Outcome, Verdict};
 use squall_history::Kind;
 use squall_history::formats::edn;
 
-use crate::generate::{Changed, asked, seeds};
-use crate::logs::{Act, Call, Move, Shape, history, right};
-use crate::simulated::Chance;
+use crate::generate::{MutationStats, requested_history_count, seeds};
+use crate::logs::{
+    Call, ClientAction, HistoryParams, MessageOp, build_history, generate_valid_calls,
+};
+use crate::simulated_objects::SplitMix64;
 
 /// A message: key and value.
 type Message = (i64, i64);
@@ -26,8 +28,8 @@ impl Oracle<'_> {
         ok.any(|call| call.polls().any(|step| (step.key, step.value) == m))
     }
 
-    fn is_proven(&self, call: &Call) -> bool {
-        let is_seen = |step: &Move| self.is_read((step.key, step.value));
+    fn is_known_committed(&self, call: &Call) -> bool {
+        let is_seen = |step: &MessageOp| self.is_read((step.key, step.value));
         call.kind == Kind::Ok || call.kind == Kind::Info && call.sends().any(is_seen)
     }
 
@@ -37,11 +39,12 @@ impl Oracle<'_> {
     }
 
     /// Returns the values observed at each offset of a key.
-    fn log(&self, key: i64) -> BTreeMap<i64, BTreeSet<i64>> {
+    fn values_by_offset(&self, key: i64) -> BTreeMap<i64, BTreeSet<i64>> {
         let mut log: BTreeMap<i64, BTreeSet<i64>> = BTreeMap::new();
         for call in self.calls {
-            for step in call.moves().filter(|step| step.key == key) {
-                if let Some(offset) = step.offset.filter(|_| !step.is_send || self.is_proven(call))
+            for step in call.message_ops().filter(|step| step.key == key) {
+                if let Some(offset) =
+                    step.offset.filter(|_| !step.is_send || self.is_known_committed(call))
                 {
                     log.entry(offset).or_default().insert(step.value);
                 }
@@ -50,14 +53,14 @@ impl Oracle<'_> {
         log
     }
 
-    fn indices(&self, (key, value): Message) -> Vec<i64> {
-        let log = self.log(key);
+    fn log_indices(&self, (key, value): Message) -> Vec<i64> {
+        let log = self.values_by_offset(key);
         let places = (0..).zip(&log).filter(|(_, (_, values))| values.contains(&value));
         places.map(|(index, _)| index).collect()
     }
 
-    fn delta(&self, a: &Move, b: &Move) -> i64 {
-        let last = |step: &Move| self.indices((step.key, step.value)).last().copied();
+    fn index_delta(&self, a: &MessageOp, b: &MessageOp) -> i64 {
+        let last = |step: &MessageOp| self.log_indices((step.key, step.value)).last().copied();
         match (last(a), last(b)) {
             (Some(a), Some(b)) => b - a,
             _ => 1,
@@ -66,7 +69,7 @@ impl Oracle<'_> {
 
     /// Returns all messages that were sent or polled.
     fn messages(&self) -> BTreeSet<Message> {
-        self.calls.iter().flat_map(Call::moves).map(|step| (step.key, step.value)).collect()
+        self.calls.iter().flat_map(Call::message_ops).map(|step| (step.key, step.value)).collect()
     }
 
     fn keys(&self) -> BTreeSet<i64> {
@@ -74,7 +77,7 @@ impl Oracle<'_> {
     }
 
     /// Counts the anomalies of each class.
-    fn counts(&self) -> BTreeMap<&'static str, usize> {
+    fn count_anomalies(&self) -> BTreeMap<&'static str, usize> {
         let mut counts: BTreeMap<&'static str, usize> = BTreeMap::new();
         let mut add = |class, count| {
             if count > 0 {
@@ -82,9 +85,11 @@ impl Oracle<'_> {
             }
         };
         let (keys, messages) = (self.keys(), self.messages());
-        let of_log = |key: &i64| self.log(*key).values().filter(|values| values.len() > 1).count();
+        let of_log = |key: &i64| {
+            self.values_by_offset(*key).values().filter(|values| values.len() > 1).count()
+        };
         add("inconsistent-offsets", keys.iter().map(of_log).sum());
-        add("duplicate", messages.iter().filter(|m| self.indices(**m).len() > 1).count());
+        add("duplicate", messages.iter().filter(|m| self.log_indices(**m).len() > 1).count());
         let has_failed = |m: Message| {
             let writers = self.writers(m);
             !writers.is_empty() && writers.iter().all(|call| call.kind == Kind::Fail)
@@ -92,7 +97,7 @@ impl Oracle<'_> {
         add("G1a", messages.iter().filter(|m| has_failed(**m) && self.is_read(**m)).count());
         add("phantom", messages.iter().filter(|m| self.writers(**m).is_empty()).count());
         let own = |call: &Call| {
-            let is_it = |a: &Move, b: &Move| (a.key, a.value) == (b.key, b.value);
+            let is_it = |a: &MessageOp, b: &MessageOp| (a.key, a.value) == (b.key, b.value);
             let read: BTreeSet<Message> = call
                 .polls()
                 .filter(|poll| call.sends().any(|send| is_it(send, poll)))
@@ -109,7 +114,7 @@ impl Oracle<'_> {
         };
         add("unseen", keys.iter().filter(unseen).count());
         for is_send in [false, true] {
-            self.movements(is_send, &mut add);
+            self.count_order_anomalies(is_send, &mut add);
         }
         counts
     }
@@ -117,26 +122,26 @@ impl Oracle<'_> {
     fn is_lost(&self, m: Message) -> bool {
         let read =
             self.messages().into_iter().filter(|other| other.0 == m.0 && self.is_read(*other));
-        let bound = read.filter_map(|other| self.indices(other).first().copied()).max();
-        let last = self.indices(m).last().copied();
+        let bound = read.filter_map(|other| self.log_indices(other).first().copied()).max();
+        let last = self.log_indices(m).last().copied();
         let must_be_read = last.is_some() && last <= bound;
-        let is_proven = self.writers(m).iter().any(|call| self.is_proven(call));
+        let is_proven = self.writers(m).iter().any(|call| self.is_known_committed(call));
         must_be_read && !self.is_read(m) && is_proven
     }
 
-    fn movements(&self, is_send: bool, add: &mut impl FnMut(&'static str, usize)) {
+    fn count_order_anomalies(&self, is_send: bool, add: &mut impl FnMut(&'static str, usize)) {
         let names = match is_send {
             false => ["int-poll-skip", "int-nonmonotonic-poll", "poll-skip", "nonmonotonic-poll"],
             true => ["int-send-skip", "int-nonmonotonic-send", "", "nonmonotonic-send"],
         };
-        let of = |call: &Call, key: i64| -> Vec<Move> {
-            call.moves().filter(|s| s.is_send == is_send && s.key == key).cloned().collect()
+        let of = |call: &Call, key: i64| -> Vec<MessageOp> {
+            call.message_ops().filter(|s| s.is_send == is_send && s.key == key).cloned().collect()
         };
         for key in self.keys() {
             for (at, call) in self.calls.iter().enumerate() {
                 let steps = of(call, key);
                 for pair in steps.windows(2) {
-                    let delta = self.delta(&pair[0], &pair[1]);
+                    let delta = self.index_delta(&pair[0], &pair[1]);
                     add(names[0], usize::from(delta > 1));
                     add(names[1], usize::from(delta < 1));
                 }
@@ -152,18 +157,20 @@ impl Oracle<'_> {
                         continue;
                     }
                     match &earlier.act {
-                        Act::Assign(keys) if earlier.kind != Kind::Fail && !keys.contains(&key) => {
+                        ClientAction::Assign(keys)
+                            if earlier.kind != Kind::Fail && !keys.contains(&key) =>
+                        {
                             break;
                         }
-                        Act::Moves(_) if moves && !of(earlier, key).is_empty() => {
+                        ClientAction::Moves(_) if moves && !of(earlier, key).is_empty() => {
                             before = of(earlier, key).pop();
                             break;
                         }
-                        Act::Assign(_) | Act::Moves(_) | Act::Crash => {}
+                        ClientAction::Assign(_) | ClientAction::Moves(_) | ClientAction::Crash => {}
                     }
                 }
                 if let (Some(before), Some(first)) = (before, steps.first()) {
-                    let delta = self.delta(&before, first);
+                    let delta = self.index_delta(&before, first);
                     add(names[2], usize::from(delta > 1 && !is_send));
                     add(names[3], usize::from(delta < 1));
                 }
@@ -172,10 +179,10 @@ impl Oracle<'_> {
     }
 
     /// Returns whether sends and polls form a cycle, without and with real-time edges.
-    fn cycles(&self) -> (bool, bool) {
+    fn detect_cycles(&self) -> (bool, bool) {
         let count = self.calls.len();
         let is_polled_by = |a: &Call, b: &Call| {
-            let is_read = |send: &Move| {
+            let is_read = |send: &MessageOp| {
                 b.polls().any(|poll| (poll.key, poll.value) == (send.key, send.value))
             };
             a.kind != Kind::Fail && b.kind == Kind::Ok && a.sends().any(is_read)
@@ -203,21 +210,21 @@ impl Oracle<'_> {
     }
 }
 
-fn counts(outcome: &Outcome) -> BTreeMap<&'static str, usize> {
+fn anomaly_counts(outcome: &Outcome) -> BTreeMap<&'static str, usize> {
     let count = |count: u64| usize::try_from(count).expect("few");
     outcome.anomalies.iter().map(|anomaly| (anomaly.class.name, count(anomaly.count))).collect()
 }
 
 /// Asserts that the checker agrees with the rules on `calls`. Returns whether the history is
 /// broken.
-fn agrees(calls: &[Call], seed: u64) -> bool {
-    let history = history(calls);
+fn assert_matches_oracle(calls: &[Call], seed: u64) -> bool {
+    let history = build_history(calls);
     let outcome = check(&history, &Options::default());
     let text = || format!("seed {seed}: {outcome:#?}\n{}", edn::write(&history));
     let oracle = Oracle { calls };
-    let expected = oracle.counts();
-    let mut found = counts(&outcome);
-    let (plain, timed) = oracle.cycles();
+    let expected = oracle.count_anomalies();
+    let mut found = anomaly_counts(&outcome);
+    let (plain, timed) = oracle.detect_cycles();
     assert_eq!(found.remove("G1c").is_some(), plain, "{}", text());
     let has_timed = found.remove("G1c-realtime").is_some();
     assert!(timed || !has_timed, "{}", text());
@@ -228,7 +235,7 @@ fn agrees(calls: &[Call], seed: u64) -> bool {
     let is_broken = timed || expected.keys().any(|class| is_bad(class));
     let has = |is_send: bool| {
         let mut ok = calls.iter().filter(|call| call.kind == Kind::Ok);
-        ok.any(|call| call.moves().any(|step| step.is_send == is_send))
+        ok.any(|call| call.message_ops().any(|step| step.is_send == is_send))
     };
     let verdict = match (is_broken, has(true) && has(false), expected.contains_key("unseen")) {
         (true, ..) => Verdict::Broken,
@@ -241,11 +248,11 @@ fn agrees(calls: &[Call], seed: u64) -> bool {
 }
 
 /// Applies a random mutation to a random operation.
-fn lie(calls: &mut [Call], chance: &mut Chance) {
+fn mutate_random_call(calls: &mut [Call], chance: &mut SplitMix64) {
     let at = chance.below(calls.len());
     let call = &mut calls[at];
     let values = chance.below(4);
-    if let Act::Moves(mops) = &mut call.act {
+    if let ClientAction::Moves(mops) = &mut call.act {
         let polled: Vec<usize> = (0..mops.len())
             .filter(|&mop| mops[mop].first().is_some_and(|step| !step.is_send))
             .collect();
@@ -263,7 +270,7 @@ fn lie(calls: &mut [Call], chance: &mut Chance) {
             }
         }
     }
-    let mut moves = call.moves_mut();
+    let mut moves = call.message_ops_mut();
     let count = moves.len();
     match chance.below(5) {
         0 if count > 0 => {
@@ -279,24 +286,26 @@ fn lie(calls: &mut [Call], chance: &mut Chance) {
     }
 }
 
-const SMALL: Shape = Shape { keys: 2, ops: 9, has_faults: true, has_end: false };
+const SMALL: HistoryParams = HistoryParams { keys: 2, ops: 9, has_faults: true, has_end: false };
 
 #[test]
 fn every_class_agrees_with_its_rule() {
     let mut broken_count = 0;
     let mut seen = BTreeSet::new();
     for seed in seeds(800) {
-        let chance = &mut Chance(seed);
-        let shape = Shape { has_end: seed % 4 < 2, ..SMALL };
-        let mut calls = right(chance, shape);
+        let chance = &mut SplitMix64(seed);
+        let shape = HistoryParams { has_end: seed % 4 < 2, ..SMALL };
+        let mut calls = generate_valid_calls(chance, shape);
         let is_right = seed % 2 == 0;
         if !is_right {
-            (0..4 + chance.below(12)).for_each(|_| lie(&mut calls, chance));
+            (0..4 + chance.below(12)).for_each(|_| mutate_random_call(&mut calls, chance));
         }
-        let is_broken = agrees(&calls, seed);
+        let is_broken = assert_matches_oracle(&calls, seed);
         assert!(!is_broken || !is_right, "seed {seed}: a right log");
         broken_count += u64::from(is_broken);
-        seen.extend(counts(&check(&history(&calls), &Options::default())).into_keys());
+        seen.extend(
+            anomaly_counts(&check(&build_history(&calls), &Options::default())).into_keys(),
+        );
     }
     let share = broken_count * 100 / seeds(800).end;
     assert!((20..50).contains(&share), "{share} % are broken");
@@ -305,79 +314,86 @@ fn every_class_agrees_with_its_rule() {
                nonmonotonic-send phantom poll-skip precommitted-read unseen";
     let missing: Vec<&str> = all.split(' ').filter(|class| !seen.contains(class)).collect();
     // G1c occurs only in very large samples of histories.
-    let is_complete = asked().is_some() && missing.is_empty();
+    let is_complete = requested_history_count().is_some() && missing.is_empty();
     assert!(is_complete || missing == ["G1c"], "G1c has a test of its own, {missing:?} have none");
 }
 
-const LARGE: Shape = Shape { keys: 2, ops: 30, has_faults: true, has_end: true };
+const LARGE: HistoryParams = HistoryParams { keys: 2, ops: 30, has_faults: true, has_end: true };
 
 /// Picks a random message that a successful poll returned.
-fn polled(calls: &[Call], chance: &mut Chance) -> Option<Move> {
-    let all: Vec<&Move> =
+fn pick_polled_message(calls: &[Call], chance: &mut SplitMix64) -> Option<MessageOp> {
+    let all: Vec<&MessageOp> =
         calls.iter().filter(|c| c.kind == Kind::Ok).flat_map(Call::polls).collect();
     (!all.is_empty()).then(|| all[chance.below(all.len())].clone())
 }
 
 /// Applies a mutation to many valid histories. It must apply to more than 70% of them, and `class`
 /// must be reported in at least 95% of those.
-fn is_named(class: &str, change: impl Fn(&mut Vec<Call>, &mut Chance) -> Option<()>) {
-    let mut changed = Changed::default();
+fn assert_mutation_detected(
+    class: &str,
+    change: impl Fn(&mut Vec<Call>, &mut SplitMix64) -> Option<()>,
+) {
+    let mut changed = MutationStats::default();
     for seed in 0..400 {
-        let chance = &mut Chance(seed);
-        let mut calls = right(chance, LARGE);
-        let before = check(&history(&calls), &Options::default());
+        let chance = &mut SplitMix64(seed);
+        let mut calls = generate_valid_calls(chance, LARGE);
+        let before = check(&build_history(&calls), &Options::default());
         assert_eq!(before.verdict, Verdict::Held, "seed {seed}: {before:?}");
         changed.tried += 1;
         if change(&mut calls, chance).is_none() {
             changed.discarded += 1;
             continue;
         }
-        let outcome = check(&history(&calls), &Options::default());
-        let is_there = outcome.verdict == Verdict::Broken && counts(&outcome).contains_key(class);
+        let outcome = check(&build_history(&calls), &Options::default());
+        let is_there =
+            outcome.verdict == Verdict::Broken && anomaly_counts(&outcome).contains_key(class);
         changed.named += u64::from(is_there);
     }
-    changed.judge(class);
+    changed.assert_detection_rate(class);
 }
 
-fn is(step: &Move, other: &Move) -> bool {
+fn is_same_message(step: &MessageOp, other: &MessageOp) -> bool {
     (step.key, step.value) == (other.key, other.value)
 }
 
-fn polls_of(calls: &mut [Call]) -> impl Iterator<Item = &mut Vec<Move>> {
+fn polls_mut(calls: &mut [Call]) -> impl Iterator<Item = &mut Vec<MessageOp>> {
     let mops = calls.iter_mut().filter_map(|call| match &mut call.act {
-        Act::Moves(mops) if call.kind == Kind::Ok => Some(mops),
-        Act::Moves(_) | Act::Assign(_) | Act::Crash => None,
+        ClientAction::Moves(mops) if call.kind == Kind::Ok => Some(mops),
+        ClientAction::Moves(_) | ClientAction::Assign(_) | ClientAction::Crash => None,
     });
     mops.flatten().filter(|mop| mop.first().is_some_and(|step| !step.is_send))
 }
 
 #[test]
 fn message_missing_from_all_polls_is_a_lost_write() {
-    is_named("lost-write", |calls, chance| {
+    assert_mutation_detected("lost-write", |calls, chance| {
         // Avoid the key's last message, whose loss would be undetectable.
         let last = |key: i64| {
             calls.iter().flat_map(Call::polls).filter(|s| s.key == key).map(|s| s.offset).max()
         };
         let message = (0..20).find_map(|_| {
-            polled(calls, chance).filter(|step| Some(step.offset) < last(step.key))
+            pick_polled_message(calls, chance).filter(|step| Some(step.offset) < last(step.key))
         })?;
-        polls_of(calls).for_each(|mop| mop.retain(|step| !is(step, &message)));
+        polls_mut(calls).for_each(|mop| mop.retain(|step| !is_same_message(step, &message)));
         for call in calls.iter_mut().filter(|call| call.kind != Kind::Ok) {
-            if let Act::Moves(mops) = &mut call.act {
-                mops.iter_mut().for_each(|mop| mop.retain(|s| s.is_send || !is(s, &message)));
+            if let ClientAction::Moves(mops) = &mut call.act {
+                mops.iter_mut()
+                    .for_each(|mop| mop.retain(|s| s.is_send || !is_same_message(s, &message)));
             }
         }
-        let writer = calls.iter().find(|call| call.sends().any(|step| is(step, &message)))?;
+        let writer =
+            calls.iter().find(|call| call.sends().any(|step| is_same_message(step, &message)))?;
         (writer.kind == Kind::Ok).then_some(())
     });
 }
 
 #[test]
 fn changed_offset_is_a_duplicate() {
-    is_named("duplicate", |calls, chance| {
-        let message = polled(calls, chance)?;
-        let mop = polls_of(calls).find(|mop| mop.iter().any(|step| is(step, &message)))?;
-        let step = mop.iter_mut().find(|step| is(step, &message))?;
+    assert_mutation_detected("duplicate", |calls, chance| {
+        let message = pick_polled_message(calls, chance)?;
+        let mop =
+            polls_mut(calls).find(|mop| mop.iter().any(|step| is_same_message(step, &message)))?;
+        let step = mop.iter_mut().find(|step| is_same_message(step, &message))?;
         step.offset = step.offset.map(|offset| offset + 1_000);
         Some(())
     });
@@ -385,13 +401,14 @@ fn changed_offset_is_a_duplicate() {
 
 #[test]
 fn reused_offset_is_inconsistent() {
-    is_named("inconsistent-offsets", |calls, chance| {
+    assert_mutation_detected("inconsistent-offsets", |calls, chance| {
         let (one, other) = (0..20).find_map(|_| {
-            let (one, other) = (polled(calls, chance)?, polled(calls, chance)?);
+            let (one, other) =
+                (pick_polled_message(calls, chance)?, pick_polled_message(calls, chance)?);
             (one.key == other.key && one.value != other.value).then_some((one, other))
         })?;
-        let sends = calls.iter_mut().flat_map(Call::moves_mut);
-        let all: Vec<_> = sends.filter(|step| is(step, &one)).collect();
+        let sends = calls.iter_mut().flat_map(Call::message_ops_mut);
+        let all: Vec<_> = sends.filter(|step| is_same_message(step, &one)).collect();
         all.into_iter().for_each(|step| step.offset = other.offset);
         Some(())
     });
@@ -399,9 +416,9 @@ fn reused_offset_is_inconsistent() {
 
 #[test]
 fn repeated_poll_is_nonmonotonic() {
-    is_named("nonmonotonic-poll", |calls, chance| {
+    assert_mutation_detected("nonmonotonic-poll", |calls, chance| {
         // Repeat a polled message in the process's next poll of the same key.
-        let polls: Vec<(usize, Move)> = (0..calls.len())
+        let polls: Vec<(usize, MessageOp)> = (0..calls.len())
             .filter(|&at| calls[at].kind == Kind::Ok)
             .flat_map(|at| calls[at].polls().last().cloned().map(|step| (at, step)))
             .collect();
@@ -410,14 +427,14 @@ fn repeated_poll_is_nonmonotonic() {
         let place = calls.iter().map(|call| call.end).filter(|end| *end != usize::MAX).max()?;
         // The key must stay assigned to the process, which polls it again at the end.
         let keeps = |call: &Call| match &call.act {
-            Act::Assign(keys) => call.process != process || keys.contains(&step.key),
-            Act::Moves(_) | Act::Crash => true,
+            ClientAction::Assign(keys) => call.process != process || keys.contains(&step.key),
+            ClientAction::Moves(_) | ClientAction::Crash => true,
         };
         let goes_on = calls[at + 1..].iter().all(|c| c.process != process || c.kind != Kind::Info);
         if !goes_on || !calls[at + 1..].iter().all(keeps) {
             return None;
         }
-        let act = Act::Moves(vec![vec![step]]);
+        let act = ClientAction::Moves(vec![vec![step]]);
         let (start, end) = (place + 1, place + 2);
         calls.push(Call { process, act, kind: Kind::Ok, start, end, is_final: false });
         Some(())
@@ -426,9 +443,9 @@ fn repeated_poll_is_nonmonotonic() {
 
 #[test]
 fn reordered_poll_is_internally_nonmonotonic() {
-    is_named("int-nonmonotonic-poll", |calls, chance| {
-        let pairs = |mop: &Vec<Move>| mop.windows(2).any(|pair| pair[0].key == pair[1].key);
-        let mut mops: Vec<_> = polls_of(calls).filter(|mop| pairs(mop)).collect();
+    assert_mutation_detected("int-nonmonotonic-poll", |calls, chance| {
+        let pairs = |mop: &Vec<MessageOp>| mop.windows(2).any(|pair| pair[0].key == pair[1].key);
+        let mut mops: Vec<_> = polls_mut(calls).filter(|mop| pairs(mop)).collect();
         let count = mops.len();
         let mop = mops.get_mut(chance.below(count.max(1)))?;
         let at = mop.windows(2).position(|pair| pair[0].key == pair[1].key)?;
@@ -439,9 +456,11 @@ fn reordered_poll_is_internally_nonmonotonic() {
 
 #[test]
 fn polling_a_failed_send_is_g1a() {
-    is_named("G1a", |calls, chance| {
-        let message = polled(calls, chance)?;
-        let writer = calls.iter_mut().find(|call| call.sends().any(|step| is(step, &message)))?;
+    assert_mutation_detected("G1a", |calls, chance| {
+        let message = pick_polled_message(calls, chance)?;
+        let writer = calls
+            .iter_mut()
+            .find(|call| call.sends().any(|step| is_same_message(step, &message)))?;
         writer.kind = Kind::Fail;
         Some(())
     });
@@ -449,7 +468,7 @@ fn polling_a_failed_send_is_g1a() {
 
 #[test]
 fn reversed_sends_are_nonmonotonic() {
-    is_named("nonmonotonic-send", |calls, _| {
+    assert_mutation_detected("nonmonotonic-send", |calls, _| {
         let is_send = |at: &usize| calls[*at].kind == Kind::Ok && calls[*at].sends().count() == 1;
         let sends: Vec<usize> = (0..calls.len()).filter(is_send).collect();
         let step = |at: usize| calls[at].sends().next().cloned().expect("a send");
@@ -457,8 +476,10 @@ fn reversed_sends_are_nonmonotonic() {
             let is_between = |call: &&Call| call.process == calls[one].process;
             let mut between = calls[one + 1..other].iter().filter(is_between);
             let key = step(one).key;
-            let keeps =
-                |call: &Call| !matches!(&call.act, Act::Assign(keys) if !keys.contains(&key));
+            let keeps = |call: &Call| match &call.act {
+                ClientAction::Assign(keys) => keys.contains(&key),
+                _ => true,
+            };
             calls[one].process == calls[other].process
                 && key == step(other).key
                 && between.all(keeps)
@@ -468,10 +489,10 @@ fn reversed_sends_are_nonmonotonic() {
             Some((step(one), step(*other)))
         });
         let (one, other) = pairs?;
-        for step in calls.iter_mut().flat_map(Call::moves_mut) {
-            if is(step, &one) {
+        for step in calls.iter_mut().flat_map(Call::message_ops_mut) {
+            if is_same_message(step, &one) {
                 step.offset = other.offset;
-            } else if is(step, &other) {
+            } else if is_same_message(step, &other) {
                 step.offset = one.offset;
             }
         }

@@ -1,6 +1,6 @@
 //! Histories with one object per key, including events that omit the key or the value.
 
-use squall_check::checkers::{self, Reading};
+use squall_check::checkers::{self, CheckSettings};
 use squall_check::linear::{Options, check};
 use squall_check::{Outcome, Verdict};
 use squall_history::formats::edn;
@@ -8,7 +8,7 @@ use squall_history::{Event, History, Kind, Process, Value};
 
 /// Checks a history the way `squall check` does. Events have the form `process type function value`
 /// and are separated by `;`.
-fn judged(events: &str) -> (&'static str, Outcome) {
+fn check_events(events: &str) -> (&'static str, Outcome) {
     let event = |event: &str| {
         let [process, kind, f, value] = event.trim().splitn(4, ' ').collect::<Vec<_>>()[..] else {
             panic!("{event}");
@@ -19,11 +19,11 @@ fn judged(events: &str) -> (&'static str, Outcome) {
     let text: String = events.split(';').map(event).collect();
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let checker = checkers::guess(&history).expect("a checker");
-    (checker.name, (checker.check)(&history, &Reading::usual()))
+    (checker.name, (checker.check)(&history, &CheckSettings::standard()))
 }
 
-fn assert_judged(events: &str, name: &str, verdict: Verdict) {
-    let (found, outcome) = judged(events);
+fn assert_verdict(events: &str, name: &str, verdict: Verdict) {
+    let (found, outcome) = check_events(events);
     assert_eq!((found, outcome.verdict), (name, verdict), "{events}: {outcome:#?}");
 }
 
@@ -37,23 +37,23 @@ fn keys_are_detected_even_if_some_events_omit_them() {
         "2 invoke read nil; 2 fail read nil",
         "2 invoke write [2 7]; 2 ok write nil",
     ] {
-        assert_judged(&format!("{two}; {last}"), "register", Verdict::Held);
+        assert_verdict(&format!("{two}; {last}"), "register", Verdict::Held);
     }
     // A single register whose values are pairs, since its reads have no key.
     let pairs = "0 invoke write [1 5]; 0 ok write [1 5]; 0 invoke write [2 6]; 0 ok write [2 6];
                  1 invoke read nil; 1 ok read [1 5]";
-    assert_judged(pairs, "register", Verdict::Broken);
+    assert_verdict(pairs, "register", Verdict::Broken);
     let locks = "0 invoke acquire [a nil]; 0 ok acquire nil; 1 invoke acquire [b nil];
                  1 ok acquire [b nil]; 1 invoke release [b nil]; 1 ok release nil";
-    assert_judged(locks, "owner-mutex", Verdict::Held);
+    assert_verdict(locks, "owner-mutex", Verdict::Held);
 }
 
 #[test]
 fn a_lock_may_be_named_by_the_whole_value() {
     let take = |name| format!("0 invoke acquire a; 0 ok acquire a; 1 invoke acquire {name}");
-    assert_judged(&format!("{}; 1 ok acquire b", take("b")), "owner-mutex", Verdict::Held);
-    assert_judged(&format!("{}; 1 ok acquire nil", take("b")), "owner-mutex", Verdict::Held);
-    assert_judged(&format!("{}; 1 ok acquire a", take("a")), "owner-mutex", Verdict::Broken);
+    assert_verdict(&format!("{}; 1 ok acquire b", take("b")), "owner-mutex", Verdict::Held);
+    assert_verdict(&format!("{}; 1 ok acquire nil", take("b")), "owner-mutex", Verdict::Held);
+    assert_verdict(&format!("{}; 1 ok acquire a", take("a")), "owner-mutex", Verdict::Broken);
 }
 
 #[test]
@@ -65,8 +65,8 @@ fn each_key_has_its_own_set_counter_or_bank() {
              0 invoke read [2 nil]; 0 ok read [2 #{{{last}}}]"
         )
     };
-    assert_judged(&set("6"), "set-full", Verdict::Held);
-    let (_, outcome) = judged(&set(""));
+    assert_verdict(&set("6"), "set-full", Verdict::Held);
+    let (_, outcome) = check_events(&set(""));
     assert_eq!(
         outcome.anomalies[0].title,
         "key 2: client 0 added 6, but no later read contains it"
@@ -78,8 +78,8 @@ fn each_key_has_its_own_set_counter_or_bank() {
              0 invoke read! [2 nil]; 0 ok read! [2 {last}]"
         )
     };
-    assert_judged(&counter(6), "counter", Verdict::Held);
-    assert_judged(&counter(11), "counter", Verdict::Broken);
+    assert_verdict(&counter(6), "counter", Verdict::Held);
+    assert_verdict(&counter(11), "counter", Verdict::Broken);
     let bank = |other| {
         format!(
             "0 invoke transfer [1 {{}}]; 0 ok transfer [1 {{}}];
@@ -88,13 +88,13 @@ fn each_key_has_its_own_set_counter_or_bank() {
              0 invoke read [2 nil]; 0 ok read [2 {{0 3}}]"
         )
     };
-    assert_judged(&bank(49), "bank", Verdict::Held);
-    assert_judged(&bank(50), "bank", Verdict::Broken);
+    assert_verdict(&bank(49), "bank", Verdict::Held);
+    assert_verdict(&bank(50), "bank", Verdict::Broken);
 }
 
 #[test]
 fn empty_keyed_history_gives_a_reason() {
-    let keyed = Reading { is_keyed: Some(true), ..Reading::usual() };
+    let keyed = CheckSettings { is_keyed: Some(true), ..CheckSettings::standard() };
     for name in ["set-full", "counter", "g-counter", "bank"] {
         let checker = checkers::find(name).expect("a name");
         let outcome = (checker.check)(&History::default(), &keyed);
@@ -113,7 +113,11 @@ fn completion_without_a_value_inherits_the_argument() {
         ("put", "[x \"5\"]", "1 invoke get [x nil]; 1 ok get [x \"5\"]", "kv"),
         ("put", "[x 5]", "1 invoke get [x nil]; 1 ok get [x 5]", "kv-delete"),
     ] {
-        assert_judged(&format!("0 invoke {f} {asked}; 0 ok {f} nil; {reads}"), name, Verdict::Held);
+        assert_verdict(
+            &format!("0 invoke {f} {asked}; 0 ok {f} nil; {reads}"),
+            name,
+            Verdict::Held,
+        );
     }
 }
 
@@ -125,14 +129,14 @@ fn add_concurrent_with_final_reads_may_follow_them() {
              2 ok read! {second}; 0 ok add 5"
         )
     };
-    assert_judged(&reads(0, 5), "counter", Verdict::Held);
-    assert_judged(&reads(0, 4), "counter", Verdict::Broken);
+    assert_verdict(&reads(0, 5), "counter", Verdict::Held);
+    assert_verdict(&reads(0, 4), "counter", Verdict::Broken);
 }
 
 #[test]
 fn single_bank_read_is_not_exercised() {
     let read = "0 invoke transfer {}; 0 ok transfer {}; 0 invoke read nil; 0 ok read {0 10, 1 90}";
-    assert_judged(read, "bank", Verdict::NotExercised);
+    assert_verdict(read, "bank", Verdict::NotExercised);
 }
 
 #[test]
@@ -144,7 +148,7 @@ fn every_object_is_recognised_by_its_unique_functions() {
         ("0 invoke next nil; 0 ok next 7", "id-gen"),
         ("0 invoke ts nil; 0 ok ts 7", "tso"),
     ] {
-        assert_judged(events, name, Verdict::Held);
+        assert_verdict(events, name, Verdict::Held);
     }
 }
 

@@ -7,61 +7,71 @@ use squall_check::{Outcome, Verdict};
 use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Operation, Process, Value};
 
-use crate::generate::{Shape, cases, register, seeds, steps};
-use crate::simulated::{self, Chance};
+use crate::generate::{HistoryParams, arb_steps, config_with_cases, register_history, seeds};
+use crate::simulated_objects::{self, SplitMix64};
 
 /// Returns whether a valid linearization exists. Slow, but obviously correct.
-fn oracle(history: &History, options: &Options) -> bool {
+fn has_linearization(history: &History, options: &Options) -> bool {
     let operations = history.operations();
     let mut keys: Vec<Value> = vec![Value::Nil];
     if options.is_keyed {
-        keys = operations.list.iter().map(|op| key_of(op).clone()).collect();
+        keys = operations.list.iter().map(|op| operation_key(op).clone()).collect();
         keys.sort();
         keys.dedup();
     }
     keys.iter().all(|key| {
-        let mine = |op: &&Operation<'_>| !options.is_keyed || key_of(op) == key;
-        let ops: Vec<Operation<'_>> =
-            operations.list.iter().filter(mine).filter(|op| counts(op, options)).copied().collect();
-        permute(&ops, &mut vec![false; ops.len()], &Value::Nil, options)
+        let mine = |op: &&Operation<'_>| !options.is_keyed || operation_key(op) == key;
+        let ops: Vec<Operation<'_>> = operations
+            .list
+            .iter()
+            .filter(mine)
+            .filter(|op| is_relevant(op, options))
+            .copied()
+            .collect();
+        search_permutations(&ops, &mut vec![false; ops.len()], &Value::Nil, options)
     })
 }
 
-fn key_of<'h>(op: &Operation<'h>) -> &'h Value {
+fn operation_key<'h>(op: &Operation<'h>) -> &'h Value {
     op.invocation.value.as_pair().expect("keyed").0
 }
 
-fn counts(op: &Operation<'_>, options: &Options) -> bool {
+fn is_relevant(op: &Operation<'_>, options: &Options) -> bool {
     op.outcome() != Kind::Fail
-        || met_no_key(op)
+        || is_missing_key_failure(op)
         || (op.f() == "cas" && options.failed_cas == FailedCas::Observe)
 }
 
-fn met_no_key(op: &Operation<'_>) -> bool {
-    op.outcome() == Kind::Fail && op.error() == Some(&no_key())
+fn is_missing_key_failure(op: &Operation<'_>) -> bool {
+    op.outcome() == Kind::Fail && op.error() == Some(&missing_key_error())
 }
 
 /// Returns error 20 in the form that Maelstrom's clients record.
-fn no_key() -> Value {
+fn missing_key_error() -> Value {
     Value::list([Value::keyword("key-does-not-exist"), "there is none".into()])
 }
 
 /// Rewrites the history for a store that reports a missing key as an error instead of nil. The
 /// error goes to all such reads and to every second failed compare-and-set.
-fn without_nil(history: &History) -> History {
+fn replace_nil_with_errors(history: &History) -> History {
     let mut events = history.events.clone();
     for event in &mut events {
         let value = event.value.as_pair().map_or(&event.value, |pair| pair.1);
         let is_read = event.kind == Kind::Ok && event.f == "read" && value.is_nil();
         let is_cas = event.kind == Kind::Fail && event.f == "cas" && event.index % 2 == 0;
         if is_read || is_cas {
-            (event.kind, event.error) = (Kind::Fail, Some(no_key()));
+            (event.kind, event.error) = (Kind::Fail, Some(missing_key_error()));
         }
     }
     History::new(events)
 }
 
-fn permute(ops: &[Operation<'_>], done: &mut [bool], state: &Value, options: &Options) -> bool {
+fn search_permutations(
+    ops: &[Operation<'_>],
+    done: &mut [bool],
+    state: &Value,
+    options: &Options,
+) -> bool {
     let must = |op: &Operation<'_>| op.end.is_some();
     if ops.iter().zip(&*done).all(|(op, done)| *done || !must(op)) {
         return true;
@@ -72,9 +82,9 @@ fn permute(ops: &[Operation<'_>], done: &mut [bool], state: &Value, options: &Op
         if done[next] || (0..ops.len()).any(waits) {
             continue;
         }
-        if let Some(after) = step(&ops[next], state, options) {
+        if let Some(after) = apply_operation(&ops[next], state, options) {
             done[next] = true;
-            if permute(ops, done, &after, options) {
+            if search_permutations(ops, done, &after, options) {
                 return true;
             }
             done[next] = false;
@@ -83,11 +93,11 @@ fn permute(ops: &[Operation<'_>], done: &mut [bool], state: &Value, options: &Op
     false
 }
 
-fn step(op: &Operation<'_>, state: &Value, options: &Options) -> Option<Value> {
+fn apply_operation(op: &Operation<'_>, state: &Value, options: &Options) -> Option<Value> {
     let value = op.value();
     let value = if options.is_keyed { value.as_pair().expect("keyed").1 } else { value };
     match (op.f(), op.outcome()) {
-        _ if met_no_key(op) => state.is_nil().then(|| state.clone()),
+        _ if is_missing_key_failure(op) => state.is_nil().then(|| state.clone()),
         ("read", Kind::Ok) => {
             let is_unknown = value.is_nil() && options.nil_read == NilRead::Any;
             (is_unknown || value == state).then(|| state.clone())
@@ -122,16 +132,25 @@ fn all_options(is_keyed: bool) -> impl Iterator<Item = Options> {
     })
 }
 
-pub(crate) fn agree(history: &History, is_keyed: bool) -> Result<(), TestCaseError> {
+pub(crate) fn assert_matches_oracle(
+    history: &History,
+    is_keyed: bool,
+) -> Result<(), TestCaseError> {
     for options in all_options(is_keyed) {
         let outcome = check(history, &options);
         let broken = is_broken(&outcome);
-        prop_assert_eq!(!broken, oracle(history, &options), "{:?} {:?}", options, outcome);
+        prop_assert_eq!(
+            !broken,
+            has_linearization(history, &options),
+            "{:?} {:?}",
+            options,
+            outcome
+        );
         prop_assert_eq!(broken, !outcome.anomalies.is_empty());
         let briefly = Options { explains: false, ..options.clone() };
         prop_assert_eq!(check(history, &briefly).verdict, outcome.verdict);
         // The history must be broken once the blamed operation completes, and not before.
-        if let (false, Some(end)) = (is_keyed, blamed(history, &outcome)) {
+        if let (false, Some(end)) = (is_keyed, first_violation_position(history, &outcome)) {
             // Failed operations count as failed in every prefix, even before they complete.
             let failed = history.operations().list;
             let failed = failed.iter().filter(|op| op.outcome() == Kind::Fail);
@@ -142,53 +161,60 @@ pub(crate) fn agree(history: &History, is_keyed: bool) -> Result<(), TestCaseErr
                 History::new((0..until).filter(is_left).map(|at| history.events[at].clone()))
             };
             prop_assert!(
-                !oracle(&until(end + 1), &options),
+                !has_linearization(&until(end + 1), &options),
                 "{:?} {}",
                 options,
                 edn::write(history)
             );
-            prop_assert!(oracle(&until(end), &options), "{:?} {}", options, edn::write(history));
+            prop_assert!(
+                has_linearization(&until(end), &options),
+                "{:?} {}",
+                options,
+                edn::write(history)
+            );
         }
     }
     Ok(())
 }
 
 /// Returns the position at which the first operation that cannot be linearized completes.
-fn blamed(history: &History, outcome: &Outcome) -> Option<usize> {
+fn first_violation_position(history: &History, outcome: &Outcome) -> Option<usize> {
     let index = outcome.anomalies.iter().find_map(|anomaly| anomaly.details.get("blocked"))?;
     history.events.iter().position(|event| event.index.to_string() == index.as_text().unwrap_or(""))
 }
 
 proptest! {
-    #![proptest_config(cases(800))]
+    #![proptest_config(config_with_cases(800))]
 
     #[test]
-    fn agrees_with_brute_force(steps in steps(4, 24), lies in any::<bool>()) {
-        let shape = Shape { unique: false, keys: 1, ops_max: 9, lies };
-        let history = register(&steps, shape);
-        agree(&history, false)?;
-        agree(&without_nil(&history), false)?;
+    fn agrees_with_brute_force(steps in arb_steps(4, 24), lies in any::<bool>()) {
+        let shape = HistoryParams { unique: false, keys: 1, ops_max: 9, lies };
+        let history = register_history(&steps, shape);
+        assert_matches_oracle(&history, false)?;
+        assert_matches_oracle(&replace_nil_with_errors(&history), false)?;
     }
 
     #[test]
-    fn agrees_with_brute_force_on_unique_values(steps in steps(4, 24), lies in any::<bool>()) {
-        let shape = Shape { unique: true, keys: 1, ops_max: 9, lies };
-        agree(&register(&steps, shape), false)?;
+    fn agrees_with_brute_force_on_unique_values(steps in arb_steps(4, 24), lies in any::<bool>()) {
+        let shape = HistoryParams { unique: true, keys: 1, ops_max: 9, lies };
+        assert_matches_oracle(&register_history(&steps, shape), false)?;
     }
 
     #[test]
-    fn agrees_with_brute_force_by_key(steps in steps(4, 30), lies in any::<bool>()) {
-        let shape = Shape { unique: false, keys: 3, ops_max: 12, lies };
-        let history = register(&steps, shape);
-        agree(&history, true)?;
-        agree(&without_nil(&history), true)?;
+    fn agrees_with_brute_force_by_key(steps in arb_steps(4, 30), lies in any::<bool>()) {
+        let shape = HistoryParams { unique: false, keys: 3, ops_max: 12, lies };
+        let history = register_history(&steps, shape);
+        assert_matches_oracle(&history, true)?;
+        assert_matches_oracle(&replace_nil_with_errors(&history), true)?;
     }
 
     /// Uses only two processes, with more operations each.
     #[test]
-    fn agrees_with_brute_force_on_longer_histories(steps in steps(2, 40), lies in any::<bool>()) {
-        let shape = Shape { unique: false, keys: 1, ops_max: 14, lies };
-        agree(&register(&steps, shape), false)?;
+    fn agrees_with_brute_force_on_longer_histories(
+        steps in arb_steps(2, 40), lies in any::<bool>(),
+    ) {
+        let shape = HistoryParams { unique: false, keys: 1, ops_max: 14, lies };
+        assert_matches_oracle(&register_history(&steps, shape), false)?;
     }
 }
 
@@ -196,8 +222,10 @@ proptest! {
 #[test]
 fn two_registers_agree_with_brute_force() {
     for seed in seeds(800) {
-        let history = simulated::register().history(&mut Chance(seed), 8, seed % 3 > 0);
-        agree(&history, false).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        let history =
+            simulated_objects::register().generate_history(&mut SplitMix64(seed), 8, seed % 3 > 0);
+        assert_matches_oracle(&history, false)
+            .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
     }
 }
 
@@ -205,11 +233,11 @@ fn two_registers_agree_with_brute_force() {
 #[test]
 fn both_verdicts_are_common() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
-    let shape = Shape { unique: false, keys: 1, ops_max: 9, lies: true };
+    let shape = HistoryParams { unique: false, keys: 1, ops_max: 9, lies: true };
     let broken_count = (0..1000)
         .filter(|_| {
-            let tree = steps(4, 24).new_tree(&mut runner).expect("steps");
-            let history = register(&proptest::strategy::ValueTree::current(&tree), shape);
+            let tree = arb_steps(4, 24).new_tree(&mut runner).expect("steps");
+            let history = register_history(&proptest::strategy::ValueTree::current(&tree), shape);
             is_broken(&check(&history, &Options::register()))
         })
         .count();
@@ -226,7 +254,7 @@ fn an_unknown_write_is_kept_for_later() {
         {:type :invoke :process 0 :f :write :value 2} {:type :ok :process 0 :f :write :value 2}
         {:type :invoke :process 0 :f :read} {:type :ok :process 0 :f :read :value 1}";
     let history = edn::read(text.as_bytes()).expect("a history").history;
-    agree(&history, false).expect("they agree");
+    assert_matches_oracle(&history, false).expect("they agree");
     assert_eq!(check(&history, &Options::register()).verdict, Verdict::Held);
 }
 
@@ -247,7 +275,7 @@ fn reads_cost_no_steps() {
     assert_eq!(check(&history, &options).verdict, Verdict::Held);
 }
 
-fn judged(text: &str, options: &Options) -> Outcome {
+fn check_text(text: &str, options: &Options) -> Outcome {
     check(&edn::read(text.as_bytes()).expect("a history").history, options)
 }
 
@@ -268,7 +296,7 @@ fn observed_unknown_writes_are_cheap() {
         ));
     }
     let options = Options { steps_max: 100, uses_special_cases: false, ..Options::register() };
-    assert_eq!(judged(&text, &options).verdict, Verdict::Held);
+    assert_eq!(check_text(&text, &options).verdict, Verdict::Held);
 }
 
 /// A write without a key may have affected any key, unless it failed.
@@ -282,7 +310,7 @@ fn write_without_a_key_may_affect_any_key() {
              {{:process 1 :type :ok :f :read :value [1 6]}}
              {{:process 2 :type :invoke :f :write :value 6}} {{:process 2 :type :{last} :f :write}}"
         );
-        judged(&text, &Options::lin_kv()).verdict
+        check_text(&text, &Options::lin_kv()).verdict
     };
     assert_eq!(with("fail"), Verdict::Broken);
     assert_eq!(with("info"), Verdict::Unknown);

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::simulated::Chance;
+use crate::simulated_objects::SplitMix64;
 
 /// A message that was sent or polled.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Move {
+pub(crate) struct MessageOp {
     pub is_send: bool,
     pub key: i64,
     pub value: i64,
@@ -17,9 +17,9 @@ pub(crate) struct Move {
 
 /// A client action.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Act {
+pub(crate) enum ClientAction {
     /// Micro-operations: a send, or a poll of any number of messages.
-    Moves(Vec<Vec<Move>>),
+    Moves(Vec<Vec<MessageOp>>),
     Assign(Vec<i64>),
     Crash,
 }
@@ -28,7 +28,7 @@ pub(crate) enum Act {
 #[derive(Clone, Debug)]
 pub(crate) struct Call {
     pub process: i64,
-    pub act: Act,
+    pub act: ClientAction,
     pub kind: Kind,
     pub start: usize,
     pub end: usize,
@@ -36,29 +36,30 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    pub(crate) fn moves(&self) -> impl Iterator<Item = &Move> {
-        let mops = if let Act::Moves(mops) = &self.act { &mops[..] } else { &[] };
+    pub(crate) fn message_ops(&self) -> impl Iterator<Item = &MessageOp> {
+        let mops = if let ClientAction::Moves(mops) = &self.act { &mops[..] } else { &[] };
         mops.iter().flatten()
     }
 
-    pub(crate) fn moves_mut(&mut self) -> Vec<&mut Move> {
-        let mops = if let Act::Moves(mops) = &mut self.act { &mut mops[..] } else { &mut [] };
+    pub(crate) fn message_ops_mut(&mut self) -> Vec<&mut MessageOp> {
+        let mops =
+            if let ClientAction::Moves(mops) = &mut self.act { &mut mops[..] } else { &mut [] };
         mops.iter_mut().flatten().collect()
     }
 
-    pub(crate) fn sends(&self) -> impl Iterator<Item = &Move> {
-        self.moves().filter(|step| step.is_send)
+    pub(crate) fn sends(&self) -> impl Iterator<Item = &MessageOp> {
+        self.message_ops().filter(|step| step.is_send)
     }
 
-    pub(crate) fn polls(&self) -> impl Iterator<Item = &Move> {
-        self.moves().filter(|step| !step.is_send)
+    pub(crate) fn polls(&self) -> impl Iterator<Item = &MessageOp> {
+        self.message_ops().filter(|step| !step.is_send)
     }
 
-    fn f(&self) -> &'static str {
+    fn function_name(&self) -> &'static str {
         match &self.act {
-            Act::Assign(_) => "assign",
-            Act::Crash => "crash",
-            Act::Moves(mops) => match &mops[..] {
+            ClientAction::Assign(_) => "assign",
+            ClientAction::Crash => "crash",
+            ClientAction::Moves(mops) => match &mops[..] {
                 [mop] if mop.first().is_some_and(|step| step.is_send) => "send",
                 [_] => "poll",
                 _ => "txn",
@@ -68,13 +69,13 @@ impl Call {
 
     /// Returns the value of the completion if `with_results` is set, or else that of the
     /// invocation.
-    fn value(&self, with_results: bool) -> Value {
+    fn event_value(&self, with_results: bool) -> Value {
         let int = |int: Option<i64>| int.map_or(Value::Nil, Value::Int);
-        let pair = |step: &Move| Value::list([int(step.offset), Value::Int(step.value)]);
+        let pair = |step: &MessageOp| Value::list([int(step.offset), Value::Int(step.value)]);
         match &self.act {
-            Act::Assign(keys) => keys.iter().copied().map(Value::Int).collect(),
-            Act::Crash => Value::Nil,
-            Act::Moves(mops) => mops
+            ClientAction::Assign(keys) => keys.iter().copied().map(Value::Int).collect(),
+            ClientAction::Crash => Value::Nil,
+            ClientAction::Moves(mops) => mops
                 .iter()
                 .map(|mop| match &mop[..] {
                     [step] if step.is_send => {
@@ -103,16 +104,21 @@ impl Call {
 
 /// Builds a history from `calls`. Pending operations have no completion, and unsuccessful ones
 /// record their partial results.
-pub(crate) fn history(calls: &[Call]) -> History {
+pub(crate) fn build_history(calls: &[Call]) -> History {
     let mut events: Vec<(usize, Event)> = Vec::new();
     for call in calls {
         let process = Process::Client(call.process);
-        let mut asked = Event::new(Kind::Invoke, process.clone(), call.f(), call.value(false));
+        let mut asked = Event::new(
+            Kind::Invoke,
+            process.clone(),
+            call.function_name(),
+            call.event_value(false),
+        );
         asked.is_final = call.is_final;
         events.push((call.start, asked));
         if call.end != usize::MAX {
-            let value = call.value(true);
-            let mut completion = Event::new(call.kind, process, call.f(), value);
+            let value = call.event_value(true);
+            let mut completion = Event::new(call.kind, process, call.function_name(), value);
             completion.is_final = call.is_final;
             events.push((call.end, completion));
         }
@@ -123,7 +129,7 @@ pub(crate) fn history(calls: &[Call]) -> History {
 
 /// Parameters of a generated history.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Shape {
+pub(crate) struct HistoryParams {
     pub keys: usize,
     pub ops: usize,
     /// Whether operations may be lost, fail or have an unknown outcome.
@@ -137,39 +143,39 @@ struct Client {
     process: i64,
     /// Number of messages consumed from each assigned key.
     positions: BTreeMap<i64, usize>,
-    open: Option<(Call, bool)>,
+    pending: Option<(Call, bool)>,
 }
 
 /// A simulated log, with the offset and value of each key's messages.
 struct Log<'c> {
-    chance: &'c mut Chance,
+    chance: &'c mut SplitMix64,
     keys: Vec<Vec<(i64, i64)>>,
     next_value: Vec<i64>,
-    place: usize,
+    event_position: usize,
     calls: Vec<Call>,
 }
 
 /// Generates the operations that the clients of a correct log observe.
-pub(crate) fn right(chance: &mut Chance, shape: Shape) -> Vec<Call> {
+pub(crate) fn generate_valid_calls(chance: &mut SplitMix64, shape: HistoryParams) -> Vec<Call> {
     let mut clients: Vec<Client> =
         (0..3).map(|process| Client { process, ..Client::default() }).collect();
     let mut log = Log {
         chance,
         keys: vec![Vec::new(); shape.keys],
         next_value: vec![1; shape.keys],
-        place: 0,
+        event_position: 0,
         calls: Vec::new(),
     };
     let mut begun = 0;
-    while begun < shape.ops || clients.iter().any(|client| client.open.is_some()) {
+    while begun < shape.ops || clients.iter().any(|client| client.pending.is_some()) {
         let at = log.chance.below(clients.len());
         let client = &mut clients[at];
-        log.place += 1;
-        match client.open.take() {
+        log.event_position += 1;
+        match client.pending.take() {
             None if begun < shape.ops => {
                 begun += 1;
-                let call = log.begin(client);
-                client.open = Some((call, false));
+                let call = log.begin_call(client);
+                client.pending = Some((call, false));
             }
             None => {}
             Some((mut call, false)) => {
@@ -179,14 +185,14 @@ pub(crate) fn right(chance: &mut Chance, shape: Shape) -> Vec<Call> {
                 } else {
                     log.apply(&mut call, client);
                 }
-                client.open = Some((call, true));
+                client.pending = Some((call, true));
             }
             Some((mut call, true)) => {
-                call.end = log.place;
+                call.end = log.event_position;
                 if call.kind == Kind::Ok && shape.has_faults && log.chance.below(12) == 0 {
                     call.kind = Kind::Info;
                 }
-                if matches!(call.act, Act::Crash) {
+                if matches!(call.act, ClientAction::Crash) {
                     call.kind = Kind::Info;
                 }
                 if call.kind == Kind::Info {
@@ -198,28 +204,28 @@ pub(crate) fn right(chance: &mut Chance, shape: Shape) -> Vec<Call> {
         }
     }
     if shape.has_end {
-        log.end(&mut clients);
+        log.run_final_phase(&mut clients);
     }
     log.calls.sort_by_key(|call| call.start);
     log.calls
 }
 
 impl Log<'_> {
-    fn begin(&mut self, client: &Client) -> Call {
+    fn begin_call(&mut self, client: &Client) -> Call {
         let key =
-            |chance: &mut Chance, keys: usize| i64::try_from(chance.below(keys)).expect("few");
+            |chance: &mut SplitMix64, keys: usize| i64::try_from(chance.below(keys)).expect("few");
         let count = self.keys.len();
         let act = match self.chance.below(12) {
-            0..5 => Act::Moves(vec![self.send()]),
-            5..8 => Act::Moves(vec![Vec::new()]),
+            0..5 => ClientAction::Moves(vec![self.generate_send()]),
+            5..8 => ClientAction::Moves(vec![Vec::new()]),
             8..10 => {
                 let mops = (0..1 + self.chance.below(3)).map(|_| match self.chance.below(2) {
                     0 => Vec::new(),
-                    _ => self.send(),
+                    _ => self.generate_send(),
                 });
-                Act::Moves(mops.collect())
+                ClientAction::Moves(mops.collect())
             }
-            10 if self.chance.below(4) == 0 => Act::Crash,
+            10 if self.chance.below(4) == 0 => ClientAction::Crash,
             _ => {
                 let mut keys: Vec<i64> = client.positions.keys().copied().collect();
                 keys.retain(|_| self.chance.below(3) > 0);
@@ -227,38 +233,45 @@ impl Log<'_> {
                 keys.push(key(self.chance, count));
                 keys.sort_unstable();
                 keys.dedup();
-                Act::Assign(keys)
+                ClientAction::Assign(keys)
             }
         };
         let process = client.process;
-        Call { process, act, kind: Kind::Ok, start: self.place, end: usize::MAX, is_final: false }
+        Call {
+            process,
+            act,
+            kind: Kind::Ok,
+            start: self.event_position,
+            end: usize::MAX,
+            is_final: false,
+        }
     }
 
-    fn send(&mut self) -> Vec<Move> {
+    fn generate_send(&mut self) -> Vec<MessageOp> {
         let at = self.chance.below(self.keys.len());
         let value = self.next_value[at];
         self.next_value[at] += 1;
         let key = i64::try_from(at).expect("few");
-        vec![Move { is_send: true, key, value, offset: None }]
+        vec![MessageOp { is_send: true, key, value, offset: None }]
     }
 
     /// Applies an operation atomically: first its polls, then its sends.
     fn apply(&mut self, call: &mut Call, client: &mut Client) {
         match &mut call.act {
-            Act::Crash => {}
-            Act::Assign(keys) => {
+            ClientAction::Crash => {}
+            ClientAction::Assign(keys) => {
                 let old = std::mem::take(&mut client.positions);
                 client.positions =
                     keys.iter().map(|key| (*key, old.get(key).copied().unwrap_or(0))).collect();
             }
-            Act::Moves(mops) => {
+            ClientAction::Moves(mops) => {
                 for mop in mops.iter_mut().filter(|mop| mop.is_empty()) {
                     for (&key, position) in &mut client.positions {
                         let at = usize::try_from(key).expect("small");
                         let rest = &self.keys[at][*position..];
                         let count = self.chance.below(4).min(rest.len());
                         *position += count;
-                        mop.extend(rest[..count].iter().map(|&(offset, value)| Move {
+                        mop.extend(rest[..count].iter().map(|&(offset, value)| MessageOp {
                             is_send: false,
                             key,
                             value,
@@ -279,14 +292,14 @@ impl Log<'_> {
 
     /// Runs the final phase: every client crashes, restarts with all keys assigned, and polls until
     /// it has caught up.
-    fn end(&mut self, clients: &mut [Client]) {
+    fn run_final_phase(&mut self, clients: &mut [Client]) {
         let keys: Vec<i64> = (0..).take(self.keys.len()).collect();
         for client in clients {
             let mut client = Client { process: client.process + 10, ..Client::default() };
-            let mut acts = vec![Act::Assign(keys.clone())];
+            let mut acts = vec![ClientAction::Assign(keys.clone())];
             while let Some(act) = acts.pop() {
-                self.place += 2;
-                let (start, end) = (self.place, self.place + 1);
+                self.event_position += 2;
+                let (start, end) = (self.event_position, self.event_position + 1);
                 let process = client.process;
                 let mut call = Call { process, act, kind: Kind::Ok, start, end, is_final: true };
                 self.apply(&mut call, &mut client);
@@ -294,7 +307,7 @@ impl Log<'_> {
                 let had = |key: &i64| client.positions.get(key).copied();
                 let len = |key: &i64| self.keys[usize::try_from(*key).expect("small")].len();
                 if keys.iter().any(|key| had(key) != Some(len(key))) {
-                    acts.push(Act::Moves(vec![Vec::new()]));
+                    acts.push(ClientAction::Moves(vec![Vec::new()]));
                 }
             }
         }

@@ -4,26 +4,27 @@
 use std::collections::BTreeMap;
 
 use squall_check::Verdict;
-use squall_check::checkers::{self, Reading};
+use squall_check::checkers::{self, CheckSettings};
 use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, ProblemCode, Process};
 
 use crate::generate::seeds;
-use crate::metamorphic::{families, reading};
+use crate::metamorphic::{all_fixtures, default_reading};
 
 /// Applies `change` to each valid history and checks the events that remain.
-fn each_that_held(mut change: impl FnMut(&'static str, &History, &dyn Fn(&[Event], &str))) {
-    for family in families() {
+fn for_each_valid_history(mut change: impl FnMut(&'static str, &History, &dyn Fn(&[Event], &str))) {
+    for family in all_fixtures() {
         let checker = checkers::find(family.name).expect("a checker");
         for seed in seeds(60) {
-            let whole = (family.history)(seed);
-            if (checker.check)(&whole, &reading()).verdict != Verdict::Held {
+            let whole = (family.generate_history)(seed);
+            if (checker.check)(&whole, &default_reading()).verdict != Verdict::Held {
                 continue;
             }
             let judge = |events: &[Event], what: &str| {
                 let history = History { events: events.to_vec(), ..History::default() };
-                let outcome = (checker.check)(&history, &reading());
-                let is_told = outcome.problems.iter().any(|problem| problem.code.caps_verdict());
+                let outcome = (checker.check)(&history, &default_reading());
+                let is_told =
+                    outcome.problems.iter().any(|problem| problem.code.downgrades_verdict());
                 // Missing events cannot be detected if they leave no trace in the history.
                 let is_right =
                     !is_told || matches!(outcome.verdict, Verdict::Unknown | Verdict::NotExercised);
@@ -37,7 +38,7 @@ fn each_that_held(mut change: impl FnMut(&'static str, &History, &dyn Fn(&[Event
 
 #[test]
 fn truncated_start_does_not_break_a_history() {
-    each_that_held(|_, whole, judge| {
+    for_each_valid_history(|_, whole, judge| {
         for begin in 1..whole.events.len() {
             judge(&whole.events[begin..], &format!("from event {begin} on"));
         }
@@ -46,7 +47,7 @@ fn truncated_start_does_not_break_a_history() {
 
 #[test]
 fn missing_invocation_does_not_break_a_history() {
-    each_that_held(|_, whole, judge| {
+    for_each_valid_history(|_, whole, judge| {
         for lost in 0..whole.events.len() {
             if whole.events[lost].kind == Kind::Invoke {
                 let mut events = whole.events.clone();
@@ -59,7 +60,7 @@ fn missing_invocation_does_not_break_a_history() {
 
 #[test]
 fn shared_client_name_does_not_break_a_history() {
-    each_that_held(|name, whole, judge| {
+    for_each_valid_history(|name, whole, judge| {
         // The other checkers depend on which client performed each operation.
         if !["register", "kv", "fifo", "list-append", "rw-register", "counter"].contains(&name) {
             return;
@@ -72,10 +73,10 @@ fn shared_client_name_does_not_break_a_history() {
     });
 }
 
-fn outcome(checker: &str, text: &str) -> squall_check::Outcome {
+fn check_text(checker: &str, text: &str) -> squall_check::Outcome {
     let history = edn::read(text.as_bytes()).expect("a history").history;
     let checker = checkers::find(checker).expect("a checker");
-    (checker.check)(&history, &Reading::usual())
+    (checker.check)(&history, &CheckSettings::standard())
 }
 
 #[test]
@@ -95,7 +96,7 @@ fn completion_alone_can_explain_a_read() {
         ),
     ] {
         let text = format!("{{:process 0 :type :ok {stray}}} {read}{value}}}");
-        let outcome = outcome(checker, &text);
+        let outcome = check_text(checker, &text);
         assert_eq!(outcome.verdict, Verdict::Unknown, "{checker}: {outcome:#?}");
         assert!(outcome.anomalies.is_empty(), "{checker}: {outcome:#?}");
         let codes: BTreeMap<_, _> = outcome.problems.iter().map(|p| (p.code, ())).collect();
@@ -109,10 +110,11 @@ fn completion_alone_can_explain_a_read() {
 #[test]
 fn truncated_history_may_still_be_broken() {
     let id = |process| format!("{{:process {process} :type :ok :f :generate :value 7}}");
-    let twice = outcome("unique-ids", &(id(0) + &id(1)));
+    let twice = check_text("unique-ids", &(id(0) + &id(1)));
     assert_eq!((twice.verdict, twice.anomalies[0].class.name), (Verdict::Broken, "duplicate-id"));
     let read = "{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 7}";
-    let air = outcome("register", &format!("{{:process 0 :type :ok :f :write :value 3}} {read}"));
+    let air =
+        check_text("register", &format!("{{:process 0 :type :ok :f :write :value 3}} {read}"));
     assert_eq!(air.verdict, Verdict::Unknown);
     let reason = air.reason.expect("a reason").text;
     assert!(

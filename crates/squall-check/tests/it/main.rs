@@ -82,11 +82,11 @@ mod sessions;
 mod malformed;
 mod sets;
 
-mod simulated;
+mod simulated_objects;
 
 mod simple_checkers;
 
-mod special;
+mod fast_paths;
 
 mod external_histories;
 mod stores;

@@ -1,6 +1,6 @@
 //! Malformed operations are reported, up to a limit.
 
-use squall_check::checkers::{CHECKERS, Reading};
+use squall_check::checkers::{CHECKERS, CheckSettings};
 use squall_check::linear::{self, Options};
 use squall_check::{ReasonCode, Verdict};
 use squall_history::{Event, History, Kind, PROBLEMS_MAX, ProblemCode, Process, Value};
@@ -37,8 +37,8 @@ const FUNCTIONS: &[&str] = &[
 #[test]
 fn problem_reports_are_capped_per_code() {
     let nonsense = Value::from_edn("#{[:no 1.5] nonsense}").expect("EDN");
-    let keyed = Reading { is_keyed: Some(true), ..Reading::usual() };
-    let readings = [Reading::usual(), keyed];
+    let keyed = CheckSettings { is_keyed: Some(true), ..CheckSettings::standard() };
+    let readings = [CheckSettings::standard(), keyed];
     let mut silent = Vec::new();
     for (checker, reading) in CHECKERS.iter().flat_map(|c| readings.iter().map(move |r| (c, r))) {
         let mut counts = Vec::new();

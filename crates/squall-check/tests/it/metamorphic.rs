@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 
 use proptest::strategy::{Strategy as _, ValueTree as _};
 use proptest::test_runner::TestRunner;
-use squall_check::checkers::{self, CHECKERS, Reading};
+use squall_check::checkers::{self, CHECKERS, CheckSettings};
 use squall_check::linear::NilRead;
 use squall_check::sessions::Guarantee;
-use squall_check::store::Promise;
+use squall_check::store::StoreGuarantee;
 use squall_check::{Outcome, Verdict};
 use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Process, Value, jsonl};
@@ -20,7 +20,7 @@ use squall_history::{Event, History, Kind, Process, Value, jsonl};
 use crate::generate::Step;
 use crate::logs;
 use crate::sets;
-use crate::simulated::{self, Chance, Simulated};
+use crate::simulated_objects::{self, SimulatedObject, SplitMix64};
 use crate::transactions;
 use crate::{chats, clocks, elections, placements, presences, queues, stores, weak_consistency};
 
@@ -28,35 +28,35 @@ use crate::{chats, clocks, elections, placements, presences, queues, stores, wea
 const HISTORIES: u64 = 500;
 
 /// A function and its argument.
-type Asked = (&'static str, Value);
+type FunctionCall = (&'static str, Value);
 
-pub(crate) struct Family {
+pub(crate) struct CheckerFixture {
     /// The name of the checker.
     pub(crate) name: &'static str,
     /// Generates a history from a seed. An odd seed may give an invalid history.
-    pub(crate) history: fn(u64) -> History,
+    pub(crate) generate_history: fn(u64) -> History,
     /// Builds an operation from an unused number. Its failure must not affect the verdict.
-    failed: Option<fn(i64) -> Asked>,
+    failed_op: Option<fn(i64) -> FunctionCall>,
     /// An operation that can be left pending without affecting the verdict.
-    open: Option<Asked>,
+    pending_op: Option<FunctionCall>,
     /// Renames the integers in a value. `None` if they are amounts or positions.
     rename: Option<fn(i64) -> i64>,
     /// Whether a history stays valid when a success is changed to an unknown outcome.
-    may_know_less: bool,
+    allows_unknown_outcome: bool,
     /// Whether adjacent invocations can be swapped without affecting the verdict.
-    may_swap: bool,
+    allows_swap: bool,
     /// Whether a history stays valid when an operation takes longer.
-    may_take_longer: bool,
+    allows_delay: bool,
 }
 
-fn object<T: Default>(simulated: &Simulated<T>, seed: u64) -> History {
-    simulated.history(&mut Chance(seed), 8, seed % 2 == 1)
+fn object_history<T: Default>(simulated: &SimulatedObject<T>, seed: u64) -> History {
+    simulated.generate_history(&mut SplitMix64(seed), 8, seed % 2 == 1)
 }
 
-pub(crate) fn choices(seed: u64) -> Vec<Step> {
-    let chance = &mut Chance(seed);
-    let small = |chance: &mut Chance, bound| i64::try_from(chance.below(bound)).expect("small");
-    let byte = |chance: &mut Chance, bound| u8::try_from(chance.below(bound)).expect("small");
+pub(crate) fn random_steps(seed: u64) -> Vec<Step> {
+    let chance = &mut SplitMix64(seed);
+    let small = |chance: &mut SplitMix64, bound| i64::try_from(chance.below(bound)).expect("small");
+    let byte = |chance: &mut SplitMix64, bound| u8::try_from(chance.below(bound)).expect("small");
     let step = |_| Step {
         process: chance.below(4),
         f: chance.below(3),
@@ -68,41 +68,46 @@ pub(crate) fn choices(seed: u64) -> Vec<Step> {
     (0..30).map(step).collect()
 }
 
-fn list_append(seed: u64) -> History {
-    transactions_of(transactions::Family::ListAppend, seed)
+fn list_append_history(seed: u64) -> History {
+    transaction_history(transactions::Family::ListAppend, seed)
 }
 
-fn rw_register(seed: u64) -> History {
-    transactions_of(transactions::Family::RwRegister, seed)
+fn rw_register_history(seed: u64) -> History {
+    transaction_history(transactions::Family::RwRegister, seed)
 }
 
-fn transactions_of(family: transactions::Family, seed: u64) -> History {
+fn transaction_history(family: transactions::Family, seed: u64) -> History {
     thread_local! {
         static RUNNER: std::cell::RefCell<TestRunner> = TestRunner::deterministic().into();
     }
-    let steps = RUNNER.with_borrow_mut(|runner| transactions::steps(14).new_tree(runner));
-    transactions::history(family, &steps.expect("steps").current(), 6, seed.is_multiple_of(2))
+    let steps = RUNNER.with_borrow_mut(|runner| transactions::steps_strategy(14).new_tree(runner));
+    transactions::generate_history(
+        family,
+        &steps.expect("steps").current(),
+        6,
+        seed.is_multiple_of(2),
+    )
 }
 
-fn kafka(seed: u64) -> History {
-    let chance = &mut Chance(seed);
-    let shape = logs::Shape { keys: 2, ops: 8, has_faults: true, has_end: seed % 4 < 2 };
-    let mut calls = logs::right(chance, shape);
+fn kafka_history(seed: u64) -> History {
+    let chance = &mut SplitMix64(seed);
+    let shape = logs::HistoryParams { keys: 2, ops: 8, has_faults: true, has_end: seed % 4 < 2 };
+    let mut calls = logs::generate_valid_calls(chance, shape);
     if seed % 2 == 1 {
         let at = chance.below(calls.len());
         let offset = i64::try_from(chance.below(6)).expect("small");
-        calls[at].moves_mut().into_iter().take(1).for_each(|step| step.offset = Some(offset));
+        calls[at].message_ops_mut().into_iter().take(1).for_each(|step| step.offset = Some(offset));
     }
-    logs::history(&calls)
+    logs::build_history(&calls)
 }
 
 /// Generates sequential operations of two clients. Each response depends on the number of earlier
 /// operations and on whether wrong results are allowed.
-pub(crate) fn serial(
+pub(crate) fn serial_history(
     seed: u64,
-    call: impl Fn(&mut Chance, i64, bool) -> (&'static str, Value, Value),
+    call: impl Fn(&mut SplitMix64, i64, bool) -> (&'static str, Value, Value),
 ) -> History {
-    let chance = &mut Chance(seed);
+    let chance = &mut SplitMix64(seed);
     let mut history = History::default();
     for number in 0..8 {
         let process = Process::Client(i64::try_from(chance.below(2)).expect("small"));
@@ -116,8 +121,8 @@ pub(crate) fn serial(
     history
 }
 
-fn counter(seed: u64) -> History {
-    serial(seed, |chance, number, lies| {
+fn counter_history(seed: u64) -> History {
+    serial_history(seed, |chance, number, lies| {
         let is_wrong = lies && chance.below(6) == 0;
         if number < 4 {
             return ("add", Value::Int(number), Value::Int(number));
@@ -126,8 +131,8 @@ fn counter(seed: u64) -> History {
     })
 }
 
-pub(crate) fn bank(seed: u64) -> History {
-    serial(seed, |chance, number, lies| {
+pub(crate) fn bank_history(seed: u64) -> History {
+    serial_history(seed, |chance, number, lies| {
         let debt = if lies && chance.below(6) == 0 { 1 } else { 0 };
         let balances = [(1, 50 - number), (2, 50 + number + debt)];
         let balances = balances.map(|(account, balance)| (account.into(), balance.into()));
@@ -135,39 +140,39 @@ pub(crate) fn bank(seed: u64) -> History {
     })
 }
 
-fn unique_ids(seed: u64) -> History {
-    serial(seed, |chance, number, lies| {
+fn unique_ids_history(seed: u64) -> History {
+    serial_history(seed, |chance, number, lies| {
         let id = if lies && chance.below(6) == 0 { 3 } else { number };
         ("generate", Value::Nil, Value::Int(id))
     })
 }
 
-fn echo(seed: u64) -> History {
-    serial(seed, |chance, number, lies| {
+fn echo_history(seed: u64) -> History {
+    serial_history(seed, |chance, number, lies| {
         let got = if lies && chance.below(6) == 0 { -1 } else { number };
         let reply = Value::map([("echo".into(), Value::Int(got))]);
         ("echo", Value::Int(number), reply)
     })
 }
 
-const PLAIN: Family = Family {
+const PLAIN: CheckerFixture = CheckerFixture {
     name: "",
-    history: |_| History::default(),
-    failed: None,
-    open: None,
+    generate_history: |_| History::default(),
+    failed_op: None,
+    pending_op: None,
     rename: None,
-    may_know_less: true,
-    may_swap: true,
-    may_take_longer: true,
+    allows_unknown_outcome: true,
+    allows_swap: true,
+    allows_delay: true,
 };
 
 /// Maps each number to another, reversing their order.
-const fn other(int: i64) -> i64 {
+const fn map_reversing_order(int: i64) -> i64 {
     1_000 - 3 * int
 }
 
 /// Maps each number to another, preserving their order.
-const fn larger(int: i64) -> i64 {
+const fn map_preserving_order(int: i64) -> i64 {
     3 * int + 7
 }
 
@@ -175,323 +180,339 @@ fn pair(a: impl Into<Value>, b: impl Into<Value>) -> Value {
     Value::list([a.into(), b.into()])
 }
 
-pub(crate) fn families() -> Vec<Family> {
-    [objects(), larger_objects(), transactions_and_logs(), nodes(), locks(), sums_and_sets()]
-        .into_iter()
-        .flatten()
-        .chain(keys())
-        .collect()
+pub(crate) fn all_fixtures() -> Vec<CheckerFixture> {
+    [
+        object_fixtures(),
+        search_only_fixtures(),
+        txn_and_log_fixtures(),
+        membership_fixtures(),
+        lock_fixtures(),
+        counter_and_set_fixtures(),
+    ]
+    .into_iter()
+    .flatten()
+    .chain(key_value_fixtures())
+    .collect()
 }
 
 /// Returns the families that are checked only by search, never by a sweep.
-fn larger_objects() -> Vec<Family> {
+fn search_only_fixtures() -> Vec<CheckerFixture> {
     let mop = |f: &str, value: Value| Value::list([Value::list([f.into(), 0.into(), value])]);
     vec![
-        Family {
+        CheckerFixture {
             name: "kv-delete",
-            history: |seed| object(&simulated::kv_delete(), seed),
-            failed: Some(|fresh| ("put", pair(0, fresh))),
-            open: Some(("get", pair(0, Value::Nil))),
+            generate_history: |seed| object_history(&simulated_objects::kv_delete(), seed),
+            failed_op: Some(|fresh| ("put", pair(0, fresh))),
+            pending_op: Some(("get", pair(0, Value::Nil))),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "etcd-kv",
-            history: |seed| object(&simulated::etcd_kv(), seed),
-            failed: Some(|fresh| ("put", pair(0, fresh))),
-            open: Some(("get", 0.into())),
+            generate_history: |seed| object_history(&simulated_objects::etcd_kv(), seed),
+            failed_op: Some(|fresh| ("put", pair(0, fresh))),
+            pending_op: Some(("get", 0.into())),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "set",
-            history: |seed| object(&simulated::set(), seed),
-            failed: Some(|fresh| ("add", fresh.into())),
-            open: Some(("read", Value::Nil)),
-            rename: Some(other),
+            generate_history: |seed| object_history(&simulated_objects::set(), seed),
+            failed_op: Some(|fresh| ("add", fresh.into())),
+            pending_op: Some(("read", Value::Nil)),
+            rename: Some(map_reversing_order),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "pn-counter",
-            history: |seed| object(&simulated::pn_counter(), seed),
-            failed: Some(|fresh| ("add", fresh.into())),
-            open: Some(("read", Value::Nil)),
+            generate_history: |seed| object_history(&simulated_objects::pn_counter(), seed),
+            failed_op: Some(|fresh| ("add", fresh.into())),
+            pending_op: Some(("read", Value::Nil)),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "id-gen",
-            history: |seed| object(&simulated::ids(), seed),
-            failed: Some(|_| ("next", Value::Nil)),
-            open: Some(("next", Value::Nil)),
-            rename: Some(other),
+            generate_history: |seed| object_history(&simulated_objects::id_generator(), seed),
+            failed_op: Some(|_| ("next", Value::Nil)),
+            pending_op: Some(("next", Value::Nil)),
+            rename: Some(map_reversing_order),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "tso",
-            history: |seed| object(&simulated::numbers(), seed),
-            failed: Some(|_| ("ts", Value::Nil)),
-            open: Some(("ts", Value::Nil)),
-            rename: Some(larger),
+            generate_history: |seed| object_history(&simulated_objects::timestamp_oracle(), seed),
+            failed_op: Some(|_| ("ts", Value::Nil)),
+            pending_op: Some(("ts", Value::Nil)),
+            rename: Some(map_preserving_order),
             // If there are two anomalies, the checker reports only the first.
-            may_swap: false,
+            allows_swap: false,
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "multi-register",
-            history: |seed| object(&simulated::multi_register(), seed),
-            failed: Some(|fresh| ("write", Value::list([pair(0, fresh)]))),
-            open: Some(("read", Value::list([pair(0, Value::Nil)]))),
-            rename: Some(other),
+            generate_history: |seed| object_history(&simulated_objects::multi_register(), seed),
+            failed_op: Some(|fresh| ("write", Value::list([pair(0, fresh)]))),
+            pending_op: Some(("read", Value::list([pair(0, Value::Nil)]))),
+            rename: Some(map_reversing_order),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "txn-map",
-            history: |seed| object(&simulated::txn_map(), seed),
-            failed: Some(|fresh| {
+            generate_history: |seed| object_history(&simulated_objects::txn_map(), seed),
+            failed_op: Some(|fresh| {
                 let write = Value::list(["w".into(), 0.into(), fresh.into()]);
                 ("txn", Value::list([write]))
             }),
-            open: Some(("txn", mop("r", Value::Nil))),
-            rename: Some(other),
+            pending_op: Some(("txn", mop("r", Value::Nil))),
+            rename: Some(map_reversing_order),
             ..PLAIN
         },
     ]
 }
 
-fn objects() -> Vec<Family> {
+fn object_fixtures() -> Vec<CheckerFixture> {
     vec![
-        Family {
+        CheckerFixture {
             name: "register",
-            history: |seed| object(&simulated::register(), seed),
-            failed: Some(|fresh| ("write", fresh.into())),
-            open: Some(("read", Value::Nil)),
-            rename: Some(other),
+            generate_history: |seed| object_history(&simulated_objects::register(), seed),
+            failed_op: Some(|fresh| ("write", fresh.into())),
+            pending_op: Some(("read", Value::Nil)),
+            rename: Some(map_reversing_order),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "kv",
-            history: |seed| object(&simulated::kv(), seed),
-            failed: Some(|fresh| ("put", pair("x", fresh.to_string()))),
-            open: Some(("get", pair("x", Value::Nil))),
+            generate_history: |seed| object_history(&simulated_objects::kv(), seed),
+            failed_op: Some(|fresh| ("put", pair("x", fresh.to_string()))),
+            pending_op: Some(("get", pair("x", Value::Nil))),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "fifo",
-            history: |seed| object(&simulated::fifo(true), seed),
-            failed: Some(|fresh| ("enqueue", fresh.into())),
-            open: Some(("peek", Value::Nil)),
-            rename: Some(other),
+            generate_history: |seed| object_history(&simulated_objects::fifo_queue(true), seed),
+            failed_op: Some(|fresh| ("enqueue", fresh.into())),
+            pending_op: Some(("peek", Value::Nil)),
+            rename: Some(map_reversing_order),
             ..PLAIN
         },
     ]
 }
 
-fn transactions_and_logs() -> Vec<Family> {
+fn txn_and_log_fixtures() -> Vec<CheckerFixture> {
     let mop = |f: &str, rest: &[Value]| {
         let mop = [Value::from(f)].into_iter().chain(rest.iter().cloned());
         Value::list([Value::list(mop)])
     };
     vec![
-        Family {
+        CheckerFixture {
             name: "list-append",
-            history: list_append,
-            failed: Some(|fresh| {
+            generate_history: list_append_history,
+            failed_op: Some(|fresh| {
                 let append = Value::list(["append".into(), 0.into(), fresh.into()]);
                 ("txn", Value::list([append]))
             }),
-            open: Some(("txn", mop("r", &[0.into(), Value::Nil]))),
-            rename: Some(other),
+            pending_op: Some(("txn", mop("r", &[0.into(), Value::Nil]))),
+            rename: Some(map_reversing_order),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "rw-register",
-            history: rw_register,
-            failed: Some(|fresh| {
+            generate_history: rw_register_history,
+            failed_op: Some(|fresh| {
                 let write = Value::list(["w".into(), 0.into(), fresh.into()]);
                 ("txn", Value::list([write]))
             }),
-            open: Some(("txn", mop("r", &[0.into(), Value::Nil]))),
-            rename: Some(other),
+            pending_op: Some(("txn", mop("r", &[0.into(), Value::Nil]))),
+            rename: Some(map_reversing_order),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "kafka",
-            history: kafka,
-            failed: Some(|fresh| {
+            generate_history: kafka_history,
+            failed_op: Some(|fresh| {
                 let send = Value::list(["send".into(), 0.into(), fresh.into()]);
                 ("send", Value::list([send]))
             }),
-            open: Some(("poll", mop("poll", &[]))),
-            rename: Some(larger),
-            may_know_less: false,
+            pending_op: Some(("poll", mop("poll", &[]))),
+            rename: Some(map_preserving_order),
+            allows_unknown_outcome: false,
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "chat",
-            history: chats::any,
-            failed: Some(|fresh| {
+            generate_history: chats::random_history,
+            failed_op: Some(|fresh| {
                 let said = [("room", 0.into()), ("user", "u9".into()), ("text", fresh.into())];
                 ("say", Value::record(said))
             }),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "queue",
-            history: queues::any,
-            failed: Some(|fresh| ("enqueue", Value::record([("job", fresh.into())]))),
+            generate_history: queues::random_history,
+            failed_op: Some(|fresh| ("enqueue", Value::record([("job", fresh.into())]))),
             ..PLAIN
         },
     ]
 }
 
 /// Returns the families that check what nodes know about each other and about the leader.
-fn nodes() -> Vec<Family> {
+fn membership_fixtures() -> Vec<CheckerFixture> {
     vec![
-        Family {
+        CheckerFixture {
             name: "clocks",
-            history: clocks::any,
-            failed: Some(|fresh| {
+            generate_history: clocks::random_history,
+            failed_op: Some(|fresh| {
                 ("post", Value::record([("to", "n1".into()), ("letter", fresh.into())]))
             }),
-            open: Some(("diary", Value::Nil)),
+            pending_op: Some(("diary", Value::Nil)),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "election",
-            history: elections::any,
-            failed: Some(|_| ("leader", Value::Nil)),
-            open: Some(("leader", Value::Nil)),
+            generate_history: elections::random_history,
+            failed_op: Some(|_| ("leader", Value::Nil)),
+            pending_op: Some(("leader", Value::Nil)),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "presence",
-            history: presences::any,
-            failed: Some(|_| ("alive", Value::record([("user", "bob".into())]))),
-            open: Some(("online", Value::Nil)),
+            generate_history: presences::random_history,
+            failed_op: Some(|_| ("alive", Value::record([("user", "bob".into())]))),
+            pending_op: Some(("online", Value::Nil)),
             ..PLAIN
         },
     ]
 }
 
 /// Returns the families that check a store's contents and key placement.
-fn keys() -> Vec<Family> {
-    let store = |promise: Promise| Family {
+fn key_value_fixtures() -> Vec<CheckerFixture> {
+    let store = |promise: StoreGuarantee| CheckerFixture {
         name: promise.checker(),
-        history: stores::any,
-        failed: Some(|fresh| ("write", pair(0, fresh))),
-        open: Some(("read", pair(0, Value::Nil))),
-        rename: Some(other),
+        generate_history: stores::random_history,
+        failed_op: Some(|fresh| ("write", pair(0, fresh))),
+        pending_op: Some(("read", pair(0, Value::Nil))),
+        rename: Some(map_reversing_order),
         ..PLAIN
     };
-    let placement = Family {
+    let placement = CheckerFixture {
         name: "placement",
-        history: placements::any,
-        failed: Some(|fresh| ("place", Value::record([("key", fresh.into())]))),
-        rename: Some(other),
+        generate_history: placements::random_history,
+        failed_op: Some(|fresh| ("place", Value::record([("key", fresh.into())]))),
+        rename: Some(map_reversing_order),
         ..PLAIN
     };
-    let weak = |guarantee: &Guarantee| Family {
+    let weak = |guarantee: &Guarantee| CheckerFixture {
         name: guarantee.name(),
-        history: weak_consistency::any,
-        ..store(Promise::Eventual)
+        generate_history: weak_consistency::random_history,
+        ..store(StoreGuarantee::Eventual)
     };
-    let families = Promise::ALL.into_iter().map(store).chain(Guarantee::ALL.iter().map(weak));
+    let families =
+        StoreGuarantee::ALL.into_iter().map(store).chain(Guarantee::ALL.iter().map(weak));
     families.chain([placement]).collect()
 }
 
-fn locks() -> Vec<Family> {
-    let lock = |name, history| Family {
+fn lock_fixtures() -> Vec<CheckerFixture> {
+    let lock = |name, generate_history| CheckerFixture {
         name,
-        history,
+        generate_history,
         // A pending acquire may have taken the lock forever.
-        failed: Some(|_| ("acquire", Value::Nil)),
-        may_know_less: false,
+        failed_op: Some(|_| ("acquire", Value::Nil)),
+        allows_unknown_outcome: false,
         ..PLAIN
     };
     vec![
-        lock("owner-mutex", |seed| object(&simulated::owner_mutex(1), seed)),
-        lock("reentrant", |seed| object(&simulated::owner_mutex(2), seed)),
-        lock("mutex", |seed| object(&simulated::mutex(), seed)),
-        Family {
-            rename: Some(larger),
-            ..lock("fenced", |seed| object(&simulated::fenced(), seed))
+        lock("owner-mutex", |seed| object_history(&simulated_objects::owner_mutex(1), seed)),
+        lock("reentrant", |seed| object_history(&simulated_objects::owner_mutex(2), seed)),
+        lock("mutex", |seed| object_history(&simulated_objects::mutex(), seed)),
+        CheckerFixture {
+            rename: Some(map_preserving_order),
+            ..lock("fenced", |seed| object_history(&simulated_objects::fenced_lock(), seed))
         },
     ]
 }
 
-fn sums_and_sets() -> Vec<Family> {
+fn counter_and_set_fixtures() -> Vec<CheckerFixture> {
     vec![
-        Family {
+        CheckerFixture {
             name: "set-full",
-            history: |seed| sets::history(&choices(seed), seed % 2 == 1, seed % 4 < 2),
-            failed: Some(|fresh| ("broadcast", fresh.into())),
-            open: Some(("read", Value::Nil)),
-            rename: Some(other),
-            may_know_less: false,
+            generate_history: |seed| {
+                sets::generate_history(&random_steps(seed), seed % 2 == 1, seed % 4 < 2)
+            },
+            failed_op: Some(|fresh| ("broadcast", fresh.into())),
+            pending_op: Some(("read", Value::Nil)),
+            rename: Some(map_reversing_order),
+            allows_unknown_outcome: false,
             // Concurrent reads are ordered by their invocations.
-            may_swap: false,
-            may_take_longer: false,
+            allows_swap: false,
+            allows_delay: false,
         },
-        Family {
+        CheckerFixture {
             name: "counter",
-            history: counter,
-            failed: Some(|fresh| ("add", fresh.into())),
-            open: Some(("read", Value::Nil)),
+            generate_history: counter_history,
+            failed_op: Some(|fresh| ("add", fresh.into())),
+            pending_op: Some(("read", Value::Nil)),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "g-counter",
-            history: counter,
-            failed: Some(|fresh| ("add", fresh.into())),
-            open: Some(("read", Value::Nil)),
+            generate_history: counter_history,
+            failed_op: Some(|fresh| ("add", fresh.into())),
+            pending_op: Some(("read", Value::Nil)),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "bank",
-            history: bank,
-            failed: Some(|fresh| {
+            generate_history: bank_history,
+            failed_op: Some(|fresh| {
                 (
                     "transfer",
                     Value::map([("from".into(), 1.into()), ("amount".into(), fresh.into())]),
                 )
             }),
-            open: Some(("read", Value::Nil)),
+            pending_op: Some(("read", Value::Nil)),
             ..PLAIN
         },
-        Family {
+        CheckerFixture {
             name: "unique-ids",
-            history: unique_ids,
-            failed: Some(|_| ("generate", Value::Nil)),
-            open: Some(("generate", Value::Nil)),
-            rename: Some(other),
+            generate_history: unique_ids_history,
+            failed_op: Some(|_| ("generate", Value::Nil)),
+            pending_op: Some(("generate", Value::Nil)),
+            rename: Some(map_reversing_order),
             ..PLAIN
         },
         // A failed or unanswered echo is a violation when no fault is in force.
-        Family { name: "echo", history: echo, rename: Some(other), may_know_less: false, ..PLAIN },
+        CheckerFixture {
+            name: "echo",
+            generate_history: echo_history,
+            rename: Some(map_reversing_order),
+            allows_unknown_outcome: false,
+            ..PLAIN
+        },
     ]
 }
 
-pub(crate) fn reading() -> Reading {
-    Reading { nil_read: NilRead::Initial, ..Reading::usual() }
+pub(crate) fn default_reading() -> CheckSettings {
+    CheckSettings { nil_read: NilRead::Initial, ..CheckSettings::standard() }
 }
 
 /// Returns the parts of an outcome that must not change: the verdict and the count of each anomaly
 /// class.
-fn said(outcome: &Outcome) -> (Verdict, BTreeMap<&'static str, u64>) {
+fn summarize_outcome(outcome: &Outcome) -> (Verdict, BTreeMap<&'static str, u64>) {
     let counts = outcome.anomalies.iter().map(|anomaly| (anomaly.class.name, anomaly.count));
     (outcome.verdict, counts.collect())
 }
 
-fn each(history: &History, change: impl Fn(&mut Event)) -> History {
+fn map_events(history: &History, change: impl Fn(&mut Event)) -> History {
     let mut history = history.clone();
     history.events.iter_mut().for_each(change);
     history
 }
 
-fn renamed(value: &Value, rename: fn(i64) -> i64) -> Value {
+fn map_integers(value: &Value, rename: fn(i64) -> i64) -> Value {
     match value {
         Value::Int(int) => Value::Int(rename(*int)),
-        Value::List(items) => items.iter().map(|item| renamed(item, rename)).collect(),
+        Value::List(items) => items.iter().map(|item| map_integers(item, rename)).collect(),
         Value::Map(pairs) => {
-            let pair = |(k, v): &(Value, Value)| (renamed(k, rename), renamed(v, rename));
+            let pair = |(k, v): &(Value, Value)| (map_integers(k, rename), map_integers(v, rename));
             Value::map(pairs.iter().map(pair))
         }
         other => other.clone(),
@@ -499,8 +520,8 @@ fn renamed(value: &Value, rename: fn(i64) -> i64) -> Value {
 }
 
 /// Returns the history with all clients renamed, and with timestamps and indices shifted.
-fn relabelled(history: &History) -> History {
-    each(history, |event| {
+fn relabel_history(history: &History) -> History {
+    map_events(history, |event| {
         if let Process::Client(client) = event.process {
             event.process = Process::Named(format!("client {client}").into());
         }
@@ -510,7 +531,7 @@ fn relabelled(history: &History) -> History {
 }
 
 /// Returns the history with adjacent invocations swapped.
-fn swapped(history: &History) -> History {
+fn swap_adjacent_invocations(history: &History) -> History {
     let mut history = history.clone();
     let mut at = 0;
     while at + 1 < history.events.len() {
@@ -526,7 +547,7 @@ fn swapped(history: &History) -> History {
 }
 
 /// Returns the history with a failed operation and a pending one inserted before each event.
-fn littered(history: &History, family: &Family) -> History {
+fn add_irrelevant_ops(history: &History, family: &CheckerFixture) -> History {
     let mut all = Vec::new();
     for (number, event) in (2_000..).zip(&history.events) {
         let client = Process::Client(number);
@@ -536,13 +557,13 @@ fn littered(history: &History, family: &Family) -> History {
             event.time = time;
             all.push(event);
         };
-        if let Some(failed) = family.failed
+        if let Some(failed) = family.failed_op
             && number % 2 == 0
         {
             let (f, value) = failed(number);
             push(Kind::Invoke, f, value.clone());
             push(Kind::Fail, f, value);
-        } else if let Some((f, value)) = &family.open {
+        } else if let Some((f, value)) = &family.pending_op {
             push(Kind::Invoke, *f, value.clone());
         }
         all.push(event.clone());
@@ -551,7 +572,7 @@ fn littered(history: &History, family: &Family) -> History {
 }
 
 /// Returns the history with one completion delayed until just before its process's next event.
-fn longer(history: &History, which: usize) -> History {
+fn delay_completion(history: &History, which: usize) -> History {
     let mut events = history.events.clone();
     if !events.is_empty() {
         let at = which % events.len();
@@ -567,7 +588,7 @@ fn longer(history: &History, which: usize) -> History {
 }
 
 /// Returns the history with one success changed to an unknown outcome.
-fn vaguer(history: &History, which: usize) -> History {
+fn make_outcome_unknown(history: &History, which: usize) -> History {
     let mut history = history.clone();
     let count = history.events.len().max(1);
     if let Some(event) = history.events.get_mut(which % count)
@@ -585,42 +606,42 @@ fn vaguer(history: &History, which: usize) -> History {
     history
 }
 
-fn judge(family: &Family) {
+fn assert_verdict_preserved(family: &CheckerFixture) {
     let checker = checkers::find(family.name).expect(family.name);
-    let reading = reading();
+    let reading = default_reading();
     let check = |history: &History| (checker.check)(history, &reading);
     let mut broken_count = 0;
     for seed in 0..HISTORIES {
-        let history = (family.history)(seed);
-        let expected = said(&check(&history));
+        let history = (family.generate_history)(seed);
+        let expected = summarize_outcome(&check(&history));
         broken_count += u64::from(expected.0 == Verdict::Broken);
         let same = |what: &str, changed: &History| {
-            let found = said(&check(changed));
+            let found = summarize_outcome(&check(changed));
             let text = || format!("{}\n\n{}", edn::write(&history), edn::write(changed));
             assert_eq!(found, expected, "{} {what}, seed {seed}:\n{}", family.name, text());
         };
-        same("relabelled", &relabelled(&history));
-        if family.may_swap {
-            same("swapped", &swapped(&history));
+        same("relabelled", &relabel_history(&history));
+        if family.allows_swap {
+            same("swapped", &swap_adjacent_invocations(&history));
         }
-        same("littered", &littered(&history, family));
+        same("littered", &add_irrelevant_ops(&history, family));
         let text = jsonl::write(&history);
         same("JSON", &jsonl::read(text.as_bytes()).expect("our own form").history);
         let text = edn::write(&history);
         same("EDN", &edn::read(text.as_bytes()).expect("our own form").history);
         if let Some(rename) = family.rename {
-            same("renamed", &each(&history, |e| e.value = renamed(&e.value, rename)));
+            same("renamed", &map_events(&history, |e| e.value = map_integers(&e.value, rename)));
         }
         if expected.0 == Verdict::Broken {
             continue;
         }
-        let which = Chance(seed).below(64);
+        let which = SplitMix64(seed).below(64);
         let mut helped = Vec::new();
-        if family.may_know_less {
-            helped.push(("vaguer", vaguer(&history, which)));
+        if family.allows_unknown_outcome {
+            helped.push(("vaguer", make_outcome_unknown(&history, which)));
         }
-        if family.may_take_longer {
-            helped.push(("longer", longer(&history, which)));
+        if family.allows_delay {
+            helped.push(("longer", delay_completion(&history, which)));
         }
         for (what, changed) in helped {
             let outcome = check(&changed);
@@ -635,9 +656,11 @@ fn judge(family: &Family) {
 
 #[test]
 fn every_checker_satisfies_the_metamorphic_relations() {
-    let families = families();
+    let families = all_fixtures();
     for checker in CHECKERS {
         let family = families.iter().find(|family| family.name == checker.name);
-        judge(family.unwrap_or_else(|| panic!("no family for {}", checker.name)));
+        assert_verdict_preserved(
+            family.unwrap_or_else(|| panic!("no family for {}", checker.name)),
+        );
     }
 }

@@ -2,27 +2,27 @@
 //! successful operations and a subset of the unknown ones must be legal for the object and respect
 //! real time.
 //!
-//! Histories come from a simulated object (`simulated.rs`). Every second history uses two copies
-//! that each serve some of the operations, like replicas that never synchronize.
+//! Histories come from a simulated object (`simulated_objects.rs`). Every second history uses two
+//! copies that each serve some of the operations, like replicas that never synchronize.
 
 use std::collections::BTreeMap;
 
 use squall_check::Verdict;
-use squall_check::linear::{Call, NilRead, Options, Spec, check_spec, named, specs};
+use squall_check::linear::{Call, NilRead, Options, Spec, check_spec, find_spec, specs};
 use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::generate::seeds;
-use crate::isolation_mutations::serial;
-use crate::simulated::{self, Chance, Simulated};
+use crate::isolation_mutations::serial_history;
+use crate::simulated_objects::{self, SimulatedObject, SplitMix64};
 
 /// An operation with its start position and, if it completed, its end position.
-type Timed<O> = (O, usize, Option<usize>);
+type TimedOp<O> = (O, usize, Option<usize>);
 
 /// Returns whether every key has a valid linearization. Slow, but obviously correct.
-pub(crate) fn oracle<S: Spec>(spec: &S, history: &History) -> bool {
+pub(crate) fn has_linearization<S: Spec>(spec: &S, history: &History) -> bool {
     let operations = history.operations();
-    let mut by_key: BTreeMap<Value, Vec<Timed<S::Op>>> = BTreeMap::new();
+    let mut by_key: BTreeMap<Value, Vec<TimedOp<S::Op>>> = BTreeMap::new();
     for operation in &operations.list {
         if operation.outcome() == Kind::Fail {
             continue;
@@ -46,10 +46,17 @@ pub(crate) fn oracle<S: Spec>(spec: &S, history: &History) -> bool {
             by_key.entry(key).or_default().push((op, operation.start, operation.end));
         }
     }
-    by_key.values().all(|ops| permute(spec, ops, &mut vec![false; ops.len()], &spec.initial()))
+    by_key
+        .values()
+        .all(|ops| search_permutations(spec, ops, &mut vec![false; ops.len()], &spec.initial()))
 }
 
-fn permute<S: Spec>(spec: &S, ops: &[Timed<S::Op>], done: &mut [bool], state: &S::State) -> bool {
+fn search_permutations<S: Spec>(
+    spec: &S,
+    ops: &[TimedOp<S::Op>],
+    done: &mut [bool],
+    state: &S::State,
+) -> bool {
     if ops.iter().zip(&*done).all(|((.., end), done)| *done || end.is_none()) {
         return true;
     }
@@ -61,7 +68,7 @@ fn permute<S: Spec>(spec: &S, ops: &[Timed<S::Op>], done: &mut [bool], state: &S
         }
         if let Some(after) = spec.step(state, &ops[next].0) {
             done[next] = true;
-            if permute(spec, ops, done, &after) {
+            if search_permutations(spec, ops, done, &after) {
                 return true;
             }
             done[next] = false;
@@ -74,13 +81,17 @@ fn permute<S: Spec>(spec: &S, ops: &[Timed<S::Op>], done: &mut [bool], state: &S
 const HISTORIES: u64 = 2500;
 const OPS_MAX: usize = 7;
 
-fn agree<S: Spec, T: Default>(name: &str, spec: &S, simulated: &Simulated<T>) {
+fn assert_matches_oracle<S: Spec, T: Default>(
+    name: &str,
+    spec: &S,
+    simulated: &SimulatedObject<T>,
+) {
     let special = Options { nil_read: NilRead::Initial, ..Options::register() };
     let searched = Options { uses_special_cases: false, ..special.clone() };
     let mut broken_count = 0;
     for seed in seeds(HISTORIES) {
-        let history = simulated.history(&mut Chance(seed), OPS_MAX, seed % 2 == 1);
-        let expected = oracle(spec, &history);
+        let history = simulated.generate_history(&mut SplitMix64(seed), OPS_MAX, seed % 2 == 1);
+        let expected = has_linearization(spec, &history);
         for options in [&special, &searched] {
             let outcome = check_spec(spec, &history, options);
             let text = || format!("{name} {seed} {outcome:?}\n{}", edn::write(&history));
@@ -93,7 +104,7 @@ fn agree<S: Spec, T: Default>(name: &str, spec: &S, simulated: &Simulated<T>) {
             assert!(expected, "a right object: {name} {seed}\n{}", edn::write(&history));
         }
         // Looking up the specification by name must give the same outcome.
-        let by_name = named(name).expect("a name").check(&history, &special);
+        let by_name = find_spec(name).expect("a name").check(&history, &special);
         assert_eq!(by_name, check_spec(spec, &history, &special));
     }
     let share = broken_count * 100 / seeds(HISTORIES).end.min(HISTORIES);
@@ -103,17 +114,17 @@ fn agree<S: Spec, T: Default>(name: &str, spec: &S, simulated: &Simulated<T>) {
 #[test]
 fn multi_registers() {
     let spec = specs::MultiRegister::new(NilRead::Initial);
-    agree("multi-register", &spec, &simulated::multi_register());
+    assert_matches_oracle("multi-register", &spec, &simulated_objects::multi_register());
 }
 
 #[test]
 fn kv_stores() {
-    agree("kv", &specs::Kv::default(), &simulated::kv());
+    assert_matches_oracle("kv", &specs::Kv::default(), &simulated_objects::kv());
 }
 
 #[test]
 fn kv_stores_with_unique_words() {
-    agree("kv", &specs::Kv::default(), &simulated::kv_of_unique_words());
+    assert_matches_oracle("kv", &specs::Kv::default(), &simulated_objects::kv_with_unique_values());
 }
 
 /// Equal strings are the same state, regardless of how they were built or hashed.
@@ -144,72 +155,76 @@ fn equal_strings_are_the_same_state() {
 
 #[test]
 fn kv_stores_with_deletes() {
-    agree("kv-delete", &specs::KvDelete, &simulated::kv_delete());
+    assert_matches_oracle("kv-delete", &specs::KvDelete, &simulated_objects::kv_delete());
 }
 
 #[test]
 fn sets() {
-    agree("set", &specs::Set, &simulated::set());
+    assert_matches_oracle("set", &specs::Set, &simulated_objects::set());
 }
 
 #[test]
 fn grow_only_sets() {
-    agree("set", &specs::Set, &simulated::grow_only_set());
+    assert_matches_oracle("set", &specs::Set, &simulated_objects::grow_only_set());
 }
 
 #[test]
 fn counters() {
-    agree("pn-counter", &specs::PnCounter, &simulated::pn_counter());
+    assert_matches_oracle("pn-counter", &specs::PnCounter, &simulated_objects::pn_counter());
 }
 
 #[test]
 fn queues() {
-    agree("fifo", &specs::Fifo, &simulated::fifo(false));
+    assert_matches_oracle("fifo", &specs::Fifo, &simulated_objects::fifo_queue(false));
 }
 
 #[test]
 fn queues_with_unique_values() {
-    agree("fifo", &specs::Fifo, &simulated::fifo(true));
+    assert_matches_oracle("fifo", &specs::Fifo, &simulated_objects::fifo_queue(true));
 }
 
 #[test]
 fn mutexes() {
-    agree("mutex", &specs::Mutex, &simulated::mutex());
+    assert_matches_oracle("mutex", &specs::Mutex, &simulated_objects::mutex());
 }
 
 #[test]
 fn mutexes_with_an_owner() {
-    agree("owner-mutex", &specs::OwnerMutex, &simulated::owner_mutex(1));
+    assert_matches_oracle("owner-mutex", &specs::OwnerMutex, &simulated_objects::owner_mutex(1));
 }
 
 #[test]
 fn reentrant_mutexes() {
-    agree("reentrant", &specs::Reentrant { limit: 2 }, &simulated::owner_mutex(2));
+    assert_matches_oracle(
+        "reentrant",
+        &specs::Reentrant { limit: 2 },
+        &simulated_objects::owner_mutex(2),
+    );
 }
 
 #[test]
 fn fenced_mutexes() {
-    agree("fenced", &specs::Fenced, &simulated::fenced());
+    assert_matches_oracle("fenced", &specs::Fenced, &simulated_objects::fenced_lock());
 }
 
 #[test]
 fn id_generators() {
-    agree("id-gen", &specs::IdGen, &simulated::ids());
+    assert_matches_oracle("id-gen", &specs::IdGen, &simulated_objects::id_generator());
 }
 
 #[test]
 fn timestamp_oracles() {
-    agree("tso", &specs::Tso, &simulated::numbers());
+    assert_matches_oracle("tso", &specs::Tso, &simulated_objects::timestamp_oracle());
 }
 
 #[test]
 fn stores_with_revisions() {
-    agree("etcd-kv", &specs::EtcdKv, &simulated::etcd_kv());
+    assert_matches_oracle("etcd-kv", &specs::EtcdKv, &simulated_objects::etcd_kv());
 }
 
 #[test]
 fn transactions_on_a_map() {
-    agree("txn-map", &specs::TxnMap, &simulated::txn_map());
+    assert_matches_oracle("txn-map", &specs::TxnMap, &simulated_objects::txn_map());
 }
 
 /// For a key that was never written, nil and the empty list are equivalent.
@@ -221,7 +236,7 @@ fn unwritten_key_reads_as_nil_or_empty() {
         (["[[:append :x 1]]", "[[:r :x []]]"], Verdict::Broken),
         (["[[:w :x []]]", "[[:r :x nil]]"], Verdict::Broken),
     ] {
-        let history = serial(&[(0, Kind::Ok, txns[0]), (0, Kind::Ok, txns[1])]);
+        let history = serial_history(&[(0, Kind::Ok, txns[0]), (0, Kind::Ok, txns[1])]);
         let outcome = check_spec(&specs::TxnMap, &history, &Options::register());
         assert_eq!(outcome.verdict, verdict, "{txns:?}");
     }
@@ -230,7 +245,7 @@ fn unwritten_key_reads_as_nil_or_empty() {
 /// An unknown name has no specification, and a history with only nemesis events exercises none.
 #[test]
 fn unknown_spec_name_and_nemesis_only_history() {
-    assert!(named("stack of pancakes").is_none());
+    assert!(find_spec("stack of pancakes").is_none());
     let nemesis = Event::new(Kind::Info, Process::NEMESIS, "start", Value::Nil);
     let history = History::new([nemesis]);
     for spec in specs::SPECS {
@@ -240,7 +255,7 @@ fn unknown_spec_name_and_nemesis_only_history() {
 }
 
 /// Returns the n-th request.
-type Asked<'a> = dyn Fn(i64) -> (&'static str, Value) + 'a;
+type RequestGenerator<'a> = dyn Fn(i64) -> (&'static str, Value) + 'a;
 
 /// Each state of a grow-only object is larger than the last. Their total size must stay within the
 /// memory limit.
@@ -256,7 +271,7 @@ fn large_states_exhaust_the_memory_budget() {
         // An operation on two keys prevents them from being checked separately.
         Value::list([one(at), one(at + 1)])
     };
-    let calls: [(&str, &Asked<'_>); 6] = [
+    let calls: [(&str, &RequestGenerator<'_>); 6] = [
         // Strings share storage, and each segment counts toward the limit.
         ("kv", &|at| ("append", Value::list([0.into(), format!("{at:>5000}").into()]))),
         ("fifo", &|at| ("enqueue", at.into())),
@@ -281,7 +296,7 @@ fn large_states_exhaust_the_memory_budget() {
         for (memo_bytes_max, verdict) in [(2 << 20, Verdict::Unknown), (1 << 30, Verdict::Held)] {
             let usual = Options::register();
             let options = Options { memo_bytes_max, uses_special_cases: false, ..usual };
-            let outcome = named(name).expect("a name").check(&history, &options);
+            let outcome = find_spec(name).expect("a name").check(&history, &options);
             assert_eq!(outcome.verdict, verdict, "{name}: {:?}", outcome.reason);
         }
     }
@@ -295,7 +310,7 @@ fn mismatched_transaction_response() {
              {{:type :ok :process 0 :f :txn :value {answer}}}"
         );
         let history = edn::read(text.as_bytes()).expect("a history").history;
-        let outcome = named("txn-map").expect("a name").check(&history, &Options::register());
+        let outcome = find_spec("txn-map").expect("a name").check(&history, &Options::register());
         outcome.anomalies.first().map(|anomaly| anomaly.class.name)
     };
     assert_eq!(answered("[[:w 0 1] [:r 1 nil]]"), None);
@@ -312,7 +327,7 @@ fn mismatched_response_leaves_the_operation_pending() {
         {:process 0 :type :invoke :f :get :value [x nil]}
         {:process 0 :type :ok :f :get :value [x nil]}";
     let history = edn::read(text.as_bytes()).expect("a history").history;
-    let outcome = named("kv-delete").expect("a name").check(&history, &Options::register());
+    let outcome = find_spec("kv-delete").expect("a name").check(&history, &Options::register());
     let classes: Vec<&str> = outcome.anomalies.iter().map(|found| found.class.name).collect();
     assert_eq!(classes, ["request-mismatch"]);
 }
@@ -327,7 +342,7 @@ fn duplicate_id_report_names_both_clients() {
     };
     let text = id(0, 7) + &id(1, 8) + &id(2, 8);
     let history = edn::read(text.as_bytes()).expect("a history").history;
-    let outcome = named("id-gen").expect("a name").check(&history, &Options::register());
+    let outcome = find_spec("id-gen").expect("a name").check(&history, &Options::register());
     let who: Vec<u64> = outcome.anomalies[0].ops.iter().map(|op| op.invoke).collect();
     assert_eq!(who, [4, 2]);
 }

@@ -3,10 +3,16 @@
 use squall_check::{FaultSpan, presence};
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::simulated::Chance;
+use crate::simulated_objects::SplitMix64;
 
 /// Appends a client operation that takes 100 ms.
-fn add(history: &mut History, client: i64, seconds: u64, f: &'static str, told: &[&str]) {
+fn push_operation(
+    history: &mut History,
+    client: i64,
+    seconds: u64,
+    f: &'static str,
+    told: &[&str],
+) {
     let asked = if f == "alive" { Value::record([("user", told[0].into())]) } else { Value::Nil };
     let answer = match f {
         "alive" => asked.clone(),
@@ -21,16 +27,22 @@ fn add(history: &mut History, client: i64, seconds: u64, f: &'static str, told: 
 
 /// Generates a history in which a user is online for a few seconds and then leaves. With an odd
 /// seed, the user's status may be reported incorrectly.
-pub(crate) fn any(seed: u64) -> History {
-    let chance = &mut Chance(seed);
+pub(crate) fn random_history(seed: u64) -> History {
+    let chance = &mut SplitMix64(seed);
     let mut history = History::default();
     for second in 0..24 {
         if second < 10 && second % 2 == 0 {
-            add(&mut history, 0, second, "alive", &["ann"]);
+            push_operation(&mut history, 0, second, "alive", &["ann"]);
         } else {
             let lies = seed % 2 == 1 && chance.below(6) == 0;
             let is_there = (second < 16) != lies;
-            add(&mut history, 1, second, "online", if is_there { &["ann"] } else { &[] });
+            push_operation(
+                &mut history,
+                1,
+                second,
+                "online",
+                if is_there { &["ann"] } else { &[] },
+            );
         }
     }
     history
@@ -49,8 +61,8 @@ fn only_present_users_are_listed() {
         (9, &["ann"], "broken ghost"),
     ] {
         let mut history = History::default();
-        add(&mut history, 0, 0, "alive", &["ann"]);
-        add(&mut history, 1, asked_at, "online", shown);
+        push_operation(&mut history, 0, 0, "alive", &["ann"]);
+        push_operation(&mut history, 1, asked_at, "online", shown);
         let outcome = presence::check(&history, &presence::Options::default());
         let class = outcome.anomalies.first().map_or("", |it| it.class.name);
         assert_eq!(format!("{} {class}", outcome.verdict.as_str()), says, "{asked_at} {shown:?}");
@@ -64,9 +76,9 @@ fn reads_affected_by_a_fault_are_not_checked() {
             vec![FaultSpan { begin_ns: begin * 1_000_000_000, end_ns: end * 1_000_000_000 }];
         let options = presence::Options { faults, ..presence::Options::default() };
         let mut history = History::default();
-        add(&mut history, 0, 10, "alive", &["ann"]);
-        add(&mut history, 1, 13, "online", &[]);
-        add(&mut history, 1, 30, "online", &["ann"]);
+        push_operation(&mut history, 0, 10, "alive", &["ann"]);
+        push_operation(&mut history, 1, 13, "online", &[]);
+        push_operation(&mut history, 1, 30, "online", &["ann"]);
         let found = presence::check(&history, &options).anomalies;
         found.iter().map(|it| it.class.name).collect::<Vec<_>>()
     };

@@ -8,11 +8,11 @@ use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Process, Value};
 
 use crate::generate::seeds;
-use crate::simulated::Chance;
+use crate::simulated_objects::SplitMix64;
 
 /// A bug injected into the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mistake {
+pub(crate) enum InjectedBug {
     HandOutReserved,
     ObeyAnyToken,
     NeverRunOut,
@@ -31,23 +31,23 @@ pub(crate) enum Mistake {
     Invent,
 }
 
-const MISTAKES: &[(Mistake, &str)] = &[
-    (Mistake::HandOutReserved, "two-workers"),
-    (Mistake::ObeyAnyToken, "late-worker"),
-    (Mistake::NeverRunOut, "lost-job"),
-    (Mistake::IgnorePriority, "wrong-priority"),
-    (Mistake::NewestFirst, "order"),
-    (Mistake::HandOutEarly, "too-early"),
-    (Mistake::TryOnceMore, "too-many-attempts"),
-    (Mistake::ForgetDeadLetters, "lost-job"),
-    (Mistake::IgnoreKeys, "duplicate"),
-    (Mistake::DropOldest, "lost-job"),
-    (Mistake::AcceptTooMany, "overfull"),
-    (Mistake::ForgetFailed, "lost-job"),
-    (Mistake::ForgetCompletion, "duplicate"),
-    (Mistake::GiveUpEarly, "given-up-early"),
-    (Mistake::SameToken, "token-reused"),
-    (Mistake::Invent, "phantom"),
+const MISTAKES: &[(InjectedBug, &str)] = &[
+    (InjectedBug::HandOutReserved, "two-workers"),
+    (InjectedBug::ObeyAnyToken, "late-worker"),
+    (InjectedBug::NeverRunOut, "lost-job"),
+    (InjectedBug::IgnorePriority, "wrong-priority"),
+    (InjectedBug::NewestFirst, "order"),
+    (InjectedBug::HandOutEarly, "too-early"),
+    (InjectedBug::TryOnceMore, "too-many-attempts"),
+    (InjectedBug::ForgetDeadLetters, "lost-job"),
+    (InjectedBug::IgnoreKeys, "duplicate"),
+    (InjectedBug::DropOldest, "lost-job"),
+    (InjectedBug::AcceptTooMany, "overfull"),
+    (InjectedBug::ForgetFailed, "lost-job"),
+    (InjectedBug::ForgetCompletion, "duplicate"),
+    (InjectedBug::GiveUpEarly, "given-up-early"),
+    (InjectedBug::SameToken, "token-reused"),
+    (InjectedBug::Invent, "phantom"),
 ];
 
 const LIMIT: usize = 6;
@@ -62,7 +62,7 @@ struct Job {
     ready_ms: u64,
     failures: u64,
     lease: Option<(i64, u64)>,
-    is_over: bool,
+    is_finished: bool,
     is_dead: bool,
 }
 
@@ -70,11 +70,11 @@ struct Job {
 struct Queue {
     jobs: Vec<Job>,
     token: i64,
-    mistake: Option<Mistake>,
+    bug: Option<InjectedBug>,
 }
 
 #[derive(Clone, Debug)]
-enum Asked {
+enum QueueRequest {
     Enqueue { value: i64, priority: i64, delay_ms: u64 },
     Dequeue { lease_ms: u64 },
     Of { f: &'static str, value: i64, id: i64, token: i64 },
@@ -82,14 +82,14 @@ enum Asked {
 }
 
 /// A response: a value or an error name.
-type Answer = Result<Value, &'static str>;
+type QueueResponse = Result<Value, &'static str>;
 
-fn int(int: u64) -> Value {
+fn uint_value(int: u64) -> Value {
     Value::uint(int)
 }
 
-impl Asked {
-    const fn f(&self) -> &'static str {
+impl QueueRequest {
+    const fn function_name(&self) -> &'static str {
         match self {
             Self::Enqueue { .. } => "enqueue",
             Self::Dequeue { .. } => "dequeue",
@@ -98,17 +98,17 @@ impl Asked {
         }
     }
 
-    fn value(&self) -> Value {
+    fn to_value(&self) -> Value {
         match *self {
             Self::Enqueue { value, priority, delay_ms } => Value::record([
                 ("job", value.into()),
                 ("priority", priority.into()),
-                ("delay_ms", int(delay_ms)),
-                ("attempts", int(ATTEMPTS)),
+                ("delay_ms", uint_value(delay_ms)),
+                ("attempts", uint_value(ATTEMPTS)),
                 ("key", Value::str(format!("k{value}"))),
-                ("limit", int(LIMIT as u64)),
+                ("limit", uint_value(LIMIT as u64)),
             ]),
-            Self::Dequeue { lease_ms } => Value::record([("lease_ms", int(lease_ms))]),
+            Self::Dequeue { lease_ms } => Value::record([("lease_ms", uint_value(lease_ms))]),
             Self::Of { value, id, token, .. } => {
                 Value::record([("job", value.into()), ("id", id.into()), ("token", token.into())])
             }
@@ -117,107 +117,115 @@ impl Asked {
     }
 }
 
-fn with(value: &Value, more: &[(&str, i64)]) -> Value {
+fn with_fields(value: &Value, more: &[(&str, i64)]) -> Value {
     let pairs = value.as_pairs().unwrap_or_default().into_iter();
     let pairs = pairs.map(|(key, value)| (key.clone(), value.clone()));
     Value::map(pairs.chain(more.iter().map(|&(key, int)| (Value::keyword(key), int.into()))))
 }
 
 impl Queue {
-    fn is(&self, mistake: Mistake) -> bool {
-        self.mistake == Some(mistake)
+    fn has_bug(&self, mistake: InjectedBug) -> bool {
+        self.bug == Some(mistake)
     }
 
     fn end_attempt(&mut self, at: usize, now_ms: u64) {
-        let more = u64::from(self.is(Mistake::TryOnceMore));
-        let less = u64::from(self.is(Mistake::GiveUpEarly));
-        let is_forgotten = self.is(Mistake::ForgetFailed);
+        let more = u64::from(self.has_bug(InjectedBug::TryOnceMore));
+        let less = u64::from(self.has_bug(InjectedBug::GiveUpEarly));
+        let is_forgotten = self.has_bug(InjectedBug::ForgetFailed);
         let job = &mut self.jobs[at];
         job.lease = None;
         job.failures += 1;
         job.ready_ms = now_ms + job.failures;
         job.is_dead = job.failures >= ATTEMPTS + more - less;
-        job.is_over = job.is_dead || is_forgotten;
+        job.is_finished = job.is_dead || is_forgotten;
     }
 
-    fn pass(&mut self, now_ms: u64) {
+    fn expire_leases(&mut self, now_ms: u64) {
         for at in 0..self.jobs.len() {
             let is_over = self.jobs[at].lease.is_some_and(|(_, until_ms)| until_ms <= now_ms);
-            if is_over && !self.is(Mistake::NeverRunOut) {
+            if is_over && !self.has_bug(InjectedBug::NeverRunOut) {
                 self.end_attempt(at, now_ms);
             }
         }
     }
 
-    fn next(&self, now_ms: u64) -> Option<usize> {
+    fn next_ready_job(&self, now_ms: u64) -> Option<usize> {
         let is_free = |job: &Job| {
-            let is_due = job.ready_ms <= now_ms || self.is(Mistake::HandOutEarly);
-            let is_free = job.lease.is_none() || self.is(Mistake::HandOutReserved);
-            !job.is_over && is_free && is_due
+            let is_due = job.ready_ms <= now_ms || self.has_bug(InjectedBug::HandOutEarly);
+            let is_free = job.lease.is_none() || self.has_bug(InjectedBug::HandOutReserved);
+            !job.is_finished && is_free && is_due
         };
         let rank = |at: &usize| {
             let job = &self.jobs[*at];
-            let priority = if self.is(Mistake::IgnorePriority) { 0 } else { job.priority };
-            let age = if self.is(Mistake::NewestFirst) { -job.id } else { job.id };
+            let priority = if self.has_bug(InjectedBug::IgnorePriority) { 0 } else { job.priority };
+            let age = if self.has_bug(InjectedBug::NewestFirst) { -job.id } else { job.id };
             (priority, age)
         };
         (0..self.jobs.len()).filter(|&at| is_free(&self.jobs[at])).min_by_key(rank)
     }
 
-    fn take(&mut self, asked: &Asked, now_ms: u64) -> Answer {
-        self.pass(now_ms);
-        let value = asked.value();
+    fn handle_request(&mut self, asked: &QueueRequest, now_ms: u64) -> QueueResponse {
+        self.expire_leases(now_ms);
+        let value = asked.to_value();
         match *asked {
-            Asked::Enqueue { value: job, priority, delay_ms } => {
+            QueueRequest::Enqueue { value: job, priority, delay_ms } => {
                 let known = self.jobs.iter().find(|it| it.value == job);
-                if let Some(known) = known.filter(|_| !self.is(Mistake::IgnoreKeys)) {
-                    return Ok(with(&value, &[("id", known.id)]));
+                if let Some(known) = known.filter(|_| !self.has_bug(InjectedBug::IgnoreKeys)) {
+                    return Ok(with_fields(&value, &[("id", known.id)]));
                 }
-                let waits = |it: &&Job| it.lease.is_none() && !it.is_over;
+                let waits = |it: &&Job| it.lease.is_none() && !it.is_finished;
                 if self.jobs.iter().filter(waits).count() >= LIMIT {
-                    if self.is(Mistake::DropOldest) {
+                    if self.has_bug(InjectedBug::DropOldest) {
                         let oldest = self.jobs.iter_mut().find(|it| waits(&&**it));
-                        oldest.into_iter().for_each(|it| it.is_over = true);
-                    } else if !self.is(Mistake::AcceptTooMany) {
+                        oldest.into_iter().for_each(|it| it.is_finished = true);
+                    } else if !self.has_bug(InjectedBug::AcceptTooMany) {
                         return Err("temporarily-unavailable");
                     }
                 }
                 let id = self.jobs.len() as i64 + 100;
                 let (ready_ms, failures, lease) = (now_ms + delay_ms, 0, None);
-                let (is_over, is_dead) = (false, false);
-                let new =
-                    Job { value: job, id, priority, ready_ms, failures, lease, is_over, is_dead };
+                let (is_finished, is_dead) = (false, false);
+                let new = Job {
+                    value: job,
+                    id,
+                    priority,
+                    ready_ms,
+                    failures,
+                    lease,
+                    is_finished,
+                    is_dead,
+                };
                 self.jobs.push(new);
-                Ok(with(&value, &[("id", id)]))
+                Ok(with_fields(&value, &[("id", id)]))
             }
-            Asked::Dequeue { lease_ms } => {
-                let at = self.next(now_ms).ok_or("not-yet")?;
-                self.token += i64::from(!self.is(Mistake::SameToken));
+            QueueRequest::Dequeue { lease_ms } => {
+                let at = self.next_ready_job(now_ms).ok_or("not-yet")?;
+                self.token += i64::from(!self.has_bug(InjectedBug::SameToken));
                 let token = self.token;
                 let job = &mut self.jobs[at];
                 job.lease = Some((token, now_ms + lease_ms));
                 let name =
-                    if self.mistake == Some(Mistake::Invent) { -job.value } else { job.value };
-                Ok(with(&value, &[("job", name), ("id", job.id), ("token", token)]))
+                    if self.bug == Some(InjectedBug::Invent) { -job.value } else { job.value };
+                Ok(with_fields(&value, &[("job", name), ("id", job.id), ("token", token)]))
             }
-            Asked::Of { f, id, token, .. } => {
+            QueueRequest::Of { f, id, token, .. } => {
                 let at =
                     self.jobs.iter().position(|job| job.id == id).ok_or("key-does-not-exist")?;
-                let lease = self.jobs[at].lease.filter(|_| !self.jobs[at].is_over);
+                let lease = self.jobs[at].lease.filter(|_| !self.jobs[at].is_finished);
                 let is_its = lease.is_some_and(|(own, _)| own == token);
-                if !(is_its || lease.is_some() && self.is(Mistake::ObeyAnyToken)) {
+                if !(is_its || lease.is_some() && self.has_bug(InjectedBug::ObeyAnyToken)) {
                     return Err("precondition-failed");
                 }
                 match f {
-                    "complete" if self.is(Mistake::ForgetCompletion) => {}
-                    "complete" => (self.jobs[at].is_over, self.jobs[at].lease) = (true, None),
+                    "complete" if self.has_bug(InjectedBug::ForgetCompletion) => {}
+                    "complete" => (self.jobs[at].is_finished, self.jobs[at].lease) = (true, None),
                     "fail" => self.end_attempt(at, now_ms),
                     _ => self.jobs[at].lease = Some((token, now_ms + 20)),
                 }
                 Ok(value)
             }
-            Asked::DeadLetters => {
-                let is_kept = !self.is(Mistake::ForgetDeadLetters);
+            QueueRequest::DeadLetters => {
+                let is_kept = !self.has_bug(InjectedBug::ForgetDeadLetters);
                 let dead = self.jobs.iter().filter(|job| job.is_dead && is_kept);
                 Ok(dead.map(|job| Value::Int(job.value)).collect())
             }
@@ -229,12 +237,12 @@ impl Queue {
 #[derive(Clone, Debug, Default)]
 struct Client {
     process: i64,
-    held: Option<(i64, i64, i64)>,
+    reserved_job: Option<(i64, i64, i64)>,
     /// The pending request, the time it takes effect, the time of its response, and the response.
-    asked: Option<(Asked, u64, u64, Option<Answer>)>,
+    pending: Option<(QueueRequest, u64, u64, Option<QueueResponse>)>,
 }
 
-fn push(
+fn push_event(
     history: &mut History,
     now_ms: u64,
     kind: Kind,
@@ -249,77 +257,100 @@ fn push(
 
 const MAIN_MS: u64 = 400;
 
-fn end(history: &mut History, now_ms: u64, who: i64, asked: &Asked, answer: &Answer) {
+fn push_completion(
+    history: &mut History,
+    now_ms: u64,
+    who: i64,
+    asked: &QueueRequest,
+    answer: &QueueResponse,
+) {
     let (kind, value) = match answer {
         Ok(value) => (Kind::Ok, value.clone()),
-        Err(_) => (Kind::Fail, asked.value()),
+        Err(_) => (Kind::Fail, asked.to_value()),
     };
-    push(history, now_ms, kind, who, (asked.f(), value));
+    push_event(history, now_ms, kind, who, (asked.function_name(), value));
     if let (Err(error), Some(event)) = (answer, history.events.last_mut()) {
         event.error = Some(Value::list([Value::keyword(*error)]));
     }
 }
 
-fn draw(chance: &mut Chance, client: &Client, next_value: &mut i64) -> Option<Asked> {
-    if let Some((value, id, token)) = client.held {
+fn random_request(
+    chance: &mut SplitMix64,
+    client: &Client,
+    next_value: &mut i64,
+) -> Option<QueueRequest> {
+    if let Some((value, id, token)) = client.reserved_job {
         let f = ["complete", "complete", "fail", "heartbeat", "", ""][chance.below(6)];
-        return (!f.is_empty()).then_some(Asked::Of { f, value, id, token });
+        return (!f.is_empty()).then_some(QueueRequest::Of { f, value, id, token });
     }
     if chance.below(5) < 2 {
-        return Some(Asked::Dequeue { lease_ms: 20 });
+        return Some(QueueRequest::Dequeue { lease_ms: 20 });
     }
     // Occasionally enqueue the same job again.
     let value = if *next_value > 1 && chance.below(5) == 0 { *next_value - 1 } else { *next_value };
     *next_value = (*next_value).max(value + 1);
     let delay_ms = if value % 4 == 0 { 30 } else { 0 };
-    Some(Asked::Enqueue { value, priority: value / 2 % 2, delay_ms })
+    Some(QueueRequest::Enqueue { value, priority: value / 2 % 2, delay_ms })
 }
 
 /// Generates the client history of a queue, optionally with an injected bug.
-pub(crate) fn history(seed: u64, mistake: Option<Mistake>) -> History {
-    let (chance, mut history) = (&mut Chance(seed), History::default());
-    let mut queue = Queue { jobs: Vec::new(), token: 0, mistake };
+pub(crate) fn generate_history(seed: u64, bug: Option<InjectedBug>) -> History {
+    let (chance, mut history) = (&mut SplitMix64(seed), History::default());
+    let mut queue = Queue { jobs: Vec::new(), token: 0, bug };
     let mut clients: Vec<Client> =
         (0..4).map(|process| Client { process, ..Client::default() }).collect();
     let mut next_value = 1;
     // Lost responses can mask a bug, so buggy queues lose fewer of them.
-    let losses = if mistake.is_some() { 150 } else { 20 };
+    let losses = if bug.is_some() { 150 } else { 20 };
     for now_ms in 0..=MAIN_MS {
         for client in &mut clients {
             let who = client.process;
-            let Some((asked, effect_ms, end_ms, answer)) = &mut client.asked else {
+            let Some((asked, effect_ms, end_ms, answer)) = &mut client.pending else {
                 if now_ms < MAIN_MS - 20
                     && chance.below(6) == 0
-                    && let Some(asked) = draw(chance, client, &mut next_value)
+                    && let Some(asked) = random_request(chance, client, &mut next_value)
                 {
-                    push(&mut history, now_ms, Kind::Invoke, who, (asked.f(), asked.value()));
+                    push_event(
+                        &mut history,
+                        now_ms,
+                        Kind::Invoke,
+                        who,
+                        (asked.function_name(), asked.to_value()),
+                    );
                     let effect_ms = now_ms + 1 + chance.below(5) as u64;
                     let end_ms = effect_ms + chance.below(5) as u64;
-                    client.asked = Some((asked, effect_ms, end_ms, None));
+                    client.pending = Some((asked, effect_ms, end_ms, None));
                 }
                 continue;
             };
             if *effect_ms == now_ms && chance.below(losses) > 0 {
-                *answer = Some(queue.take(asked, now_ms));
+                *answer = Some(queue.handle_request(asked, now_ms));
             }
             if *end_ms > now_ms {
                 continue;
             }
             let (asked, answer) = (asked.clone(), answer.take());
-            client.asked = None;
+            client.pending = None;
             let Some(answer) = answer.filter(|_| chance.below(losses) > 0) else {
-                push(&mut history, now_ms, Kind::Info, who, (asked.f(), asked.value()));
+                push_event(
+                    &mut history,
+                    now_ms,
+                    Kind::Info,
+                    who,
+                    (asked.function_name(), asked.to_value()),
+                );
                 *client = Client { process: who + 10, ..Client::default() };
                 continue;
             };
-            end(&mut history, now_ms, who, &asked, &answer);
+            push_completion(&mut history, now_ms, who, &asked, &answer);
             match (&asked, &answer) {
-                (Asked::Dequeue { .. }, Ok(value)) => {
+                (QueueRequest::Dequeue { .. }, Ok(value)) => {
                     let get = |name| value.get(name).and_then(Value::as_int).unwrap_or(0);
-                    client.held = Some((get("job"), get("id"), get("token")));
+                    client.reserved_job = Some((get("job"), get("id"), get("token")));
                 }
-                (Asked::Of { f: "heartbeat", .. }, Ok(_)) | (Asked::Enqueue { .. }, _) => {}
-                _ => client.held = None,
+                (QueueRequest::Of { f: "heartbeat", .. }, Ok(_))
+                | (QueueRequest::Enqueue { .. }, _) => {}
+                _ => client.reserved_job = None,
             }
         }
     }
@@ -330,37 +361,37 @@ pub(crate) fn history(seed: u64, mistake: Option<Mistake>) -> History {
 /// Runs the final phase: one client processes the remaining jobs and reads the dead-letter queue.
 fn drain(history: &mut History, queue: &mut Queue) {
     let mut now_ms = MAIN_MS + 1_000;
-    let mut ask = |now_ms: u64, asked: &Asked| {
-        push(history, now_ms, Kind::Invoke, 99, (asked.f(), asked.value()));
-        let answer = queue.take(asked, now_ms);
-        end(history, now_ms, 99, asked, &answer);
+    let mut ask = |now_ms: u64, asked: &QueueRequest| {
+        push_event(history, now_ms, Kind::Invoke, 99, (asked.function_name(), asked.to_value()));
+        let answer = queue.handle_request(asked, now_ms);
+        push_completion(history, now_ms, 99, asked, &answer);
         answer
     };
     for _ in 0..2 {
         for _ in 0..100 {
-            let Ok(value) = ask(now_ms, &Asked::Dequeue { lease_ms: 20 }) else { break };
+            let Ok(value) = ask(now_ms, &QueueRequest::Dequeue { lease_ms: 20 }) else { break };
             let get = |name| value.get(name).and_then(Value::as_int).unwrap_or(0);
             let (value, id, token) = (get("job"), get("id"), get("token"));
-            ask(now_ms, &Asked::Of { f: "complete", value, id, token }).ok();
+            ask(now_ms, &QueueRequest::Of { f: "complete", value, id, token }).ok();
             now_ms += 1;
         }
         now_ms += queue::LATE_MS + 100;
     }
-    ask(now_ms, &Asked::Dequeue { lease_ms: 20 }).ok();
-    ask(now_ms, &Asked::DeadLetters).ok();
+    ask(now_ms, &QueueRequest::Dequeue { lease_ms: 20 }).ok();
+    ask(now_ms, &QueueRequest::DeadLetters).ok();
 }
 
 /// Returns the history of a correct queue for an even seed, and of a buggy one for an odd seed.
-pub(crate) fn any(seed: u64) -> History {
+pub(crate) fn random_history(seed: u64) -> History {
     let wrong = MISTAKES[usize::try_from(seed / 2).unwrap_or(0) % MISTAKES.len()].0;
-    history(seed, (seed % 2 == 1).then_some(wrong))
+    generate_history(seed, (seed % 2 == 1).then_some(wrong))
 }
 
 #[test]
 fn correct_queue_is_never_broken() {
     let mut held = 0_u64;
     for seed in seeds(3_000) {
-        let history = history(seed, None);
+        let history = generate_history(seed, None);
         let outcome = queue::check(&history);
         let text = || format!("seed {seed}: {outcome:#?}\n{}", edn::write(&history));
         assert_ne!(outcome.verdict, Verdict::Broken, "{}", text());
@@ -375,7 +406,7 @@ fn every_injected_bug_is_reported() {
         let mut named = 0;
         let mut found = BTreeSet::new();
         for seed in 0..100 {
-            let outcome = queue::check(&history(seed, Some(mistake)));
+            let outcome = queue::check(&generate_history(seed, Some(mistake)));
             let names = outcome.anomalies.iter().map(|anomaly| anomaly.class.name);
             let names: BTreeSet<&str> = names.collect();
             named += u64::from(names.contains(class));

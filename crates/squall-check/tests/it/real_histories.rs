@@ -5,19 +5,19 @@ use std::path::{Path, PathBuf};
 use squall_check::{Verdict, consistency, isolation, linear};
 use squall_history::formats::{edn, etcd_log};
 
-fn histories() -> PathBuf {
+fn histories_dir() -> PathBuf {
     std::env::var_os("HISTORIES_DIR").expect("HISTORIES_DIR is set").into()
 }
 
-fn read(path: &Path) -> Vec<u8> {
+fn read_file(path: &Path) -> Vec<u8> {
     std::fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
 #[test]
 #[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn etcd_registers() {
-    let folder = histories().join("etcd-register");
-    let verdicts = read(&folder.join("VERDICTS.tsv"));
+    let dir = histories_dir().join("etcd-register");
+    let verdicts = read_file(&dir.join("VERDICTS.tsv"));
     let verdicts = String::from_utf8(verdicts).expect("text");
     let mut judged_count = 0;
     for line in verdicts.lines() {
@@ -27,7 +27,7 @@ fn etcd_registers() {
             "not-linearizable" => Verdict::Broken,
             _ => continue,
         };
-        let history = etcd_log::read(&read(&folder.join(file))).expect("a log").history;
+        let history = etcd_log::read(&read_file(&dir.join(file))).expect("a log").history;
         for failed_cas in [linear::FailedCas::Drop, linear::FailedCas::Observe] {
             let options = linear::Options {
                 nil_read: linear::NilRead::Initial,
@@ -45,17 +45,17 @@ fn etcd_registers() {
 #[test]
 #[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn cas_registers() {
-    let folder = histories().join("cas-register");
+    let dir = histories_dir().join("cas-register");
     for (kind, expected, files_count) in [("good", Verdict::Held, 13), ("bad", Verdict::Broken, 4)]
     {
-        let mut paths: Vec<PathBuf> = std::fs::read_dir(folder.join(kind))
+        let mut paths: Vec<PathBuf> = std::fs::read_dir(dir.join(kind))
             .expect("a folder")
             .map(|entry| entry.expect("an entry").path())
             .collect();
         paths.sort();
         assert_eq!(paths.len(), files_count);
         for path in paths {
-            let history = edn::read(&read(&path)).expect("a history").history;
+            let history = edn::read(&read_file(&path)).expect("a history").history;
             let outcome = linear::check(&history, &linear::Options::register());
             let file = path.display();
             assert_eq!(outcome.verdict, expected, "{file}: {:?}", outcome.problems);
@@ -69,15 +69,15 @@ fn cas_registers() {
 #[test]
 #[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn kv_stores() {
-    let folder = histories().join("kv");
+    let dir = histories_dir().join("kv");
     for (file, expected) in [
         ("c01-ok.txt", Verdict::Held),
         ("c01-bad.txt", Verdict::Broken),
         ("c10-ok.txt", Verdict::Held),
         ("c10-bad.txt", Verdict::Broken),
     ] {
-        let history = edn::read(&read(&folder.join(file))).expect("a history").history;
-        let spec = linear::named("kv").expect("a name");
+        let history = edn::read(&read_file(&dir.join(file))).expect("a history").history;
+        let spec = linear::find_spec("kv").expect("a name");
         let outcome = spec.check(&history, &linear::Options::register());
         assert_eq!(outcome.verdict, expected, "{file}: {:?}", outcome.problems);
     }
@@ -86,11 +86,11 @@ fn kv_stores() {
 #[test]
 #[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn small_histories_report_the_expected_class() {
-    let folder = histories().join("cas-register/bad");
+    let dir = histories_dir().join("cas-register/bad");
     for (file, class) in
         [("immediate-failure.edn", "aborted-read"), ("rethink-fail-minimal.edn", "thin-air-read")]
     {
-        let history = edn::read(&read(&folder.join(file))).expect("a history").history;
+        let history = edn::read(&read_file(&dir.join(file))).expect("a history").history;
         let outcome = linear::check(&history, &linear::Options::register());
         assert_eq!(outcome.anomalies[0].class.name, class, "{file}");
         let op = outcome.result.get("op").expect("the operation");
@@ -103,8 +103,8 @@ fn small_histories_report_the_expected_class() {
 #[test]
 #[cfg_attr(not(feature = "histories"), ignore = "needs $HISTORIES_DIR")]
 fn elle_paper_example() {
-    let folder = histories().join("elle");
-    let history = edn::read(&read(&folder.join("paper-example.edn"))).expect("a history");
+    let dir = histories_dir().join("elle");
+    let history = edn::read(&read_file(&dir.join("paper-example.edn"))).expect("a history");
     let outcome =
         isolation::list_append(&history.history, &isolation::Options::strict_serializable());
     assert_eq!(outcome.verdict, Verdict::Broken, "{:?}", outcome.problems);
@@ -127,7 +127,7 @@ fn elle_paper_example() {
     );
     let not = outcome.result.get("not").expect("models").to_edn();
     assert_eq!(not, "#{:consistent-view :repeatable-read}");
-    let only = isolation::Options::models(consistency::Model::named("serializable"));
+    let only = isolation::Options::models(consistency::Model::from_name("serializable"));
     let outcome = isolation::list_append(&history.history, &only);
     assert_eq!(
         outcome.result.get("anomaly-types").map(|types| types.to_edn()).as_deref(),

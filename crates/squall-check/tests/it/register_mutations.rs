@@ -8,21 +8,25 @@ use squall_check::{Outcome, Verdict};
 use squall_history::formats::plume;
 use squall_history::{History, Kind, Value};
 
-use crate::generate::Changed;
-use crate::isolation_mutations::{Txn, keywords, names, serial, together, value};
-use crate::transactions::{Family, history, is_strictly_serializable, mops, steps};
+use crate::generate::MutationStats;
+use crate::isolation_mutations::{
+    Txn, anomaly_names, concurrent_history, parse_edn, result_keywords, serial_history,
+};
+use crate::transactions::{
+    Family, generate_history, is_strictly_serializable, micro_ops, steps_strategy,
+};
 
-fn judge(history: &History, model: &str, registers: &Registers) -> Outcome {
-    let model = Model::named(model).expect("a model");
+fn check_with_registers(history: &History, model: &str, registers: &Registers) -> Outcome {
+    let model = Model::from_name(model).expect("a model");
     rw_register(history, &Options::models([model]), registers)
 }
 
-fn usual(history: &History, model: &str) -> Outcome {
-    judge(history, model, &Registers::usual())
+fn check_with_defaults(history: &History, model: &str) -> Outcome {
+    check_with_registers(history, model, &Registers::standard())
 }
 
 fn linearizable_keys() -> Registers {
-    Registers { linearizable_keys: true, ..Registers::usual() }
+    Registers { linearizable_keys: true, ..Registers::standard() }
 }
 
 /// Concurrent transactions, their anomaly classes, and the weakest models that those classes rule
@@ -100,10 +104,10 @@ const CASES: &[Case] = &[
 #[test]
 fn each_anomaly_class_is_reported() {
     for (txns, named, weakest) in CASES {
-        let outcome = usual(&together(txns), "strict-serializable");
+        let outcome = check_with_defaults(&concurrent_history(txns), "strict-serializable");
         assert_eq!(outcome.verdict, Verdict::Broken, "{txns:?}");
-        assert_eq!(names(&outcome), *named, "{txns:?}");
-        assert_eq!(keywords(&outcome, "not"), *weakest, "{txns:?}");
+        assert_eq!(anomaly_names(&outcome), *named, "{txns:?}");
+        assert_eq!(result_keywords(&outcome, "not"), *weakest, "{txns:?}");
     }
 }
 
@@ -129,7 +133,7 @@ fn cycle_explanations() {
             &["T2 read 8 from key :x, which T1 wrote", "T2 read 7 from key :x, and then T1's 8"],
         ),
     ] {
-        let outcome = usual(&together(txns), "consistent-view");
+        let outcome = check_with_defaults(&concurrent_history(txns), "consistent-view");
         assert_eq!(outcome.anomalies[0].title, title);
         let told: Vec<&str> =
             outcome.anomalies[0].edges.iter().map(|edge| edge.why.as_str()).collect();
@@ -139,14 +143,14 @@ fn cycle_explanations() {
 
 #[test]
 fn failed_writes_must_not_be_visible() {
-    let history = serial(&[(0, Kind::Fail, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
-    let outcome = usual(&history, "read-committed");
-    assert_eq!(names(&outcome), ["G1a"]);
+    let history = serial_history(&[(0, Kind::Fail, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
+    let outcome = check_with_defaults(&history, "read-committed");
+    assert_eq!(anomaly_names(&outcome), ["G1a"]);
     let title = "T2 read 1 from key :x, which T1 wrote, but T1 failed";
     assert_eq!(outcome.anomalies[0].title, title);
     // A write with an unknown outcome may have committed, so reading it is allowed.
-    let history = serial(&[(0, Kind::Info, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
-    assert_eq!(usual(&history, "strict-serializable").verdict, Verdict::Held);
+    let history = serial_history(&[(0, Kind::Info, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
+    assert_eq!(check_with_defaults(&history, "strict-serializable").verdict, Verdict::Held);
 }
 
 #[test]
@@ -155,16 +159,16 @@ fn session_must_not_read_an_overwritten_version() {
     let own = [(0, Kind::Ok, "[[:r :x 1]]")];
     let other = [(1, Kind::Ok, "[[:r :x 2]]"), (1, Kind::Ok, "[[:r :x 1]]")];
     for reads in [&own[..], &other] {
-        let history = serial(&[&writes, reads].concat());
+        let history = serial_history(&[&writes, reads].concat());
         for model in ["strong-session-serializable", "strong-session-snapshot-isolation"] {
-            let outcome = usual(&history, model);
-            assert_eq!(names(&outcome), ["cyclic-versions"], "{model}");
-            assert_eq!(keywords(&outcome, "not"), ["strong-session-snapshot-isolation"]);
+            let outcome = check_with_defaults(&history, model);
+            assert_eq!(anomaly_names(&outcome), ["cyclic-versions"], "{model}");
+            assert_eq!(result_keywords(&outcome, "not"), ["strong-session-snapshot-isolation"]);
         }
-        assert_eq!(usual(&history, "serializable").verdict, Verdict::Held);
+        assert_eq!(check_with_defaults(&history, "serializable").verdict, Verdict::Held);
     }
-    let late = serial(&[&writes, &other[1..]].concat());
-    assert_eq!(usual(&late, "strong-session-serializable").verdict, Verdict::Held);
+    let late = serial_history(&[&writes, &other[1..]].concat());
+    assert_eq!(check_with_defaults(&late, "strong-session-serializable").verdict, Verdict::Held);
 }
 
 #[test]
@@ -177,33 +181,36 @@ fn stale_versions_violate_session_and_real_time_order() {
         (0, "strict-serializable", "G-single-item-realtime"),
         (1, "strong-snapshot-isolation", "G-single-item-realtime"),
     ] {
-        let outcome = usual(&serial(&txns(reader)), model);
-        assert_eq!(names(&outcome), [class]);
-        assert_eq!(usual(&serial(&txns(reader)), "serializable").verdict, Verdict::Held);
+        let outcome = check_with_defaults(&serial_history(&txns(reader)), model);
+        assert_eq!(anomaly_names(&outcome), [class]);
+        assert_eq!(
+            check_with_defaults(&serial_history(&txns(reader)), "serializable").verdict,
+            Verdict::Held
+        );
     }
     // A key reverts to an older value. This is detected only if keys are assumed to be
     // linearizable.
-    let back = serial(&[
+    let back = serial_history(&[
         (0, Kind::Ok, "[[:w :x 1]]"),
         (1, Kind::Ok, "[[:w :x 2]]"),
         (2, Kind::Ok, "[[:r :x 2]]"),
         (3, Kind::Ok, "[[:r :x 1]]"),
     ]);
-    assert_eq!(usual(&back, "serializable").verdict, Verdict::Held);
-    let outcome = judge(&back, "serializable", &linearizable_keys());
-    assert_eq!(names(&outcome), ["cyclic-versions"]);
+    assert_eq!(check_with_defaults(&back, "serializable").verdict, Verdict::Held);
+    let outcome = check_with_registers(&back, "serializable", &linearizable_keys());
+    assert_eq!(anomaly_names(&outcome), ["cyclic-versions"]);
     let title = "versions 1, 2 of key :x have a cyclic order, assuming that each key is \
                  linearizable";
     assert_eq!(outcome.anomalies[0].title, title);
-    assert_eq!(keywords(&outcome, "assumed"), ["linearizable-keys"]);
+    assert_eq!(result_keywords(&outcome, "assumed"), ["linearizable-keys"]);
     // Process order alone shows no anomaly.
-    let sequential = Registers { sequential_keys: true, ..Registers::usual() };
-    assert_eq!(judge(&back, "serializable", &sequential).verdict, Verdict::Held);
+    let sequential = Registers { sequential_keys: true, ..Registers::standard() };
+    assert_eq!(check_with_registers(&back, "serializable", &sequential).verdict, Verdict::Held);
     // The user supplies the version order.
-    let order = vec![(value(":x"), vec![value("2"), value("1")])];
-    let given = Registers { version_order: order, ..Registers::usual() };
-    let outcome = judge(&back, "strict-serializable", &given);
-    assert_eq!(names(&outcome), ["G-single-item-realtime", "G0-realtime"]);
+    let order = vec![(parse_edn(":x"), vec![parse_edn("2"), parse_edn("1")])];
+    let given = Registers { version_order: order, ..Registers::standard() };
+    let outcome = check_with_registers(&back, "strict-serializable", &given);
+    assert_eq!(anomaly_names(&outcome), ["G-single-item-realtime", "G0-realtime"]);
     let why = "T1 wrote 1 to key :x after T2's 2, according to the given version order";
     let mut edges = outcome.anomalies.iter().flat_map(|anomaly| &anomaly.edges);
     assert!(edges.any(|edge| edge.why == why), "{outcome:#?}");
@@ -214,10 +221,11 @@ fn stale_versions_violate_session_and_real_time_order() {
 #[test]
 fn given_version_order_with_duplicate_values() {
     let judged = |other: &str| {
-        let history = together(&["[[:r :y 1] [:w :x 5]]", "[[:w :x 6] [:w :y 1]]", other]);
-        let order = vec![(value(":x"), vec![value("5"), value("6")])];
-        let given = Registers { version_order: order, ..Registers::usual() };
-        judge(&history, "serializable", &given).verdict
+        let history =
+            concurrent_history(&["[[:r :y 1] [:w :x 5]]", "[[:w :x 6] [:w :y 1]]", other]);
+        let order = vec![(parse_edn(":x"), vec![parse_edn("5"), parse_edn("6")])];
+        let given = Registers { version_order: order, ..Registers::standard() };
+        check_with_registers(&history, "serializable", &given).verdict
     };
     assert_eq!(judged("[[:w :x 7]]"), Verdict::Broken);
     assert_eq!(judged("[[:w :x 5]]"), Verdict::Unknown);
@@ -226,10 +234,10 @@ fn given_version_order_with_duplicate_values() {
 /// The inference that writes follow reads does not apply to models weaker than read committed.
 #[test]
 fn read_uncommitted_is_checked_only_for_its_own_guarantees() {
-    let history = together(CASES[1].0);
-    let outcome = usual(&history, "read-uncommitted");
-    assert_eq!((outcome.verdict, names(&outcome)), (Verdict::Held, vec![]));
-    let outcome = usual(&history, "read-committed");
+    let history = concurrent_history(CASES[1].0);
+    let outcome = check_with_defaults(&history, "read-uncommitted");
+    assert_eq!((outcome.verdict, anomaly_names(&outcome)), (Verdict::Held, vec![]));
+    let outcome = check_with_defaults(&history, "read-committed");
     assert_eq!(outcome.verdict, Verdict::Broken);
     // Edges that need no assumption are explained without one.
     let told: Vec<&str> = outcome.anomalies[0].edges.iter().map(|edge| &*edge.why).collect();
@@ -242,17 +250,24 @@ fn read_uncommitted_is_checked_only_for_its_own_guarantees() {
 
 #[test]
 fn initial_values() {
-    let history = serial(&[(0, Kind::Ok, "[[:r :x 3]]"), (1, Kind::Ok, "[[:w :x 4] [:r :x 4]]")]);
-    assert_eq!(names(&usual(&history, "read-committed")), ["thin-air-read"]);
-    let lenient = Registers { thin_air: ThinAir::Initial, ..Registers::usual() };
-    assert_ne!(judge(&history, "strict-serializable", &lenient).verdict, Verdict::Broken);
-    let initial = vec![(value(":x"), value("3"))];
-    let known = Registers { initial, ..Registers::usual() };
-    assert_eq!(judge(&history, "strict-serializable", &known).verdict, Verdict::Held);
+    let history =
+        serial_history(&[(0, Kind::Ok, "[[:r :x 3]]"), (1, Kind::Ok, "[[:w :x 4] [:r :x 4]]")]);
+    assert_eq!(anomaly_names(&check_with_defaults(&history, "read-committed")), ["thin-air-read"]);
+    let lenient = Registers { thin_air: ThinAir::Initial, ..Registers::standard() };
+    assert_ne!(
+        check_with_registers(&history, "strict-serializable", &lenient).verdict,
+        Verdict::Broken
+    );
+    let initial = vec![(parse_edn(":x"), parse_edn("3"))];
+    let known = Registers { initial, ..Registers::standard() };
+    assert_eq!(
+        check_with_registers(&history, "strict-serializable", &known).verdict,
+        Verdict::Held
+    );
     // The initial value must not reappear after a write.
-    let back = serial(&[(1, Kind::Ok, "[[:w :x 4]]"), (0, Kind::Ok, "[[:r :x 3]]")]);
-    let outcome = judge(&back, "strict-serializable", &known);
-    assert_eq!(names(&outcome), ["G-single-item-realtime"]);
+    let back = serial_history(&[(1, Kind::Ok, "[[:w :x 4]]"), (0, Kind::Ok, "[[:r :x 3]]")]);
+    let outcome = check_with_registers(&back, "strict-serializable", &known);
+    assert_eq!(anomaly_names(&outcome), ["G-single-item-realtime"]);
 }
 
 /// Keys and values of different types are distinct, and the checker handles them all.
@@ -265,8 +280,11 @@ fn keys_and_values_of_any_type() {
             [format!("[[:w :x {a}] [:r :y {b}]]"), format!("[[:w :y {b}] [:r :x {a}]]")],
         );
         for txns in [of_keys, of_values] {
-            let outcome = usual(&together(&txns.each_ref().map(String::as_str)), "read-committed");
-            assert_eq!(names(&outcome), ["G1c"], "{txns:?}");
+            let outcome = check_with_defaults(
+                &concurrent_history(&txns.each_ref().map(String::as_str)),
+                "read-committed",
+            );
+            assert_eq!(anomaly_names(&outcome), ["G1c"], "{txns:?}");
         }
     }
 }
@@ -274,73 +292,83 @@ fn keys_and_values_of_any_type() {
 /// A response that covers only part of the transaction is a mismatch.
 #[test]
 fn truncated_transaction_is_a_mismatch() {
-    let mut history = serial(&[(0, Kind::Ok, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
+    let mut history = serial_history(&[(0, Kind::Ok, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")]);
     for (kind, text) in [(Kind::Invoke, "[[:w :x 2] [:r :x nil]]"), (Kind::Ok, "[[:w :x 2]]")] {
         let process = squall_history::Process::Client(9);
-        history.push(squall_history::Event::new(kind, process, "txn", value(text)));
+        history.push(squall_history::Event::new(kind, process, "txn", parse_edn(text)));
     }
-    assert_eq!(names(&usual(&history, "read-uncommitted")), ["request-mismatch"]);
+    assert_eq!(
+        anomaly_names(&check_with_defaults(&history, "read-uncommitted")),
+        ["request-mismatch"]
+    );
 }
 
 #[test]
 fn undecidable_histories() {
     // No real-time order explains the read, but the missing value has no unique writer.
-    let twice = serial(&[
+    let twice = serial_history(&[
         (0, Kind::Ok, "[[:w :x 1]]"),
         (1, Kind::Ok, "[[:w :x 1]]"),
         (2, Kind::Ok, "[[:r :x nil]]"),
     ]);
-    let outcome = usual(&twice, "serializable");
+    let outcome = check_with_defaults(&twice, "serializable");
     let reason = outcome.reason.expect("a reason");
     assert_eq!((outcome.verdict, reason.code.as_str()), (Verdict::Unknown, "values-not-unique"));
     assert_eq!(reason.numbers, [("first", 1), ("second", 3)]);
     // The rest of the history is still checked.
-    let broken = serial(&[
+    let broken = serial_history(&[
         (0, Kind::Ok, "[[:w :x 1] [:w :y 1]]"),
         (1, Kind::Ok, "[[:w :x 1]]"),
         (2, Kind::Ok, "[[:r :x 1] [:r :y nil]]"),
     ]);
-    assert_eq!(names(&usual(&broken, "strict-serializable")), ["G-single-item-realtime"]);
+    assert_eq!(
+        anomaly_names(&check_with_defaults(&broken, "strict-serializable")),
+        ["G-single-item-realtime"]
+    );
     // Two transactions overwrite the value that they read, but may have read different versions of
     // it.
-    let replaced = serial(&[
+    let replaced = serial_history(&[
         (0, Kind::Ok, "[[:w :x 1]]"),
         (1, Kind::Ok, "[[:w :x 1]]"),
         (2, Kind::Ok, "[[:r :x 1] [:w :x 2]]"),
         (3, Kind::Ok, "[[:r :x 1] [:w :x 3]]"),
     ]);
-    assert_eq!(names(&usual(&replaced, "serializable")), [""; 0]);
+    assert_eq!(anomaly_names(&check_with_defaults(&replaced, "serializable")), [""; 0]);
     // Nil is also the initial value.
-    let nil = serial(&[
+    let nil = serial_history(&[
         (0, Kind::Ok, "[[:w :x 1]]"),
         (1, Kind::Ok, "[[:w :x nil]]"),
         (2, Kind::Ok, "[[:r :x nil]]"),
     ]);
-    assert_eq!(usual(&nil, "strict-serializable").verdict, Verdict::Held);
+    assert_eq!(check_with_defaults(&nil, "strict-serializable").verdict, Verdict::Held);
     // A failed write and its retry do not count as two writers.
-    let again = serial(&[
+    let again = serial_history(&[
         (0, Kind::Fail, "[[:w :x 1]]"),
         (0, Kind::Ok, "[[:w :x 1]]"),
         (1, Kind::Ok, "[[:r :x 1]]"),
     ]);
-    assert_eq!(usual(&again, "strict-serializable").verdict, Verdict::Held);
+    assert_eq!(check_with_defaults(&again, "strict-serializable").verdict, Verdict::Held);
     // Anomalies that need no graph are still found when the graph is too large.
     let small = Options { edges_max: 0, ..Options::strict_serializable() };
     let verdict = |history: &History| {
-        let outcome = rw_register(history, &small, &Registers::usual());
+        let outcome = rw_register(history, &small, &Registers::standard());
         (outcome.verdict, outcome.reason.map(|reason| reason.code.as_str()))
     };
     assert_eq!(verdict(&again), (Verdict::Unknown, Some("budget-memory")));
-    let air = serial(&[(0, Kind::Ok, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 2]]")]);
+    let air = serial_history(&[(0, Kind::Ok, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 2]]")]);
     assert_eq!(verdict(&air), (Verdict::Broken, None));
     for bad in ["7", "[[:append :x 1]]", "[[:w :x]]", "nil"] {
         let txns = [(0, Kind::Ok, "[[:w :x 1]]"), (1, Kind::Ok, "[[:r :x 1]]")];
-        let mut history = serial(&txns);
+        let mut history = serial_history(&txns);
         for kind in [Kind::Invoke, Kind::Ok] {
             let process = squall_history::Process::Client(9);
-            history.push(squall_history::Event::new(kind, process, "txn", value(bad)));
+            history.push(squall_history::Event::new(kind, process, "txn", parse_edn(bad)));
         }
-        assert_eq!(usual(&history, "strict-serializable").verdict, Verdict::Unknown, "{bad}");
+        assert_eq!(
+            check_with_defaults(&history, "strict-serializable").verdict,
+            Verdict::Unknown,
+            "{bad}"
+        );
     }
 }
 
@@ -365,9 +393,9 @@ fn histories_without_real_time() {
         (&fractured, "read-committed", Verdict::Held),
         (&good, "sequential", Verdict::Unknown),
     ] {
-        let model = Model::named(model).expect("a model");
+        let model = Model::from_name(model).expect("a model");
         let options = Options { has_real_time: false, ..Options::models([model]) };
-        let outcome = rw_register(history, &options, &Registers::usual());
+        let outcome = rw_register(history, &options, &Registers::standard());
         assert_eq!(outcome.verdict, verdict, "{model:?} {outcome:#?}");
         let code = outcome.reason.map(|reason| reason.code.as_str());
         assert_eq!(code == Some("no-real-time"), verdict == Verdict::NotExercised);
@@ -376,10 +404,10 @@ fn histories_without_real_time() {
     for model in Model::all().filter(|model| model.needs_real_time()) {
         let judge = |model| {
             let options = Options { has_real_time: false, ..Options::models([model]) };
-            rw_register(&good, &options, &Registers::usual())
+            rw_register(&good, &options, &Registers::standard())
         };
         let advice = judge(model).reason.expect("a reason").how_to_decide;
-        for other in advice.split([' ', ',']).filter_map(Model::named) {
+        for other in advice.split([' ', ',']).filter_map(Model::from_name) {
             assert_eq!(judge(other).verdict, Verdict::Held, "{model:?}: {advice}");
         }
     }
@@ -390,7 +418,7 @@ fn histories_without_real_time() {
 #[test]
 fn blind_writes_are_ordered_or_noted() {
     let judge = |txns: &[&str]| {
-        let outcome = usual(&together(txns), "strict-serializable");
+        let outcome = check_with_defaults(&concurrent_history(txns), "strict-serializable");
         let note = outcome.result.get("note").and_then(Value::as_text).map(str::to_owned);
         (outcome.verdict, note)
     };
@@ -412,37 +440,39 @@ fn blind_writes_are_ordered_or_noted() {
 #[test]
 fn mutated_reads_are_detected() {
     let mut runner = TestRunner::deterministic();
-    let mut counts = [(); 5].map(|()| Changed::default());
+    let mut counts = [(); 5].map(|()| MutationStats::default());
     for _ in 0..2000 {
-        let tree = steps(16).new_tree(&mut runner).expect("steps");
-        let right = history(Family::RwRegister, &tree.current(), 6, true);
+        let tree = steps_strategy(16).new_tree(&mut runner).expect("steps");
+        let right = generate_history(Family::RwRegister, &tree.current(), 6, true);
         for (how, count) in counts.iter_mut().enumerate() {
-            let Some((changed, class)) = changed(&right, how) else { continue };
-            let outcome = judge(&changed, "strict-serializable", &Registers::usual());
+            let Some((changed, class)) = mutate_last_read(&right, how) else { continue };
+            let outcome =
+                check_with_registers(&changed, "strict-serializable", &Registers::standard());
             count.tried += 1;
             if is_strictly_serializable(Family::RwRegister, &changed) {
                 assert_ne!(outcome.verdict, Verdict::Broken);
                 count.discarded += 1;
                 continue;
             }
-            count.named += u64::from(names(&outcome).iter().any(|name| class.contains(name)));
+            count.named +=
+                u64::from(anomaly_names(&outcome).iter().any(|name| class.contains(name)));
         }
     }
     for (how, changed) in counts.into_iter().enumerate() {
         assert!(changed.tried - changed.discarded > 100, "{how}: {}", changed.tried);
-        changed.judge(&format!("a read of a register, in way {how}"));
+        changed.assert_detection_rate(&format!("a read of a register, in way {how}"));
     }
 }
 
 /// Applies mutation `how` to the last suitable read. Returns the history and the expected anomaly
 /// classes.
-fn changed(right: &History, how: usize) -> Option<(History, &'static [&'static str])> {
+fn mutate_last_read(right: &History, how: usize) -> Option<(History, &'static [&'static str])> {
     let ops = right.operations().list;
     let ok = || ops.iter().filter(|op| op.outcome() == Kind::Ok);
     let written = |kind: Kind, key: &Value, final_only: bool| -> Vec<Value> {
         let of_kind = ops.iter().filter(move |op| op.outcome() == kind);
         let all = of_kind.flat_map(|op| {
-            let mops = mops(op);
+            let mops = micro_ops(op);
             let writes: Vec<(usize, Value)> = mops
                 .iter()
                 .enumerate()
@@ -456,7 +486,7 @@ fn changed(right: &History, how: usize) -> Option<(History, &'static [&'static s
     };
     let mut found = None;
     for op in ok() {
-        let mops = mops(op);
+        let mops = micro_ops(op);
         for (step, &(writes, key, old)) in mops.iter().enumerate() {
             let is_first = !mops[..step].iter().any(|mop| mop.1 == key);
             if writes || (is_first == (how == 3)) {
@@ -474,9 +504,7 @@ fn changed(right: &History, how: usize) -> Option<(History, &'static [&'static s
                 _ => (!old.is_nil()
                     && ok().any(|other| {
                         other.end.is_some_and(|end| end < op.start)
-                            && crate::transactions::mops(other)
-                                .iter()
-                                .any(|mop| mop.1 == key && (mop.2 == old))
+                            && micro_ops(other).iter().any(|mop| mop.1 == key && (mop.2 == old))
                     }))
                 .then_some(Value::Nil),
             };

@@ -10,38 +10,38 @@ use squall_check::isolation::{Options, Registers, list_append, rw_register};
 use squall_check::{Outcome, Verdict};
 use squall_history::{History, Kind, Operation, Value};
 
-use crate::generate::cases;
+use crate::generate::config_with_cases;
 use crate::transactions::{
-    Clock, Family, Step, classes_of, history, is_strictly_serializable, mops, snapshots, steps,
-    time,
+    Clock, Family, Step, clock_edge_kind, generate_history, graph_cycle_classes,
+    is_strictly_serializable, micro_ops, snapshot_isolation_history, steps_strategy,
 };
 
 /// Additional assumptions about version order: sequential keys and linearizable keys.
 const ASSUMPTIONS: [(bool, bool); 4] = [(false, false), (true, false), (false, true), (true, true)];
 
-fn registers((sequential_keys, linearizable_keys): (bool, bool)) -> Registers {
-    Registers { sequential_keys, linearizable_keys, ..Registers::usual() }
+fn register_options((sequential_keys, linearizable_keys): (bool, bool)) -> Registers {
+    Registers { sequential_keys, linearizable_keys, ..Registers::standard() }
 }
 
-fn names(outcome: &Outcome) -> BTreeSet<String> {
+fn anomaly_names(outcome: &Outcome) -> BTreeSet<String> {
     outcome.anomalies.iter().map(|anomaly| anomaly.class.name.to_owned()).collect()
 }
 
 /// A transaction's external read of a key, and its last write to that key.
 #[derive(Clone, PartialEq, Eq, Debug)]
-struct Touch {
+struct KeyAccess {
     key: Value,
     read: Option<Value>,
     write: Option<Value>,
 }
 
-fn touches(op: &Operation<'_>) -> Vec<Touch> {
-    let mut touches: Vec<Touch> = Vec::new();
-    for (writes, key, value) in mops(op) {
+fn key_accesses(op: &Operation<'_>) -> Vec<KeyAccess> {
+    let mut touches: Vec<KeyAccess> = Vec::new();
+    for (writes, key, value) in micro_ops(op) {
         let is_seen = op.outcome() == Kind::Ok;
         let place = touches.iter().position(|touch| touch.key == *key).unwrap_or_else(|| {
             let read = (!writes && is_seen).then(|| value.clone());
-            touches.push(Touch { key: key.clone(), read, write: None });
+            touches.push(KeyAccess { key: key.clone(), read, write: None });
             touches.len() - 1
         });
         if writes {
@@ -53,14 +53,14 @@ fn touches(op: &Operation<'_>) -> Vec<Touch> {
 
 /// Returns a transaction's first read of each key and any later reads of values that it did not
 /// write, each with its last subsequent write to the key.
-fn reads(op: &Operation<'_>) -> Vec<Touch> {
-    let mops = mops(op);
+fn external_reads(op: &Operation<'_>) -> Vec<KeyAccess> {
+    let mops = micro_ops(op);
     let read = |(at, &(writes, key, value)): (usize, &(bool, &Value, &Value))| {
         let is_first = !mops[..at].iter().any(|mop| mop.1 == key);
         let is_own = mops.iter().any(|mop| mop.0 && mop.1 == key && mop.2 == value);
         let write = mops[at..].iter().rev().find(|mop| mop.0 && mop.1 == key);
         let is_it = !writes && op.outcome() == Kind::Ok && (is_first || !is_own);
-        is_it.then(|| Touch {
+        is_it.then(|| KeyAccess {
             key: key.clone(),
             read: Some(value.clone()),
             write: write.map(|write| write.2.clone()),
@@ -76,49 +76,54 @@ struct Oracle<'h> {
 }
 
 /// A key and two of its versions, the first of which precedes the second.
-type Order = (Value, Value, Value);
+type VersionOrder = (Value, Value, Value);
 
 impl<'h> Oracle<'h> {
-    fn of(history: &'h History) -> Self {
+    fn new(history: &'h History) -> Self {
         let all = history.operations().list;
         let (failed, ops) = all.into_iter().partition(|op| op.outcome() == Kind::Fail);
         Self { ops, failed }
     }
 
-    fn wrote(op: &Operation<'_>, key: &Value, value: &Value) -> bool {
-        mops(op).iter().any(|mop| mop.0 && mop.1 == key && mop.2 == value)
+    fn has_written(op: &Operation<'_>, key: &Value, value: &Value) -> bool {
+        micro_ops(op).iter().any(|mop| mop.0 && mop.1 == key && mop.2 == value)
     }
 
     fn writer(&self, key: &Value, value: &Value) -> Option<usize> {
-        self.ops.iter().position(|op| Self::wrote(op, key, value))
+        self.ops.iter().position(|op| Self::has_written(op, key, value))
     }
 
-    fn ok(&self) -> impl Iterator<Item = &Operation<'h>> {
+    fn ok_ops(&self) -> impl Iterator<Item = &Operation<'h>> {
         self.ops.iter().filter(|op| op.outcome() == Kind::Ok)
     }
 
-    fn initial(&self) -> BTreeSet<Order> {
+    fn initial_version_orders(&self) -> BTreeSet<VersionOrder> {
         let values = self.ops.iter().flat_map(|op| {
             let seen = move |mop: &(bool, &Value, &Value)| mop.0 || op.outcome() == Kind::Ok;
-            mops(op).into_iter().filter(seen)
+            micro_ops(op).into_iter().filter(seen)
         });
         let known = values.filter(|mop| !mop.2.is_nil());
         known.map(|mop| (mop.1.clone(), Value::Nil, mop.2.clone())).collect()
     }
 
-    fn steps(&self) -> BTreeSet<Order> {
-        let of = |touch: Touch| Some((touch.key, touch.read?, touch.write?));
-        let all = self.ok().flat_map(reads).filter_map(of);
+    fn read_write_orders(&self) -> BTreeSet<VersionOrder> {
+        let of = |touch: KeyAccess| Some((touch.key, touch.read?, touch.write?));
+        let all = self.ok_ops().flat_map(external_reads).filter_map(of);
         all.filter(|order| order.1 != order.2).collect()
     }
 
     /// Returns the version orders implied by transactions that `comes_before` orders.
-    fn keys(&self, comes_before: impl Fn(usize, usize) -> bool) -> BTreeSet<Order> {
-        let mut orders = self.steps();
+    fn implied_version_orders(
+        &self,
+        comes_before: impl Fn(usize, usize) -> bool,
+    ) -> BTreeSet<VersionOrder> {
+        let mut orders = self.read_write_orders();
         for a in 0..self.ops.len() {
             for b in (0..self.ops.len()).filter(|&b| comes_before(a, b)) {
-                for first in touches(&self.ops[a]) {
-                    for second in touches(&self.ops[b]).into_iter().filter(|t| t.key == first.key) {
+                for first in key_accesses(&self.ops[a]) {
+                    for second in
+                        key_accesses(&self.ops[b]).into_iter().filter(|t| t.key == first.key)
+                    {
                         let last = first.write.clone().or_else(|| first.read.clone());
                         if let (Some(last), Some(next)) = (last, second.read.or(second.write))
                             && last != next
@@ -133,28 +138,31 @@ impl<'h> Oracle<'h> {
     }
 
     /// Returns the version order, and whether any source of ordering had to be discarded.
-    fn versions(&self, (sequential, linearizable): (bool, bool)) -> (BTreeSet<Order>, bool) {
+    fn version_orders(
+        &self,
+        (sequential, linearizable): (bool, bool),
+    ) -> (BTreeSet<VersionOrder>, bool) {
         let is_ok = |op: usize| self.ops[op].outcome() == Kind::Ok;
         let process = |op: usize| &self.ops[op].invocation.process;
         let by_process = |a: usize, b: usize| is_ok(a) && a < b && process(a) == process(b);
         let by_time = |a: usize, b: usize| {
             is_ok(a) && self.ops[a].end.is_some_and(|end| end < self.ops[b].start)
         };
-        let mut sources = vec![self.steps()];
+        let mut sources = vec![self.read_write_orders()];
         if sequential {
-            sources.push(self.keys(by_process));
+            sources.push(self.implied_version_orders(by_process));
         }
         if linearizable {
-            sources.push(self.keys(by_time));
+            sources.push(self.implied_version_orders(by_time));
         }
-        let mut known = self.initial();
+        let mut known = self.initial_version_orders();
         let mut is_cyclic = false;
         let keys: BTreeSet<Value> = known.iter().map(|order| order.0.clone()).collect();
         for source in sources {
             for key in &keys {
                 let more = source.iter().filter(|order| order.0 == *key).cloned();
-                let tried: BTreeSet<Order> = known.iter().cloned().chain(more).collect();
-                if has_circle(&tried, key) {
+                let tried: BTreeSet<VersionOrder> = known.iter().cloned().chain(more).collect();
+                if has_cycle(&tried, key) {
                     is_cyclic = true;
                 } else {
                     known = tried;
@@ -164,11 +172,11 @@ impl<'h> Oracle<'h> {
         (known, is_cyclic)
     }
 
-    fn kinds(&self, versions: &BTreeSet<Order>, a: usize, b: usize) -> Vec<char> {
+    fn edge_kinds(&self, versions: &BTreeSet<VersionOrder>, a: usize, b: usize) -> Vec<char> {
         let mut kinds = Vec::new();
         let read = |op: usize, key: &Value, value: &Value| {
-            let is_it = |touch: &Touch| touch.key == *key && touch.read.as_ref() == Some(value);
-            reads(&self.ops[op]).iter().any(is_it)
+            let is_it = |touch: &KeyAccess| touch.key == *key && touch.read.as_ref() == Some(value);
+            external_reads(&self.ops[op]).iter().any(is_it)
         };
         for (key, from, to) in versions.iter().filter(|_| a != b) {
             if self.writer(key, to) == Some(b) {
@@ -176,39 +184,41 @@ impl<'h> Oracle<'h> {
                 kinds.extend(read(a, key, from).then_some('a'));
             }
         }
-        for touch in reads(&self.ops[b]).into_iter().filter(|_| a != b) {
+        for touch in external_reads(&self.ops[b]).into_iter().filter(|_| a != b) {
             let writer = touch.read.and_then(|read| self.writer(&touch.key, &read));
             kinds.extend((writer == Some(a)).then_some('r'));
         }
         // If a transaction reads two versions, one must follow the other; it does not matter which.
-        for first in reads(&self.ops[a]) {
-            for second in reads(&self.ops[a]).into_iter().filter(|read| read.key == first.key) {
+        for first in external_reads(&self.ops[a]) {
+            for second in
+                external_reads(&self.ops[a]).into_iter().filter(|read| read.key == first.key)
+            {
                 let [one, other] = [&first, &second]
                     .map(|touch| self.writer(&touch.key, touch.read.as_ref().expect("a read")));
                 let is_missed = one.is_some() && one != Some(a) && one != other;
                 kinds.extend((is_missed && other == Some(b) && a != b).then_some('a'));
             }
         }
-        kinds.extend(time(&self.ops, a, b, Clock::Realtime).filter(|_| a != b));
+        kinds.extend(clock_edge_kind(&self.ops, a, b, Clock::Realtime).filter(|_| a != b));
         kinds.sort_unstable();
         kinds.dedup();
         kinds
     }
 
-    fn cycles(&self, versions: &BTreeSet<Order>) -> BTreeSet<String> {
+    fn cycle_classes(&self, versions: &BTreeSet<VersionOrder>) -> BTreeSet<String> {
         let all = 0..self.ops.len();
         let edges: Vec<Vec<Vec<char>>> = all
             .clone()
-            .map(|a| all.clone().map(|b| self.kinds(versions, a, b)).collect())
+            .map(|a| all.clone().map(|b| self.edge_kinds(versions, a, b)).collect())
             .collect();
-        classes_of(&edges)
+        graph_cycle_classes(&edges)
     }
 
     /// Returns the anomalies that can be found without a dependency graph.
-    fn alone(&self) -> BTreeSet<String> {
+    fn non_cycle_anomalies(&self) -> BTreeSet<String> {
         let mut found = BTreeSet::new();
-        for op in self.ok() {
-            let mops = mops(op);
+        for op in self.ok_ops() {
+            let mops = micro_ops(op);
             for (at, &(writes, key, value)) in mops.iter().enumerate().filter(|(_, mop)| !mop.0) {
                 assert!(!writes);
                 let before = mops[..at].iter().rev().find(|mop| mop.1 == key);
@@ -219,12 +229,12 @@ impl<'h> Oracle<'h> {
                 };
                 is("internal", before.is_some_and(|before| before.2 != value));
                 is("future-read", before.is_none() && is_later);
-                let is_failed = self.failed.iter().any(|op| Self::wrote(op, key, value));
+                let is_failed = self.failed.iter().any(|op| Self::has_written(op, key, value));
                 is("G1a", is_failed);
                 let writer = self.writer(key, value);
                 is("thin-air-read", !value.is_nil() && writer.is_none() && !is_failed);
                 let is_last = writer.is_none_or(|writer| {
-                    touches(&self.ops[writer])
+                    key_accesses(&self.ops[writer])
                         .iter()
                         .any(|touch| touch.write.as_ref() == Some(value))
                 });
@@ -233,9 +243,9 @@ impl<'h> Oracle<'h> {
         }
         // Find each first read of a key that is followed by a write.
         let updates: Vec<(Value, Value)> = self
-            .ok()
+            .ok_ops()
             .flat_map(|op| {
-                let mops = mops(op);
+                let mops = micro_ops(op);
                 let keys: BTreeSet<&Value> = mops.iter().map(|mop| mop.1).collect();
                 keys.into_iter()
                     .filter_map(move |key| {
@@ -252,7 +262,7 @@ impl<'h> Oracle<'h> {
     }
 }
 
-fn has_circle(orders: &BTreeSet<Order>, key: &Value) -> bool {
+fn has_cycle(orders: &BTreeSet<VersionOrder>, key: &Value) -> bool {
     let mut all: BTreeSet<(&Value, &Value)> =
         orders.iter().filter(|order| order.0 == *key).map(|order| (&order.1, &order.2)).collect();
     loop {
@@ -273,13 +283,14 @@ fn has_circle(orders: &BTreeSet<Order>, key: &Value) -> bool {
 
 /// Asserts soundness under every assumption: a strictly serializable store is accepted, and a
 /// rejected history has no valid order.
-fn is_sound(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
-    let history = history(Family::RwRegister, steps, 6, is_right);
+fn assert_sound(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
+    let history = generate_history(Family::RwRegister, steps, 6, is_right);
     let is_explained = is_strictly_serializable(Family::RwRegister, &history);
     prop_assert!(is_explained || !is_right);
     let mut is_broken = false;
     for assumed in ASSUMPTIONS {
-        let outcome = rw_register(&history, &Options::strict_serializable(), &registers(assumed));
+        let outcome =
+            rw_register(&history, &Options::strict_serializable(), &register_options(assumed));
         let told = format!("{:#?}\n{:?}", outcome.anomalies, history.events);
         prop_assert_ne!(outcome.verdict, Verdict::Unknown, "{}", told);
         is_broken |= outcome.verdict == Verdict::Broken;
@@ -289,7 +300,7 @@ fn is_sound(steps: &[Step], is_right: bool) -> Result<bool, TestCaseError> {
 }
 
 /// Rewrites the steps so that every write follows a read of its key and no outcome is unknown.
-fn careful(steps: &[Step]) -> Vec<Step> {
+fn read_before_writes(steps: &[Step]) -> Vec<Step> {
     let careful = |step: &Step| {
         let read_first =
             |&(writes, key, late): &(bool, i64, bool)| [(false, key, late), (writes, key, late)];
@@ -303,17 +314,20 @@ fn careful(steps: &[Step]) -> Vec<Step> {
 }
 
 /// Asserts that the reported anomalies match the definitions and rule out the same models.
-fn agrees(history: &History, assumed: (bool, bool)) -> Result<BTreeSet<String>, TestCaseError> {
-    let oracle = Oracle::of(history);
-    let outcome = rw_register(history, &Options::strict_serializable(), &registers(assumed));
+fn assert_matches_oracle(
+    history: &History,
+    assumed: (bool, bool),
+) -> Result<BTreeSet<String>, TestCaseError> {
+    let oracle = Oracle::new(history);
+    let outcome = rw_register(history, &Options::strict_serializable(), &register_options(assumed));
     if outcome.verdict == Verdict::NotExercised {
         return Ok(BTreeSet::new());
     }
     let all = |assumed| {
-        let (versions, is_cyclic) = oracle.versions(assumed);
-        let mut alone = oracle.alone();
+        let (versions, is_cyclic) = oracle.version_orders(assumed);
+        let mut alone = oracle.non_cycle_anomalies();
         alone.extend(is_cyclic.then(|| "cyclic-versions".to_owned()));
-        (oracle.cycles(&versions), alone)
+        (oracle.cycle_classes(&versions), alone)
     };
     let (mut there, mut alone) = all(assumed);
     // The requested model makes each key linearizable. Anomalies that follow only from this are
@@ -324,7 +338,7 @@ fn agrees(history: &History, assumed: (bool, bool)) -> Result<BTreeSet<String>, 
             |name: String| format!("{}-realtime", name.trim_end_matches("-realtime"));
         there = there.into_iter().map(in_real_time).collect();
     }
-    let found = names(&outcome);
+    let found = anomaly_names(&outcome);
     let told = || format!("{:#?}\n{:?}", outcome.anomalies, history.events);
     // If the known dependencies form no cycle, the violation is found by trying all orders.
     if found.iter().eq(["not-linearizable"]) {
@@ -355,29 +369,29 @@ fn agrees(history: &History, assumed: (bool, bool)) -> Result<BTreeSet<String>, 
 }
 
 proptest! {
-    #![proptest_config(cases(500))]
+    #![proptest_config(config_with_cases(500))]
 
     #[test]
-    fn correct_stores_are_accepted(steps in steps(14)) {
-        is_sound(&steps, true)?;
+    fn correct_stores_are_accepted(steps in steps_strategy(14)) {
+        assert_sound(&steps, true)?;
     }
 
     #[test]
-    fn rejected_histories_have_no_valid_order(steps in steps(14)) {
-        is_sound(&steps, false)?;
+    fn rejected_histories_have_no_valid_order(steps in steps_strategy(14)) {
+        assert_sound(&steps, false)?;
     }
 
     #[test]
-    fn checker_is_complete_when_all_versions_are_known(steps in steps(14)) {
-        let steps = careful(&steps);
+    fn checker_is_complete_when_all_versions_are_known(steps in steps_strategy(14)) {
+        let steps = read_before_writes(&steps);
         for is_right in [true, false] {
-            let history = history(Family::RwRegister, &steps, 5, is_right);
+            let history = generate_history(Family::RwRegister, &steps, 5, is_right);
             // The reads of a transaction with an unknown outcome are not recorded.
             if history.operations().list.iter().any(|op| op.outcome() == Kind::Info) {
                 continue;
             }
             let outcome =
-                rw_register(&history, &Options::strict_serializable(), &Registers::usual());
+                rw_register(&history, &Options::strict_serializable(), &Registers::standard());
             let is_explained = is_strictly_serializable(Family::RwRegister, &history);
             let is_broken = outcome.verdict == Verdict::Broken;
             prop_assert_eq!(is_broken, !is_explained, "{:#?} {:?}", outcome, history.events);
@@ -385,19 +399,20 @@ proptest! {
     }
 
     #[test]
-    fn anomalies_are_reported_as_defined(steps in steps(16), assumed in 0..4_usize) {
-        agrees(&history(Family::RwRegister, &steps, 6, false), ASSUMPTIONS[assumed])?;
+    fn anomalies_are_reported_as_defined(steps in steps_strategy(16), assumed in 0..4_usize) {
+        let history = generate_history(Family::RwRegister, &steps, 6, false);
+        assert_matches_oracle(&history, ASSUMPTIONS[assumed])?;
     }
 
     #[test]
-    fn snapshot_store_satisfies_snapshot_isolation(steps in steps(18)) {
-        let model = Model::named("snapshot-isolation").expect("a model");
+    fn snapshot_store_satisfies_snapshot_isolation(steps in steps_strategy(18)) {
+        let model = Model::from_name("snapshot-isolation").expect("a model");
         for family in Family::BOTH {
-            let history = snapshots(family, &steps);
+            let history = snapshot_isolation_history(family, &steps);
             let options = Options::models([model]);
             let outcome = match family {
                 Family::ListAppend => list_append(&history, &options),
-                Family::RwRegister => rw_register(&history, &options, &Registers::usual()),
+                Family::RwRegister => rw_register(&history, &options, &Registers::standard()),
             };
             prop_assert_ne!(outcome.verdict, Verdict::Broken, "{:#?}", outcome.anomalies);
         }
@@ -409,16 +424,16 @@ fn both_verdicts_and_all_classes_are_common() {
     let counts = RefCell::new((0, 0, BTreeSet::new()));
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     for case in 0..1500 {
-        let tree = steps(18).new_tree(&mut runner).expect("steps");
+        let tree = steps_strategy(18).new_tree(&mut runner).expect("steps");
         let steps = proptest::strategy::ValueTree::current(&tree);
         let mut counts = counts.borrow_mut();
-        if is_sound(&steps, false).expect("agreement") {
+        if assert_sound(&steps, false).expect("agreement") {
             counts.0 += 1;
         } else {
             counts.1 += 1;
         }
-        let history = history(Family::RwRegister, &steps, 6, false);
-        counts.2.extend(agrees(&history, ASSUMPTIONS[case % 4]).expect("agreement"));
+        let history = generate_history(Family::RwRegister, &steps, 6, false);
+        counts.2.extend(assert_matches_oracle(&history, ASSUMPTIONS[case % 4]).expect("agreement"));
     }
     let (broken, held, classes) = counts.into_inner();
     assert!(broken > 300 && held > 300, "{broken} {held}");

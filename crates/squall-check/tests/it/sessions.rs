@@ -5,17 +5,17 @@ use squall_check::{Outcome, Verdict, bank, counter, kafka, set_full, unique_ids}
 use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Operation, Process, Value};
 
-use crate::generate::{Changed, seeds};
-use crate::simulated::Chance;
+use crate::generate::{MutationStats, seeds};
+use crate::simulated_objects::SplitMix64;
 
 /// Generates up to `ops` operations by three clients, each on its own node. `ask` supplies the
 /// request and `answer` the response. One in eight operations has an unknown outcome, and one in
 /// eight fails.
-fn history(
-    chance: &mut Chance,
+fn generate_history(
+    chance: &mut SplitMix64,
     ops: usize,
-    ask: impl Fn(&mut Chance) -> (&'static str, Value),
-    mut answer: impl FnMut(&mut Chance, &str, &Value) -> Value,
+    ask: impl Fn(&mut SplitMix64) -> (&'static str, Value),
+    mut answer: impl FnMut(&mut SplitMix64, &str, &Value) -> Value,
 ) -> History {
     let mut history = History::default();
     let mut open: Vec<Option<(&'static str, Value)>> = vec![None; 3];
@@ -46,11 +46,11 @@ fn history(
     history
 }
 
-fn has(outcome: &Outcome, class: &str) -> bool {
+fn has_anomaly(outcome: &Outcome, class: &str) -> bool {
     outcome.anomalies.iter().any(|anomaly| anomaly.class.name == class)
 }
 
-fn int(op: &Operation<'_>) -> i64 {
+fn int_value(op: &Operation<'_>) -> i64 {
     op.value().as_int().expect("an integer")
 }
 
@@ -58,10 +58,10 @@ fn int(op: &Operation<'_>) -> i64 {
 fn increasing_and_gapless_ids() {
     let mut counts = [0; 3];
     for seed in seeds(2_500) {
-        let chance = &mut Chance(seed);
+        let chance = &mut SplitMix64(seed);
         let mut next = 0;
         let lies = seed % 2 == 1;
-        let history = history(
+        let history = generate_history(
             chance,
             10,
             |_| ("generate", Value::Nil),
@@ -77,18 +77,22 @@ fn increasing_and_gapless_ids() {
         let outcome = unique_ids::check(&history, &options);
         let operations = history.operations().list;
         let ok = || operations.iter().filter(|op| op.outcome() == Kind::Ok);
-        let falls = ok().any(|b| ok().any(|a| a.end < Some(b.start) && int(b) <= int(a)));
-        let (low, high) = (ok().map(int).min().unwrap_or(0), ok().map(int).max().unwrap_or(-1));
-        let is_missing = |id: &i64| ok().all(|op| int(op) != *id);
+        let falls =
+            ok().any(|b| ok().any(|a| a.end < Some(b.start) && int_value(b) <= int_value(a)));
+        let (low, high) =
+            (ok().map(int_value).min().unwrap_or(0), ok().map(int_value).max().unwrap_or(-1));
+        let is_missing = |id: &i64| ok().all(|op| int_value(op) != *id);
         let missing_count = (low..=high).filter(is_missing).count();
         let has_gap = missing_count > operations.len() - ok().count();
-        let is_same = |a: &Operation<'_>, b: &Operation<'_>| a.start != b.start && int(a) == int(b);
+        let is_same = |a: &Operation<'_>, b: &Operation<'_>| {
+            a.start != b.start && int_value(a) == int_value(b)
+        };
         let is_double = ok().any(|a| ok().any(|b| is_same(a, b)));
         let expected = [falls, has_gap, is_double];
         let classes = ["non-monotonic-id", "id-gap", "duplicate-id"];
         for ((class, expected), count) in classes.into_iter().zip(expected).zip(&mut counts) {
             let text = || format!("{class}, seed {seed}: {outcome:#?}\n{}", edn::write(&history));
-            assert_eq!(has(&outcome, class), expected, "{}", text());
+            assert_eq!(has_anomaly(&outcome, class), expected, "{}", text());
             assert!(lies || !expected, "a right source: {}", text());
             *count += u64::from(expected);
         }
@@ -112,13 +116,13 @@ fn gap_check_on_non_integer_ids_gives_unknown() {
 }
 
 /// Generates adds and reads of a grow-only counter. If `lies` is set, some reads are stale.
-fn growing(seed: u64, lies: bool) -> History {
+fn grow_only_counter_history(seed: u64, lies: bool) -> History {
     let mut states = vec![0];
-    let ask = |chance: &mut Chance| match chance.below(2) {
+    let ask = |chance: &mut SplitMix64| match chance.below(2) {
         0 => ("read", Value::Nil),
         _ => ("add", Value::Int(i64::try_from(chance.below(4)).expect("small"))),
     };
-    history(&mut Chance(seed), 12, ask, |chance, f, asked| {
+    generate_history(&mut SplitMix64(seed), 12, ask, |chance, f, asked| {
         let now = *states.last().expect("a state");
         if f == "add" {
             states.push(now + asked.as_int().expect("an amount"));
@@ -133,7 +137,7 @@ fn growing(seed: u64, lies: bool) -> History {
 fn grow_only_counters() {
     let mut broken_count = 0;
     for seed in seeds(2_500) {
-        let history = growing(seed, seed % 2 == 1);
+        let history = grow_only_counter_history(seed, seed % 2 == 1);
         let options = counter::Options { is_grow_only: true, is_bounded: false };
         let outcome = counter::check(&history, &options);
         let operations = history.operations().list;
@@ -144,17 +148,18 @@ fn grow_only_counters() {
             a.start < b.start && a.invocation.process == b.invocation.process
         };
         let falls = of("read").any(|read| {
-            let own: i64 = of("add").filter(|add| is_before(add, read)).map(int).sum();
-            int(read) < own || of("read").any(|a| is_before(a, read) && int(read) < int(a))
+            let own: i64 = of("add").filter(|add| is_before(add, read)).map(int_value).sum();
+            int_value(read) < own
+                || of("read").any(|a| is_before(a, read) && int_value(read) < int_value(a))
         });
         let text = || format!("seed {seed}: {outcome:#?}\n{}", edn::write(&history));
-        assert_eq!(has(&outcome, "non-monotonic-read"), falls, "{}", text());
+        assert_eq!(has_anomaly(&outcome, "non-monotonic-read"), falls, "{}", text());
         assert!(!falls || seed % 2 == 1, "{}", text());
         broken_count += u64::from(falls);
         let certain = |read: &Operation<'_>| -> i64 {
-            of("add").filter(|add| add.end < Some(read.start)).map(int).sum()
+            of("add").filter(|add| add.end < Some(read.start)).map(int_value).sum()
         };
-        let stale = of("read").filter(|read| int(read) < certain(read)).count();
+        let stale = of("read").filter(|read| int_value(read) < certain(read)).count();
         let counted = outcome.result.get("stale-read-count").and_then(Value::as_int);
         assert_eq!(counted.map(i64::unsigned_abs), Some(stale as u64), "{}", text());
     }
@@ -167,16 +172,16 @@ fn grow_only_counters() {
 
 #[test]
 fn wrong_final_read_is_detected() {
-    let mut changed = Changed::default();
+    let mut changed = MutationStats::default();
     for seed in 0..400 {
-        let chance = &mut Chance(seed);
-        let mut history = growing(seed, false);
+        let chance = &mut SplitMix64(seed);
+        let mut history = grow_only_counter_history(seed, false);
         let operations = history.operations().list;
         let adds =
             |kind| operations.iter().filter(move |op| op.f() == "add" && op.outcome() == kind);
-        let mut sums: Vec<i64> = vec![adds(Kind::Ok).map(int).sum()];
+        let mut sums: Vec<i64> = vec![adds(Kind::Ok).map(int_value).sum()];
         for add in adds(Kind::Info) {
-            sums.extend(sums.clone().iter().map(|sum| sum + int(add)));
+            sums.extend(sums.clone().iter().map(|sum| sum + int_value(add)));
         }
         let delta = i64::try_from(1 + chance.below(3)).expect("small");
         let wrong = sums[0] + delta * if chance.below(2) == 0 { 1 } else { -1 };
@@ -190,9 +195,13 @@ fn wrong_final_read_is_detected() {
         // An add with an unknown outcome may explain the wrong sum.
         changed.discarded += u64::from(sums.contains(&wrong));
         changed.named += u64::from(!sums.contains(&wrong));
-        assert_eq!(has(&outcome, "counter-out-of-bounds"), !sums.contains(&wrong), "seed {seed}");
+        assert_eq!(
+            has_anomaly(&outcome, "counter-out-of-bounds"),
+            !sums.contains(&wrong),
+            "seed {seed}"
+        );
     }
-    changed.judge("counter-out-of-bounds");
+    changed.assert_detection_rate("counter-out-of-bounds");
 }
 
 #[test]
@@ -201,14 +210,14 @@ fn lost_commits_are_detected() {
     let offset = |value: &Value| value.get("x").and_then(Value::as_int);
     let mut broken_count = 0;
     for seed in seeds(2_500) {
-        let ask = |chance: &mut Chance| match chance.below(2) {
+        let ask = |chance: &mut SplitMix64| match chance.below(2) {
             0 => ("list_committed_offsets", Value::list(["x".into()])),
             _ => ("commit_offsets", offsets(i64::try_from(chance.below(6)).expect("small"))),
         };
         // Correct stores keep either the last offset or the highest; buggy ones keep an arbitrary
         // one.
         let mut states = vec![Value::map([])];
-        let history = history(&mut Chance(seed), 12, ask, |chance, f, asked| {
+        let history = generate_history(&mut SplitMix64(seed), 12, ask, |chance, f, asked| {
             let now = states.last().expect("a state").clone();
             if f == "commit_offsets" {
                 let is_kept = seed % 4 < 2 || offset(&now) < offset(asked);
@@ -269,7 +278,7 @@ fn mismatched_responses_are_detected() {
             false,
         ),
     ] {
-        assert_eq!(has(&outcome, "request-mismatch"), is_wrong, "{outcome:?}");
+        assert_eq!(has_anomaly(&outcome, "request-mismatch"), is_wrong, "{outcome:?}");
         assert_eq!(outcome.verdict == Verdict::Broken, is_wrong);
         assert_eq!(outcome.result.get("valid?"), Some(&outcome.verdict.valid()));
     }

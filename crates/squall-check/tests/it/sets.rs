@@ -8,11 +8,11 @@ use squall_check::set_full::{Options, check};
 use squall_check::{Outcome, Verdict};
 use squall_history::{Event, History, Kind, Operation, Process, Value};
 
-use crate::generate::{Step, cases, steps};
+use crate::generate::{Step, arb_steps, config_with_cases};
 
 /// The expected classification of a history's elements, in the order of their first add.
 #[derive(Debug, Default, PartialEq)]
-struct Expected {
+struct ExpectedResult {
     stable: Vec<Value>,
     lost: Vec<Value>,
     never_read: Vec<Value>,
@@ -26,22 +26,22 @@ struct Expected {
     is_exercised: bool,
 }
 
-fn members<'h>(read: &Operation<'h>) -> &'h [Value] {
+fn read_elements<'h>(read: &Operation<'h>) -> &'h [Value] {
     read.value().as_list().expect("a list")
 }
 
-fn node(read: &Operation<'_>) -> Value {
+fn target_node(read: &Operation<'_>) -> Value {
     read.invocation.node.as_ref().map_or(Value::Nil, |node| Value::str(&**node))
 }
 
 /// Returns the start position of the first add of `e` that did not fail.
-fn begin(adds: &[&Operation<'_>], e: &Value) -> Option<usize> {
+fn first_add_position(adds: &[&Operation<'_>], e: &Value) -> Option<usize> {
     let mine = adds.iter().filter(|add| add.invocation.value == *e);
     mine.filter(|add| add.outcome() != Kind::Fail).map(|add| add.start).min()
 }
 
 /// Returns every element that a client tried to add. Elements whose adds all failed come last.
-fn elements<'h>(adds: &[&'h Operation<'h>]) -> Vec<&'h Value> {
+fn attempted_elements<'h>(adds: &[&'h Operation<'h>]) -> Vec<&'h Value> {
     let mut elements: Vec<&Value> = Vec::new();
     for has_failed in [false, true] {
         for add in adds.iter().filter(|add| (add.outcome() == Kind::Fail) == has_failed) {
@@ -54,15 +54,20 @@ fn elements<'h>(adds: &[&'h Operation<'h>]) -> Vec<&'h Value> {
 }
 
 /// Records the unexpected and duplicated elements in the reads.
-fn intruders(adds: &[&Operation<'_>], reads: &[&Operation<'_>], expected: &mut Expected) {
+fn record_unexpected_elements(
+    adds: &[&Operation<'_>],
+    reads: &[&Operation<'_>],
+    expected: &mut ExpectedResult,
+) {
     for read in reads {
-        for e in members(read) {
-            let count = members(read).iter().filter(|other| *other == e).count();
+        for e in read_elements(read) {
+            let count = read_elements(read).iter().filter(|other| *other == e).count();
             if count > 1 {
                 let worst = expected.duplicated.entry(e.clone()).or_default();
                 *worst = count.max(*worst);
             }
-            let is_possible = begin(adds, e).is_some_and(|begin| begin < read.end.expect("ok"));
+            let is_possible =
+                first_add_position(adds, e).is_some_and(|begin| begin < read.end.expect("ok"));
             if !is_possible && !expected.phantom.contains(e) {
                 expected.phantom.push(e.clone());
             }
@@ -71,7 +76,7 @@ fn intruders(adds: &[&Operation<'_>], reads: &[&Operation<'_>], expected: &mut E
 }
 
 /// Computes the expected result. Slow, but obviously correct.
-fn oracle(history: &History) -> Expected {
+fn expected_result(history: &History) -> ExpectedResult {
     let ops = history.operations().list;
     let adds: Vec<_> = ops.iter().filter(|op| op.f() == "broadcast").collect();
     let reads: Vec<_> =
@@ -79,11 +84,11 @@ fn oracle(history: &History) -> Expected {
     let finals: Vec<_> = reads.iter().copied().filter(|read| read.is_final()).collect();
     let final_start = ops.iter().filter(|op| op.f() == "read" && op.is_final()).map(|op| op.start);
     let final_start = final_start.min().unwrap_or(usize::MAX);
-    let has = |read: &Operation<'_>, e: &Value| members(read).contains(e);
+    let has = |read: &Operation<'_>, e: &Value| read_elements(read).contains(e);
 
-    let mut expected = Expected::default();
-    for e in elements(&adds) {
-        let Some(begin) = begin(&adds, e) else {
+    let mut expected = ExpectedResult::default();
+    for e in attempted_elements(&adds) {
+        let Some(begin) = first_add_position(&adds, e) else {
             if !reads.iter().any(|read| has(read, e)) {
                 expected.never_read.push(e.clone());
             }
@@ -109,7 +114,7 @@ fn oracle(history: &History) -> Expected {
             .filter(|_| finals.iter().any(|other| has(other, e)))
             .collect();
         let mut nodes: Vec<Value> =
-            lacking_known.iter().chain(&lacking_other).map(|read| node(read)).collect();
+            lacking_known.iter().chain(&lacking_other).map(|read| target_node(read)).collect();
         nodes.sort();
         nodes.dedup();
         if !nodes.is_empty() {
@@ -139,25 +144,25 @@ fn oracle(history: &History) -> Expected {
             expected.never_read.push(e.clone());
         }
     }
-    intruders(&adds, &reads, &mut expected);
+    record_unexpected_elements(&adds, &reads, &mut expected);
     expected.stable_latencies_ms.sort_unstable();
     expected.lost_latencies_ms.sort_unstable();
     expected
 }
 
-fn list(outcome: &Outcome, key: &str) -> Vec<Value> {
+fn result_list(outcome: &Outcome, key: &str) -> Vec<Value> {
     outcome.result.get(key).and_then(Value::as_list).expect(key).to_vec()
 }
 
-fn agree(history: &History) -> Result<(), TestCaseError> {
+fn assert_matches_oracle(history: &History) -> Result<(), TestCaseError> {
     let outcome = check(history, &Options::broadcast());
-    let expected = oracle(history);
+    let expected = expected_result(history);
     let count = |key: &str| outcome.result.get(key).and_then(Value::as_int).expect("a count");
-    prop_assert_eq!(list(&outcome, "lost"), expected.lost.clone());
-    prop_assert_eq!(list(&outcome, "never-read"), expected.never_read.clone());
-    prop_assert_eq!(list(&outcome, "stale"), expected.stale.clone());
+    prop_assert_eq!(result_list(&outcome, "lost"), expected.lost.clone());
+    prop_assert_eq!(result_list(&outcome, "never-read"), expected.never_read.clone());
+    prop_assert_eq!(result_list(&outcome, "stale"), expected.stale.clone());
     prop_assert_eq!(count("stable-count"), i64::try_from(expected.stable.len()).expect("few"));
-    let mut phantom = list(&outcome, "phantom");
+    let mut phantom = result_list(&outcome, "phantom");
     phantom.sort();
     let mut expected_phantom = expected.phantom.clone();
     expected_phantom.sort();
@@ -205,7 +210,7 @@ fn agree(history: &History) -> Result<(), TestCaseError> {
 
 /// Simulates three nodes that exchange their elements at every step whose `luck` is 7. If `lies` is
 /// set, some steps return wrong results.
-pub(crate) fn history(steps: &[Step], lies: bool, final_reads: bool) -> History {
+pub(crate) fn generate_history(steps: &[Step], lies: bool, final_reads: bool) -> History {
     let mut history = History::default();
     let mut nodes: Vec<Vec<i64>> = vec![Vec::new(); 3];
     let mut pending: Vec<Option<(&'static str, i64)>> = vec![None; 4];
@@ -237,7 +242,7 @@ pub(crate) fn history(steps: &[Step], lies: bool, final_reads: bool) -> History 
             Some(("read", _)) => {
                 let mut seen = nodes[node].clone();
                 if lies && step.luck < 2 {
-                    lie(&mut seen, step);
+                    corrupt_read(&mut seen, step);
                 }
                 let kind = if step.outcome == 0 { Kind::Fail } else { Kind::Ok };
                 push(&mut history, kind, ids[worker], "read", seen.into(), node);
@@ -257,12 +262,12 @@ pub(crate) fn history(steps: &[Step], lies: bool, final_reads: bool) -> History 
             }
         }
         if step.luck == 7 {
-            share(&mut nodes);
+            sync_nodes(&mut nodes);
         }
     }
     if final_reads {
         if !lies || steps.len().is_multiple_of(2) {
-            share(&mut nodes);
+            sync_nodes(&mut nodes);
         }
         for (node, (client, seen)) in (1000..).zip(&nodes).enumerate() {
             for (kind, value) in [(Kind::Invoke, Value::Nil), (Kind::Ok, seen.clone().into())] {
@@ -274,7 +279,7 @@ pub(crate) fn history(steps: &[Step], lies: bool, final_reads: bool) -> History 
     history
 }
 
-fn lie(seen: &mut Vec<i64>, step: &Step) {
+fn corrupt_read(seen: &mut Vec<i64>, step: &Step) {
     match step.a {
         0 => drop(seen.pop()),
         1 => seen.extend(seen.clone().first()),
@@ -282,7 +287,7 @@ fn lie(seen: &mut Vec<i64>, step: &Step) {
     }
 }
 
-fn share(nodes: &mut [Vec<i64>]) {
+fn sync_nodes(nodes: &mut [Vec<i64>]) {
     let mut all: Vec<i64> = nodes.concat();
     all.sort_unstable();
     all.dedup();
@@ -290,21 +295,21 @@ fn share(nodes: &mut [Vec<i64>]) {
 }
 
 proptest! {
-    #![proptest_config(cases(500))]
+    #![proptest_config(config_with_cases(500))]
 
     #[test]
     fn agrees_with_the_definition(
-        steps in steps(4, 40),
+        steps in arb_steps(4, 40),
         lies in any::<bool>(),
         final_reads in any::<bool>(),
     ) {
-        agree(&history(&steps, lies, final_reads))?;
+        assert_matches_oracle(&generate_history(&steps, lies, final_reads))?;
     }
 
     /// Nodes that exchange all their elements before the final reads must converge.
     #[test]
-    fn correct_nodes_converge(steps in steps(4, 40)) {
-        let outcome = check(&history(&steps, false, true), &Options::broadcast());
+    fn correct_nodes_converge(steps in arb_steps(4, 40)) {
+        let outcome = check(&generate_history(&steps, false, true), &Options::broadcast());
         let not_converged = outcome.result.get("not-converged-count").and_then(Value::as_int);
         prop_assert_eq!(not_converged, Some(0));
     }
@@ -312,7 +317,7 @@ proptest! {
 
 /// Builds a valid history: six adds, each followed by a read on n0, and a final read on each of
 /// three nodes.
-fn right() -> History {
+fn valid_history() -> History {
     let mut history = History::default();
     let mut add = |kind, process, f: &'static str, value: Value, node: &'static str, is_final| {
         let mut event = Event::new(kind, Process::Client(process), f, value);
@@ -333,21 +338,21 @@ fn right() -> History {
     history
 }
 
-fn change(history: &mut History, event: usize, change: impl Fn(&mut Vec<Value>)) {
+fn mutate_read(history: &mut History, event: usize, change: impl Fn(&mut Vec<Value>)) {
     let value = &mut history.events[event].value;
     let mut items = value.as_list().expect("a read").to_vec();
     change(&mut items);
     *value = items.into();
 }
 
-fn classes(history: &History) -> Vec<&'static str> {
+fn anomaly_classes(history: &History) -> Vec<&'static str> {
     let outcome = check(history, &Options::broadcast());
     outcome.anomalies.iter().map(|anomaly| anomaly.class.name).collect()
 }
 
 #[test]
 fn mutations_are_detected() {
-    let right = right();
+    let right = valid_history();
     assert_eq!(check(&right, &Options::broadcast()).verdict, Verdict::Held);
     let reads: Vec<usize> = (0..right.events.len())
         .filter(|&at| right.events[at].kind == Kind::Ok && right.events[at].f == "read")
@@ -356,45 +361,45 @@ fn mutations_are_detected() {
     // An element appears in the read that follows its add, but in no later read.
     let mut lost = right.clone();
     for &read in &reads[2..] {
-        change(&mut lost, read, |items| items.retain(|item| *item != Value::Int(1)));
+        mutate_read(&mut lost, read, |items| items.retain(|item| *item != Value::Int(1)));
     }
-    assert_eq!(classes(&lost), ["lost"]);
+    assert_eq!(anomaly_classes(&lost), ["lost"]);
 
     // An element is missing only from the final read of one node, which is not the last to read.
     let mut unequal = right.clone();
-    change(&mut unequal, reads[7], |items| drop(items.pop()));
-    assert_eq!(classes(&unequal), ["not-converged"]);
+    mutate_read(&mut unequal, reads[7], |items| drop(items.pop()));
+    assert_eq!(anomaly_classes(&unequal), ["not-converged"]);
     let outcome = check(&unequal, &Options::broadcast());
     assert_eq!(outcome.result.get("lost"), Some(&Value::from(vec![5])));
     assert_eq!(outcome.anomalies[0].title, "at the end of the run, the read from n1 lacks 5");
 
     let mut duplicated = right.clone();
-    change(&mut duplicated, reads[3], |items| items.push(Value::Int(0)));
-    assert_eq!(classes(&duplicated), ["duplicated"]);
+    mutate_read(&mut duplicated, reads[3], |items| items.push(Value::Int(0)));
+    assert_eq!(anomaly_classes(&duplicated), ["duplicated"]);
 
     let mut phantom = right.clone();
-    change(&mut phantom, reads[3], |items| items.push("what".into()));
-    assert_eq!(classes(&phantom), ["phantom"]);
+    mutate_read(&mut phantom, reads[3], |items| items.push("what".into()));
+    assert_eq!(anomaly_classes(&phantom), ["phantom"]);
 
     let mut early = right.clone();
-    change(&mut early, reads[3], |items| items.push(Value::Int(5)));
-    assert_eq!(classes(&early), ["future-read"]);
+    mutate_read(&mut early, reads[3], |items| items.push(Value::Int(5)));
+    assert_eq!(anomaly_classes(&early), ["future-read"]);
 
     let mut refused = right.clone();
     refused.events[1].kind = Kind::Fail;
-    assert_eq!(classes(&refused), ["aborted-read"]);
+    assert_eq!(anomaly_classes(&refused), ["aborted-read"]);
 }
 
 #[test]
 fn too_little_activity_is_not_exercised() {
-    let mut history = right();
+    let mut history = valid_history();
     history.events.retain(|event| event.f != "read");
     let outcome = check(&history, &Options::broadcast());
     assert_eq!(outcome.verdict, Verdict::NotExercised);
 
     // Every add fails or has an unknown outcome, and every read is empty.
     for kind in [Kind::Info, Kind::Fail] {
-        let mut idle = right();
+        let mut idle = valid_history();
         for event in idle.events.iter_mut().filter(|event| event.kind == Kind::Ok) {
             match &*event.f {
                 "broadcast" => event.kind = kind,
@@ -415,7 +420,7 @@ fn too_little_activity_is_not_exercised() {
     }
 
     // One add is acknowledged, but no read starts after it, so the result is inconclusive.
-    let mut undecided = right();
+    let mut undecided = valid_history();
     undecided.events.truncate(4);
     undecided.events.swap(1, 2);
     undecided.events[3].value = Value::list([]);
@@ -423,7 +428,7 @@ fn too_little_activity_is_not_exercised() {
     assert_eq!(outcome.verdict, Verdict::Unknown);
     assert_eq!(outcome.reason.expect("a reason").code.as_str(), "undecided");
 
-    let mut silent = right();
+    let mut silent = valid_history();
     for event in &mut silent.events {
         if event.is_final && event.kind == Kind::Ok {
             event.kind = Kind::Fail;
@@ -433,7 +438,7 @@ fn too_little_activity_is_not_exercised() {
     assert_eq!(outcome.verdict, Verdict::Unknown);
     assert_eq!(outcome.reason.expect("a reason").code.as_str(), "no-final-read");
 
-    let mut odd = right();
+    let mut odd = valid_history();
     odd.events[3].value = "no list".into();
     let outcome = check(&odd, &Options::broadcast());
     assert_eq!(outcome.verdict, Verdict::Unknown);
@@ -443,8 +448,8 @@ fn too_little_activity_is_not_exercised() {
 
 /// Extends `right()` with a seventh element, whose add spans positions `begin` to `end`. Only the
 /// final reads of n1 and n2 contain it.
-fn with_a_late_element(begin: usize, (end, how): (usize, Kind)) -> History {
-    let mut events = right().events;
+fn history_with_late_add(begin: usize, (end, how): (usize, Kind)) -> History {
+    let mut events = valid_history().events;
     for read in [27, 29] {
         let items = events[read].value.as_list().expect("a read").iter().cloned();
         events[read].value = items.chain([Value::Int(6)]).collect();
@@ -458,27 +463,27 @@ fn with_a_late_element(begin: usize, (end, how): (usize, Kind)) -> History {
 #[test]
 fn adds_during_the_final_phase_may_be_missed() {
     // The final phase starts at position 24, and n0 responds at position 25.
-    let during = with_a_late_element(25, (26, Kind::Ok));
+    let during = history_with_late_add(25, (26, Kind::Ok));
     assert_eq!(during.events[24].value, Value::Nil);
     assert!(during.events[24].is_final);
     assert_eq!(check(&during, &Options::broadcast()).verdict, Verdict::Held);
 
     // The add starts before the final phase and is acknowledged during it.
-    let across = with_a_late_element(24, (26, Kind::Ok));
+    let across = history_with_late_add(24, (26, Kind::Ok));
     assert_eq!(check(&across, &Options::broadcast()).verdict, Verdict::Held);
 
     // An abandoned add takes effect before the final phase or never, so the final reads must agree.
-    let given_up = with_a_late_element(24, (25, Kind::Info));
-    assert_eq!(classes(&given_up), ["not-converged"]);
+    let given_up = history_with_late_add(24, (25, Kind::Info));
+    assert_eq!(anomaly_classes(&given_up), ["not-converged"]);
     let options = Options { final_reads_agree: false, ..Options::broadcast() };
     assert_eq!(check(&given_up, &options).verdict, Verdict::Held);
 }
 
 #[test]
 fn highest_multiplicity_is_reported() {
-    let mut history = right();
-    change(&mut history, 3, |items| items.extend([Value::Int(0)]));
-    change(&mut history, 7, |items| items.extend([Value::Int(0), Value::Int(0)]));
+    let mut history = valid_history();
+    mutate_read(&mut history, 3, |items| items.extend([Value::Int(0)]));
+    mutate_read(&mut history, 7, |items| items.extend([Value::Int(0), Value::Int(0)]));
     let outcome = check(&history, &Options::broadcast());
     assert_eq!(outcome.result.get("duplicated").expect("a map").to_edn(), "{0 3}");
 }

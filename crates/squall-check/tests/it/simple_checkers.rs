@@ -7,13 +7,13 @@ use squall_check::statistics::{self, Target};
 use squall_check::{ANOMALIES, FaultSpan, Verdict, answers, echo, unique_ids};
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::generate::cases;
+use crate::generate::config_with_cases;
 
 /// An operation by its own client: function, argument, start time, outcome, result, end time and
 /// error.
 type Row = (&'static str, Value, u64, Kind, Value, u64, Option<&'static str>);
 
-fn history(rows: &[Row]) -> History {
+fn build_history(rows: &[Row]) -> History {
     let mut events = Vec::new();
     for (client, row) in (0..).zip(rows) {
         let (f, sent, begin, kind, got, end, error) = row;
@@ -32,7 +32,7 @@ fn history(rows: &[Row]) -> History {
     History::new(events)
 }
 
-fn reply(echo: &str) -> Value {
+fn echo_reply(echo: &str) -> Value {
     Value::map([("type".into(), "echo_ok".into()), ("echo".into(), echo.into())])
 }
 
@@ -40,8 +40,8 @@ const FAULT: FaultSpan = FaultSpan { begin_ns: 100, end_ns: 200 };
 
 #[test]
 fn echo_verdicts() {
-    let ok: Row = ("echo", "a".into(), 0, Kind::Ok, reply("a"), 1, None);
-    let wrong: Row = ("echo", "a".into(), 0, Kind::Ok, reply("b"), 1, None);
+    let ok: Row = ("echo", "a".into(), 0, Kind::Ok, echo_reply("a"), 1, None);
+    let wrong: Row = ("echo", "a".into(), 0, Kind::Ok, echo_reply("b"), 1, None);
     let bare: Row = ("echo", "a".into(), 0, Kind::Ok, Value::Nil, 1, None);
     let timeout: Row = ("echo", "a".into(), 10, Kind::Info, "a".into(), 90, Some("net-timeout"));
     let cut: Row = ("echo", "a".into(), 10, Kind::Info, "a".into(), 100, Some("net-timeout"));
@@ -58,13 +58,13 @@ fn echo_verdicts() {
         (vec![cut], Verdict::NotExercised, None),
         (vec![], Verdict::NotExercised, None),
     ] {
-        let outcome = echo::check(&history(&rows), &echo::Options { faults: vec![FAULT] });
+        let outcome = echo::check(&build_history(&rows), &echo::Options { faults: vec![FAULT] });
         assert_eq!(outcome.verdict, verdict, "{rows:?}");
         assert_eq!(outcome.anomalies.first().map(|anomaly| anomaly.class.name), class);
         assert_eq!(outcome.reason.is_some(), verdict == Verdict::NotExercised);
     }
-    let wrong: Row = ("echo", "a".into(), 0, Kind::Ok, reply("b"), 1, None);
-    let outcome = echo::check(&history(&[wrong]), &echo::Options::default());
+    let wrong: Row = ("echo", "a".into(), 0, Kind::Ok, echo_reply("b"), 1, None);
+    let outcome = echo::check(&build_history(&[wrong]), &echo::Options::default());
     let errors = "[[\"Expected a message with :echo\" \"a\" \"But received\" \
                   {\"type\" \"echo_ok\", \"echo\" \"b\"}]]";
     assert_eq!(outcome.result.get("errors").expect("errors").to_edn(), errors);
@@ -78,10 +78,10 @@ fn faults_do_not_excuse_error_responses() {
         (Kind::Info, "crash", "crash"),
         (Kind::Info, "timeout", "timeout"),
     ] {
-        let right: Row = ("echo", "a".into(), 0, Kind::Ok, reply("a"), 1, None);
+        let right: Row = ("echo", "a".into(), 0, Kind::Ok, echo_reply("a"), 1, None);
         let wrong: Row = ("echo", "a".into(), 110, kind, "a".into(), 120, Some(error));
         let options = echo::Options { faults: vec![FAULT] };
-        let outcome = echo::check(&history(&[right, wrong]), &options);
+        let outcome = echo::check(&build_history(&[right, wrong]), &options);
         assert_eq!(outcome.verdict, Verdict::Broken, "{error}");
         let title = &outcome.anomalies[0].title;
         assert!(title.contains(part), "{title}");
@@ -94,13 +94,13 @@ fn echoed_numbers_must_keep_their_type() {
     let same = Value::from_json(r#"{"echo": [1180591620717411303424, 1.00]}"#).expect("JSON");
     let other = Value::from_json(r#"{"echo": [1180591620717411303424, 1]}"#).expect("JSON");
     for (got, verdict) in [(same, Verdict::Held), (other, Verdict::Broken)] {
-        let history = history(&[("echo", big.clone(), 0, Kind::Ok, got, 1, None)]);
+        let history = build_history(&[("echo", big.clone(), 0, Kind::Ok, got, 1, None)]);
         assert_eq!(echo::check(&history, &echo::Options::default()).verdict, verdict);
     }
 }
 
 /// Generates IDs that often collide, and some that only look equal.
-fn id() -> impl Strategy<Value = Value> {
+fn id_strategy() -> impl Strategy<Value = Value> {
     prop_oneof![
         (0..6_i64).prop_map(Value::Int),
         (0..3_i64).prop_map(|n| Value::number(&format!("{n}.0")).expect("a number")),
@@ -111,11 +111,11 @@ fn id() -> impl Strategy<Value = Value> {
 }
 
 proptest! {
-    #![proptest_config(cases(500))]
+    #![proptest_config(config_with_cases(500))]
 
     #[test]
     fn unique_ids_agree_with_the_definition(
-        given in prop::collection::vec((id(), 0..5_u8), 0..9)
+        given in prop::collection::vec((id_strategy(), 0..5_u8), 0..9)
     ) {
         let rows: Vec<Row> = given
             .iter()
@@ -125,7 +125,7 @@ proptest! {
                 ("generate", Value::Nil, time, kind, id.clone(), time + 3, None)
             })
             .collect();
-        let outcome = unique_ids::check(&history(&rows), &unique_ids::Options::default());
+        let outcome = unique_ids::check(&build_history(&rows), &unique_ids::Options::default());
         let ok = || given.iter().filter(|(_, outcome)| *outcome > 1).map(|(id, _)| id);
         let has_none = ok().any(Value::is_nil);
         let ok: Vec<&Value> = ok().filter(|id| !id.is_nil()).collect();
@@ -157,7 +157,7 @@ fn at_most_48_duplicates_are_listed() {
         .map(|n| ("generate", Value::Nil, n.unsigned_abs(), Kind::Ok, Value::Int(n / 2), 900, None))
         .chain([("generate", Value::Nil, 1, Kind::Ok, Value::Int(55), 900, None)])
         .collect();
-    let outcome = unique_ids::check(&history(&rows), &unique_ids::Options::default());
+    let outcome = unique_ids::check(&build_history(&rows), &unique_ids::Options::default());
     let Some(Value::Map(listed)) = outcome.result.get("duplicated") else { panic!("a map") };
     assert_eq!(listed.len(), 48);
     assert_eq!(listed[0], (Value::Int(55), Value::Int(3)));
@@ -195,13 +195,13 @@ fn answers_verdicts() {
             refusals_count: vec!["cas".into()],
             faults: vec![FAULT],
         };
-        let outcome = answers::check(&history(&rows), &options);
+        let outcome = answers::check(&build_history(&rows), &options);
         assert_eq!(outcome.verdict, verdict, "{rows:?}");
         let class = outcome.anomalies.first().map(|anomaly| anomaly.class.name);
         assert_eq!(class, (verdict == Verdict::Broken).then_some("no-answer"));
     }
     let refused: Row = ("read", Value::Nil, 0, Kind::Fail, Value::Nil, 1, Some("abort"));
-    let outcome = answers::check(&history(&[refused]), &answers::Options::default());
+    let outcome = answers::check(&build_history(&[refused]), &answers::Options::default());
     assert_eq!(outcome.verdict, Verdict::NotExercised);
 }
 
@@ -209,7 +209,7 @@ fn answers_verdicts() {
 fn statistics_are_counted() {
     let mut crash = Event::new(Kind::Info, Process::Client(9), "write", Value::Nil);
     crash.exception = Some(Box::new(Value::record([("class", "malformed-reply".into())])));
-    let mut history = history(&[
+    let mut history = build_history(&[
         ("read", Value::Nil, 0, Kind::Ok, Value::Nil, 1, None),
         ("read", Value::Nil, 2, Kind::Fail, Value::Nil, 3, None),
         ("cas", Value::Nil, 4, Kind::Fail, Value::Nil, 5, None),

@@ -1,19 +1,19 @@
 //! Compares each store guarantee with the next weaker one and with its definition.
 
 use squall_check::Verdict;
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_check::linear::Options;
-use squall_check::store::{self, Promise};
+use squall_check::store::{self, StoreGuarantee};
 use squall_history::formats::edn;
 use squall_history::{Event, History, Kind, Operation, Process, Value};
 
 use crate::external_histories;
-use crate::simulated::Chance;
+use crate::simulated_objects::SplitMix64;
 
 /// Generates a history of three clients on two keys, with two final reads per key. With an odd
 /// seed, a read may be stale and a key may revert to an older value.
-pub(crate) fn any(seed: u64) -> History {
-    let chance = &mut Chance(seed);
+pub(crate) fn random_history(seed: u64) -> History {
+    let chance = &mut SplitMix64(seed);
     let mut history = History::default();
     let mut versions = [vec![Value::Nil], vec![Value::Nil]];
     let mut open: [Option<Event>; 3] = [None, None, None];
@@ -80,8 +80,8 @@ fn has_stale_read(history: &History) -> bool {
 fn guarantees_imply_weaker_ones_and_fresh_matches_its_definition() {
     let mut strongest = [0; 5];
     for seed in 0..4_000 {
-        let history = any(seed);
-        let is_broken = Promise::ALL
+        let history = random_history(seed);
+        let is_broken = StoreGuarantee::ALL
             .map(|it| store::check(&history, it, &Options::lin_kv()).verdict == Verdict::Broken);
         let text = || format!("seed {seed}: {is_broken:?}\n{}", edn::write(&history));
         assert!(is_broken.is_sorted_by(|stronger, weaker| stronger >= weaker), "{}", text());
@@ -108,19 +108,21 @@ fn each_store_guarantee_allows_exactly_what_it_specifies() {
         ("write 1, read 1", ["held", "held", "not exercised", "not exercised"]),
     ] {
         let mut lines = Vec::new();
-        for (client, deed) in told.split(", ").enumerate() {
-            let (f, value) = deed.split_once(' ').expect("two words");
+        for (client, action) in told.split(", ").enumerate() {
+            let (f, value) = action.split_once(' ').expect("two words");
             let (end, f) = if ["fail", "info"].contains(&f) { (f, "write") } else { ("ok", f) };
             let asked = if f == "write" { value } else { "nil" };
             lines.push(format!("{client} invoke {f} [0 {asked}]"));
             lines.push(format!("{client} {end} {f} [0 {value}]"));
         }
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
-        for (name, verdict) in Promise::ALL.map(Promise::checker).into_iter().zip(verdicts) {
-            let judged = external_histories::judged(
+        for (name, verdict) in
+            StoreGuarantee::ALL.map(StoreGuarantee::checker).into_iter().zip(verdicts)
+        {
+            let judged = external_histories::check_history(
                 Some(name),
-                external_histories::history(&lines),
-                Reading::usual(),
+                external_histories::parse_history(&lines),
+                CheckSettings::standard(),
             );
             assert_eq!(judged.0, format!("{name} {verdict}"), "{told}");
         }

@@ -3,23 +3,23 @@
 
 use proptest::prelude::*;
 use squall_check::Verdict;
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_check::consistency::Model;
 use squall_check::isolation::{Options, Registers, list_append, rw_register};
 use squall_history::formats::edn;
 use squall_history::{Event, History, Value, jsonl};
 
-use crate::external_histories::{history, judged};
-use crate::generate::cases;
-use crate::transactions::{self, Family, is_strictly_serializable, steps};
+use crate::external_histories::{check_history, parse_history};
+use crate::generate::config_with_cases;
+use crate::transactions::{self, Family, is_strictly_serializable, steps_strategy};
 
 /// Checks a history in each file format, asserts that the results agree, and returns the result.
-fn says(model: Option<&str>, lines: &[&str]) -> String {
-    let history = history(lines);
+fn check_in_all_formats(model: Option<&str>, lines: &[&str]) -> String {
+    let history = parse_history(lines);
     let from_edn = edn::read(edn::write(&history).as_bytes()).expect("EDN").history;
     let from_json = jsonl::read(jsonl::write(&history).as_bytes()).expect("JSON").history;
-    let said = judged(model, from_edn, Reading::usual()).0;
-    assert_eq!(judged(model, from_json, Reading::usual()).0, said);
+    let said = check_history(model, from_edn, CheckSettings::standard()).0;
+    assert_eq!(check_history(model, from_json, CheckSettings::standard()).0, said);
     said
 }
 
@@ -34,10 +34,13 @@ fn transaction_is_recognised_by_its_value_not_its_function() {
         "2 ok read [[:r :a nil]]",
     ];
     for model in [None, Some("list-append")] {
-        assert_eq!(says(model, &stale), "list-append broken G-single-item-realtime");
+        assert_eq!(
+            check_in_all_formats(model, &stale),
+            "list-append broken G-single-item-realtime"
+        );
     }
-    assert_eq!(says(Some("txn-map"), &stale), "txn-map broken not-linearizable");
-    assert_eq!(says(None, &stale[..4]), "list-append held");
+    assert_eq!(check_in_all_formats(Some("txn-map"), &stale), "txn-map broken not-linearizable");
+    assert_eq!(check_in_all_formats(None, &stale[..4]), "list-append held");
 
     // A read depends on the operation that wrote its value, whatever that operation's function name
     // is.
@@ -52,7 +55,7 @@ fn transaction_is_recognised_by_its_value_not_its_function() {
         (Some("rw-register"), "rw-register held"),
         (Some("txn-map"), "txn-map held"),
     ] {
-        assert_eq!(says(model, &written), said);
+        assert_eq!(check_in_all_formats(model, &written), said);
     }
 }
 
@@ -64,11 +67,11 @@ fn transactions_named_read_and_write_are_not_register_operations() {
         "1 invoke read [[:r 3 nil] [:r 4 nil]]",
         "1 ok read [[:r 3 nil] [:r 4 9]]",
     ];
-    assert_eq!(says(None, &lines), "rw-register held");
+    assert_eq!(check_in_all_formats(None, &lines), "rw-register held");
     // Other nested lists are ordinary register values.
     let lists = ["0 invoke write [[4 9]]", "0 ok write [[4 9]]", "0 invoke read nil"];
     let lists = [&lists[..], &["0 ok read [[4 9]]"]].concat();
-    assert_eq!(says(Some("register"), &lists), "register held");
+    assert_eq!(check_in_all_formats(Some("register"), &lists), "register held");
 }
 
 #[test]
@@ -76,7 +79,7 @@ fn read_invocation_may_omit_nil() {
     let appended = ["0 invoke txn [[:append \"q\" 3]]", "0 ok txn [[:append \"q\" 3]]"];
     let reads = |found: &str| -> String {
         let ok = format!("1 ok txn [[:r \"q\" {found}]]");
-        says(None, &[&appended[..], &["1 invoke txn [[:r \"q\"]]", &ok]].concat())
+        check_in_all_formats(None, &[&appended[..], &["1 invoke txn [[:r \"q\"]]", &ok]].concat())
     };
     assert_eq!(reads("[3]"), "list-append held");
     assert_eq!(reads("[]"), "list-append broken G-single-item-realtime");
@@ -86,8 +89,8 @@ fn read_invocation_may_omit_nil() {
         "1 invoke txn [[:read \"q\"]]",
         "1 ok txn [[:read \"q\" 3]]",
     ];
-    assert_eq!(says(None, &lines), "rw-register held");
-    assert_eq!(says(Some("txn-map"), &lines), "txn-map held");
+    assert_eq!(check_in_all_formats(None, &lines), "rw-register held");
+    assert_eq!(check_in_all_formats(Some("txn-map"), &lines), "txn-map held");
 }
 
 #[test]
@@ -100,8 +103,8 @@ fn response_without_results_leaves_reads_unknown() {
             "1 invoke txn [[:r 6]]",
             "1 ok txn [[:r 6]]",
         ];
-        assert_eq!(says(None, &lines), format!("{model} not exercised"));
-        assert_eq!(says(Some("txn-map"), &lines), "txn-map held");
+        assert_eq!(check_in_all_formats(None, &lines), format!("{model} not exercised"));
+        assert_eq!(check_in_all_formats(Some("txn-map"), &lines), "txn-map held");
     }
 }
 
@@ -117,7 +120,8 @@ fn no_operation_is_silently_dropped() {
         "2 ok truncate 1",
     ];
     for model in ["list-append", "rw-register", "txn-map"] {
-        let (said, outcome) = judged(Some(model), history(&lines), Reading::usual());
+        let (said, outcome) =
+            check_history(Some(model), parse_history(&lines), CheckSettings::standard());
         assert_eq!(said, format!("{model} unknown"));
         let place = outcome.problems.iter().find(|problem| problem.raw.contains("truncate"));
         assert!(place.is_some(), "{:?}", outcome.problems);
@@ -136,15 +140,19 @@ fn a_value_may_be_written_twice() {
         "3 invoke txn [[:r :y nil]]",
         "3 ok txn [[:r :y 1]]",
     ];
-    assert_eq!(says(None, &lines), "rw-register held");
+    assert_eq!(check_in_all_formats(None, &lines), "rw-register held");
     let stale = [&lines[..7], &["3 ok txn [[:r :y 0]]"]].concat();
-    let (said, outcome) = judged(None, history(&stale), Reading::usual());
+    let (said, outcome) = check_history(None, parse_history(&stale), CheckSettings::standard());
     assert_eq!(said, "rw-register broken not-linearizable");
     let ruled_out = outcome.result.get("not").expect("models");
     assert_eq!(*ruled_out, Value::set([Value::keyword("strict-serializable")]));
     // Under a model that allows stale reads, this read is valid and the history is inconclusive.
-    let models = vec![Model::named("serializable").expect("a model")];
-    let (said, _) = judged(None, history(&stale), Reading { models, ..Reading::usual() });
+    let models = vec![Model::from_name("serializable").expect("a model")];
+    let (said, _) = check_history(
+        None,
+        parse_history(&stale),
+        CheckSettings { models, ..CheckSettings::standard() },
+    );
     assert_eq!(said, "rw-register unknown");
 }
 
@@ -161,9 +169,9 @@ fn initial_value_may_be_written_again() {
         "0 ok txn [[:r :x 0]]",
     ];
     let initial = vec![(Value::keyword("x"), Value::Int(0))];
-    let registers = Registers { initial, ..Registers::usual() };
+    let registers = Registers { initial, ..Registers::standard() };
     let judge = |lines: &[&str]| {
-        rw_register(&history(lines), &Options::strict_serializable(), &registers).verdict
+        rw_register(&parse_history(lines), &Options::strict_serializable(), &registers).verdict
     };
     assert_eq!(judge(&lines), Verdict::Held);
     let stale = [&lines[..7], &["0 ok txn [[:r :x 1]]"]].concat();
@@ -189,17 +197,17 @@ fn with_few_values(history: &History) -> History {
 }
 
 proptest! {
-    #![proptest_config(cases(300))]
+    #![proptest_config(config_with_cases(300))]
 
     #[test]
-    fn repeated_values_agree_with_brute_force(steps in steps(14), is_right: bool) {
+    fn repeated_values_agree_with_brute_force(steps in steps_strategy(14), is_right: bool) {
         for family in Family::BOTH {
-            let history = transactions::history(family, &steps, 6, is_right);
+            let history = transactions::generate_history(family, &steps, 6, is_right);
             let history = with_few_values(&history);
             let options = Options::strict_serializable();
             let outcome = match family {
                 Family::ListAppend => list_append(&history, &options),
-                Family::RwRegister => rw_register(&history, &options, &Registers::usual()),
+                Family::RwRegister => rw_register(&history, &options, &Registers::standard()),
             };
             let is_broken = !is_strictly_serializable(family, &history);
             prop_assert_eq!(outcome.verdict == Verdict::Broken, is_broken, "{:?}", history.events);

@@ -17,7 +17,7 @@ impl Family {
     pub(crate) const BOTH: [Self; 2] = [Self::ListAppend, Self::RwRegister];
 
     /// Returns the result of reading `list` in this family.
-    pub(crate) fn shown(self, list: &[Value]) -> Value {
+    pub(crate) fn read_result(self, list: &[Value]) -> Value {
         match (self, list.last()) {
             (_, None) => Value::Nil,
             (Self::ListAppend, _) => Value::from(list.to_vec()),
@@ -25,7 +25,7 @@ impl Family {
         }
     }
 
-    fn write(self) -> &'static str {
+    fn write_function_name(self) -> &'static str {
         match self {
             Self::ListAppend => "append",
             Self::RwRegister => "w",
@@ -45,17 +45,19 @@ pub(crate) struct Step {
     /// Selects the bug in an invalid history. 0: none, the transaction is atomic; 1: reads miss the
     /// last element; 2: a failed transaction's effects persist; otherwise the micro-operations take
     /// effect at two different times.
-    luck: u8,
+    bug_selector: u8,
 }
 
-pub(crate) fn steps(count: usize) -> impl Strategy<Value = Vec<Step>> {
+pub(crate) fn steps_strategy(count: usize) -> impl Strategy<Value = Vec<Step>> {
     let mops = prop::collection::vec((any::<bool>(), 0..2_i64, any::<bool>()), 1..4);
-    let step = (0..3_usize, mops, 0..12_u8, 0..6_u8)
-        .prop_map(|(process, mops, outcome, luck)| Step { process, mops, outcome, luck });
+    let step =
+        (0..3_usize, mops, 0..12_u8, 0..6_u8).prop_map(|(process, mops, outcome, bug_selector)| {
+            Step { process, mops, outcome, bug_selector }
+        });
     prop::collection::vec(step, 2..count)
 }
 
-struct Pending {
+struct PendingTxn {
     step: Step,
     appended: Vec<i64>,
     results: Vec<Option<Vec<i64>>>,
@@ -64,11 +66,11 @@ struct Pending {
 #[derive(Default)]
 struct Store {
     lists: BTreeMap<i64, Vec<i64>>,
-    next: i64,
+    next_value: i64,
 }
 
 impl Store {
-    fn run(&mut self, pending: &mut Pending, is_now: impl Fn(bool) -> bool, misses: bool) {
+    fn execute(&mut self, pending: &mut PendingTxn, is_now: impl Fn(bool) -> bool, misses: bool) {
         for (at, &(appends, key, late)) in pending.step.mops.iter().enumerate() {
             if !is_now(late) {
                 continue;
@@ -86,10 +88,15 @@ impl Store {
 
 /// Runs the steps on a store and returns the history. Unless `is_right` is set, the store has the
 /// bugs that the steps select.
-pub(crate) fn history(family: Family, steps: &[Step], txns_max: usize, is_right: bool) -> History {
+pub(crate) fn generate_history(
+    family: Family,
+    steps: &[Step],
+    txns_max: usize,
+    is_right: bool,
+) -> History {
     let mut history = History::default();
     let mut store = Store::default();
-    let mut pending: Vec<Option<Pending>> = (0..3).map(|_| None).collect();
+    let mut pending: Vec<Option<PendingTxn>> = (0..3).map(|_| None).collect();
     let mut ids = [0_i64, 1, 2];
     let mut begun = 0;
     for step in steps {
@@ -100,31 +107,31 @@ pub(crate) fn history(family: Family, steps: &[Step], txns_max: usize, is_right:
             }
             begun += 1;
             let appended = step.mops.iter().map(|_| {
-                store.next += 1;
-                store.next
+                store.next_value += 1;
+                store.next_value
             });
             let appended = appended.collect();
             let results = vec![None; step.mops.len()];
-            let mut txn = Pending { step: step.clone(), appended, results };
-            let is_split = !is_right && step.luck > 2;
+            let mut txn = PendingTxn { step: step.clone(), appended, results };
+            let is_split = !is_right && step.bug_selector > 2;
             if is_split {
-                store.run(&mut txn, |late| !late, false);
+                store.execute(&mut txn, |late| !late, false);
             } else if step.outcome > 5 {
-                store.run(&mut txn, |_| true, !is_right && step.luck == 1);
+                store.execute(&mut txn, |_| true, !is_right && step.bug_selector == 1);
             }
-            let value = value_of(family, &txn, false);
+            let value = txn_value(family, &txn, false);
             history.push(Event::new(Kind::Invoke, process, "txn", value));
             pending[step.process] = Some(txn);
             continue;
         };
         let of_txn = txn.step.clone();
-        let is_split = !is_right && of_txn.luck > 2;
+        let is_split = !is_right && of_txn.bug_selector > 2;
         if is_split {
-            store.run(&mut txn, |late| late, false);
+            store.execute(&mut txn, |late| late, false);
         } else if of_txn.outcome > 2 && of_txn.outcome <= 5 {
-            store.run(&mut txn, |_| true, !is_right && of_txn.luck == 1);
-        } else if of_txn.outcome == 1 || (!is_right && of_txn.luck == 2) {
-            store.run(&mut txn, |_| true, false);
+            store.execute(&mut txn, |_| true, !is_right && of_txn.bug_selector == 1);
+        } else if of_txn.outcome == 1 || (!is_right && of_txn.bug_selector == 2) {
+            store.execute(&mut txn, |_| true, false);
         }
         let kind = match of_txn.outcome {
             0 => Kind::Fail,
@@ -134,18 +141,18 @@ pub(crate) fn history(family: Family, steps: &[Step], txns_max: usize, is_right:
         if kind == Kind::Info {
             ids[step.process] += 10;
         }
-        history.push(Event::new(kind, process, "txn", value_of(family, &txn, kind == Kind::Ok)));
+        history.push(Event::new(kind, process, "txn", txn_value(family, &txn, kind == Kind::Ok)));
     }
     history
 }
 
-fn value_of(family: Family, txn: &Pending, with_results: bool) -> Value {
+fn txn_value(family: Family, txn: &PendingTxn, with_results: bool) -> Value {
     let mops = txn.step.mops.iter().enumerate().map(|(at, &(appends, key, _))| {
         let (f, value) = match (appends, &txn.results[at]) {
-            (true, _) => (family.write(), Value::Int(txn.appended[at])),
+            (true, _) => (family.write_function_name(), Value::Int(txn.appended[at])),
             (false, Some(list)) if with_results => {
                 let list: Vec<Value> = list.iter().map(|&int| int.into()).collect();
-                ("r", family.shown(&list))
+                ("r", family.read_result(&list))
             }
             (false, _) => ("r", Value::Nil),
         };
@@ -156,28 +163,28 @@ fn value_of(family: Family, txn: &Pending, with_results: bool) -> Value {
 
 /// Runs the steps under snapshot isolation: a transaction reads the state as of its start, and
 /// fails if another has since written one of its keys.
-pub(crate) fn snapshots(family: Family, steps: &[Step]) -> History {
+pub(crate) fn snapshot_isolation_history(family: Family, steps: &[Step]) -> History {
     let mut history = History::default();
     let mut store = Store::default();
-    let mut pending: Vec<Option<(Pending, Store)>> = (0..3).map(|_| None).collect();
+    let mut pending: Vec<Option<(PendingTxn, Store)>> = (0..3).map(|_| None).collect();
     for step in steps {
         let process = step.process;
         let client = Process::Client(i64::try_from(process).expect("few"));
         let Some((mut txn, mut seen)) = pending[process].take() else {
             let mut next = || {
-                store.next += 1;
-                store.next
+                store.next_value += 1;
+                store.next_value
             };
             let appended = step.mops.iter().map(|_| next()).collect();
             let results = vec![None; step.mops.len()];
-            let txn = Pending { step: step.clone(), appended, results };
-            history.push(Event::new(Kind::Invoke, client, "txn", value_of(family, &txn, false)));
-            let seen = Store { lists: store.lists.clone(), next: 0 };
+            let txn = PendingTxn { step: step.clone(), appended, results };
+            history.push(Event::new(Kind::Invoke, client, "txn", txn_value(family, &txn, false)));
+            let seen = Store { lists: store.lists.clone(), next_value: 0 };
             pending[process] = Some((txn, seen));
             continue;
         };
         let begun = seen.lists.clone();
-        seen.run(&mut txn, |_| true, false);
+        seen.execute(&mut txn, |_| true, false);
         let mut written = txn.step.mops.iter().filter(|mop| mop.0).map(|mop| mop.1);
         let is_alone = written.all(|key| {
             begun.get(&key).map_or(0, Vec::len) == store.lists.get(&key).map_or(0, Vec::len)
@@ -187,19 +194,19 @@ pub(crate) fn snapshots(family: Family, steps: &[Step]) -> History {
             store.lists.insert(*key, list);
         }
         let kind = if is_alone { Kind::Ok } else { Kind::Fail };
-        history.push(Event::new(kind, client, "txn", value_of(family, &txn, is_alone)));
+        history.push(Event::new(kind, client, "txn", txn_value(family, &txn, is_alone)));
     }
     history
 }
 
 /// Returns a transaction's micro-operations as `(is_write, key, value)`.
-pub(crate) fn mops<'h>(op: &Operation<'h>) -> Vec<(bool, &'h Value, &'h Value)> {
+pub(crate) fn micro_ops<'h>(op: &Operation<'h>) -> Vec<(bool, &'h Value, &'h Value)> {
     let mops = op.value().as_list().expect("a transaction");
     let parts = mops.iter().map(|mop| mop.as_list().expect("a micro-operation"));
     parts.map(|parts| (parts[0].as_text() != Some("r"), &parts[1], &parts[2])).collect()
 }
 
-fn items(value: &Value) -> &[Value] {
+fn list_items(value: &Value) -> &[Value] {
     value.as_list().unwrap_or_default()
 }
 
@@ -214,12 +221,12 @@ pub(crate) fn is_serializable(family: Family, history: &History, clock: Clock) -
     let operations = history.operations().list;
     let possible: Vec<Operation<'_>> =
         operations.into_iter().filter(|op| op.outcome() != Kind::Fail).collect();
-    extends((family, clock), &possible, &mut vec![false; possible.len()], &BTreeMap::new())
+    can_extend_order((family, clock), &possible, &mut vec![false; possible.len()], &BTreeMap::new())
 }
 
 type State<'h> = BTreeMap<&'h Value, Vec<Value>>;
 
-fn extends<'h>(
+fn can_extend_order<'h>(
     (family, clock): (Family, Clock),
     ops: &[Operation<'h>],
     done: &mut [bool],
@@ -229,13 +236,14 @@ fn extends<'h>(
         return true;
     }
     for next in 0..ops.len() {
-        let waits = |other: usize| !done[other] && time(ops, other, next, clock).is_some();
+        let waits =
+            |other: usize| !done[other] && clock_edge_kind(ops, other, next, clock).is_some();
         if done[next] || (0..ops.len()).any(waits) {
             continue;
         }
-        if let Some(after) = apply(family, &ops[next], state) {
+        if let Some(after) = apply_txn(family, &ops[next], state) {
             done[next] = true;
-            if extends((family, clock), ops, done, &after) {
+            if can_extend_order((family, clock), ops, done, &after) {
                 return true;
             }
             done[next] = false;
@@ -244,13 +252,15 @@ fn extends<'h>(
     false
 }
 
-fn apply<'h>(family: Family, op: &Operation<'h>, state: &State<'h>) -> Option<State<'h>> {
+fn apply_txn<'h>(family: Family, op: &Operation<'h>, state: &State<'h>) -> Option<State<'h>> {
     let mut state = state.clone();
-    for (writes, key, value) in mops(op) {
+    for (writes, key, value) in micro_ops(op) {
         let list = state.entry(key).or_default();
         if writes {
             list.push(value.clone());
-        } else if op.outcome() == Kind::Ok && family.shown(list) != shown(family, value) {
+        } else if op.outcome() == Kind::Ok
+            && family.read_result(list) != normalize_read(family, value)
+        {
             return None;
         }
     }
@@ -258,8 +268,8 @@ fn apply<'h>(family: Family, op: &Operation<'h>, state: &State<'h>) -> Option<St
 }
 
 /// Normalizes the result of a read, mapping an empty list to nil.
-fn shown(family: Family, value: &Value) -> Value {
-    if family == Family::ListAppend { family.shown(items(value)) } else { value.clone() }
+fn normalize_read(family: Family, value: &Value) -> Value {
+    if family == Family::ListAppend { family.read_result(list_items(value)) } else { value.clone() }
 }
 
 /// The order that transactions must respect in addition to their dependencies.
@@ -272,47 +282,47 @@ pub(crate) enum Clock {
 
 /// Returns the classes of all cycles, by examining every pair of transactions and every simple
 /// cycle. The reads of each key must be consistent. Slow, but obviously correct.
-pub(crate) fn classes(history: &History, clock: Clock) -> BTreeSet<String> {
+pub(crate) fn cycle_classes(history: &History, clock: Clock) -> BTreeSet<String> {
     let operations = history.operations().list;
     let ops: Vec<Operation<'_>> =
         operations.into_iter().filter(|op| op.outcome() != Kind::Fail).collect();
     let edges: Vec<Vec<Vec<char>>> = (0..ops.len())
-        .map(|a| (0..ops.len()).map(|b| kinds(&ops, a, b, clock)).collect())
+        .map(|a| (0..ops.len()).map(|b| edge_kinds(&ops, a, b, clock)).collect())
         .collect();
-    classes_of(&edges)
+    graph_cycle_classes(&edges)
 }
 
 /// Returns the classes of all simple cycles. `edges[a][b]` lists the reasons why `a` must precede
 /// `b`.
-pub(crate) fn classes_of(edges: &[Vec<Vec<char>>]) -> BTreeSet<String> {
+pub(crate) fn graph_cycle_classes(edges: &[Vec<Vec<char>>]) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for first in 0..edges.len() {
-        cycles(edges, &mut vec![first], &mut Vec::new(), &mut found);
+        collect_cycle_classes(edges, &mut vec![first], &mut Vec::new(), &mut found);
     }
     found
 }
 
 /// Returns the longest list that a successful transaction read from `key`.
-fn order<'h>(ops: &[Operation<'h>], key: &Value) -> &'h [Value] {
-    let reads = ops.iter().filter(|op| op.outcome() == Kind::Ok).flat_map(mops);
-    let lists = reads.filter(|mop| !mop.0 && mop.1 == key).map(|mop| items(mop.2));
+fn longest_read<'h>(ops: &[Operation<'h>], key: &Value) -> &'h [Value] {
+    let reads = ops.iter().filter(|op| op.outcome() == Kind::Ok).flat_map(micro_ops);
+    let lists = reads.filter(|mop| !mop.0 && mop.1 == key).map(|mop| list_items(mop.2));
     lists.max_by_key(|list| list.len()).unwrap_or_default()
 }
 
 /// Returns the kinds of edges from `a` to `b`: `w` (ww), `r` (wr), `a` (rw, an anti-dependency),
 /// `p` (process order) and `t` (real time).
-fn kinds(ops: &[Operation<'_>], a: usize, b: usize, clock: Clock) -> Vec<char> {
+fn edge_kinds(ops: &[Operation<'_>], a: usize, b: usize, clock: Clock) -> Vec<char> {
     let mut kinds = Vec::new();
     let (first, second) = (&ops[a], &ops[b]);
     if a == b {
         return kinds;
     }
     let wrote = |op: &Operation<'_>, key: &Value, value: &Value| {
-        mops(op).iter().any(|mop| mop.0 && mop.1 == key && mop.2 == value)
+        micro_ops(op).iter().any(|mop| mop.0 && mop.1 == key && mop.2 == value)
     };
-    for (appends, key, value) in mops(second).into_iter().filter(|mop| mop.0) {
+    for (appends, key, value) in micro_ops(second).into_iter().filter(|mop| mop.0) {
         assert!(appends);
-        let order = order(ops, key);
+        let order = longest_read(ops, key);
         let before = match order.iter().position(|element| element == value) {
             Some(place) => &order[..place],
             None => order,
@@ -321,24 +331,29 @@ fn kinds(ops: &[Operation<'_>], a: usize, b: usize, clock: Clock) -> Vec<char> {
             kinds.push('w');
         }
         let misses = |mop: &(bool, &Value, &Value)| {
-            !mop.0 && mop.1 == key && items(mop.2).last() == before.last()
+            !mop.0 && mop.1 == key && list_items(mop.2).last() == before.last()
         };
-        if first.outcome() == Kind::Ok && mops(first).iter().any(misses) {
+        if first.outcome() == Kind::Ok && micro_ops(first).iter().any(misses) {
             kinds.push('a');
         }
     }
     let saw = |mop: &(bool, &Value, &Value)| {
-        !mop.0 && items(mop.2).last().is_some_and(|last| wrote(first, mop.1, last))
+        !mop.0 && list_items(mop.2).last().is_some_and(|last| wrote(first, mop.1, last))
     };
-    if second.outcome() == Kind::Ok && mops(second).iter().any(saw) {
+    if second.outcome() == Kind::Ok && micro_ops(second).iter().any(saw) {
         kinds.push('r');
     }
-    kinds.extend(time(ops, a, b, clock));
+    kinds.extend(clock_edge_kind(ops, a, b, clock));
     kinds
 }
 
 /// Returns `p` (process order) or `t` (real time) if `clock` orders `a` before `b`.
-pub(crate) fn time(ops: &[Operation<'_>], a: usize, b: usize, clock: Clock) -> Option<char> {
+pub(crate) fn clock_edge_kind(
+    ops: &[Operation<'_>],
+    a: usize,
+    b: usize,
+    clock: Clock,
+) -> Option<char> {
     let (first, second) = (&ops[a], &ops[b]);
     let is_ok = first.outcome() == Kind::Ok;
     let same = first.invocation.process == second.invocation.process;
@@ -350,7 +365,7 @@ pub(crate) fn time(ops: &[Operation<'_>], a: usize, b: usize, clock: Clock) -> O
     }
 }
 
-fn cycles(
+fn collect_cycle_classes(
     edges: &[Vec<Vec<char>>],
     path: &mut Vec<usize>,
     kinds: &mut Vec<char>,
@@ -364,10 +379,10 @@ fn cycles(
         for &kind in &edges[last][next] {
             kinds.push(kind);
             if next == path[0] {
-                found.extend(class(kinds));
+                found.extend(classify_cycle(kinds));
             } else {
                 path.push(next);
-                cycles(edges, path, kinds, found);
+                collect_cycle_classes(edges, path, kinds, found);
                 path.pop();
             }
             kinds.pop();
@@ -376,7 +391,7 @@ fn cycles(
 }
 
 /// Returns the class of a cycle, or `None` if it has no dependency edges.
-fn class(kinds: &[char]) -> Option<String> {
+fn classify_cycle(kinds: &[char]) -> Option<String> {
     let count = |kind: char| kinds.iter().filter(|other| **other == kind).count();
     let next = kinds.iter().cycle().skip(1);
     let is_adjacent = kinds.iter().zip(next).any(|pair| pair == (&'a', &'a'));

@@ -1,14 +1,14 @@
 //! Field conventions that programs commonly use, each tested with histories that differ in one
 //! field.
 
-use crate::user_histories::says;
+use crate::user_histories::check_lines;
 
 /// Checks a sequential history with one operation per line.
-fn all(operations: &[&str]) -> String {
+fn check_sequential(operations: &[&str]) -> String {
     let line =
         |(at, told): (usize, &&str)| format!("{told},'start':{},'end':{}", 2 * at, 2 * at + 1);
     let lines: Vec<String> = operations.iter().enumerate().map(line).collect();
-    says(&lines.iter().map(String::as_str).collect::<Vec<_>>())
+    check_lines(&lines.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
 const PUT_1: &str = "'client':'a','op':'put','key':'x','value':'1'";
@@ -29,7 +29,7 @@ fn status_field_determines_the_outcome() {
         ("'timedOut':true", "kv held"),
         ("'outcome':'connection reset by peer'", "kv held"),
     ] {
-        assert_eq!(all(&[PUT_1, &put(status), GET_1]), right, "{status}");
+        assert_eq!(check_sequential(&[PUT_1, &put(status), GET_1]), right, "{status}");
     }
 }
 
@@ -45,13 +45,13 @@ fn common_lock_refusals_are_recognised() {
     ] {
         let first = "'client':'alice','op':'acquire','lock':'db'";
         let last = "'client':'alice','op':'release','lock':'db'";
-        assert_eq!(all(&[first, &hold(told), last]), right, "{told}");
+        assert_eq!(check_sequential(&[first, &hold(told), last]), right, "{told}");
     }
     let token = |client: &str, token: u32| {
         format!("'client':'{client}','op':'acquire','lock':'L','result':{{'token':{token}}}")
     };
     let release = "'client':'a','op':'release','lock':'L'";
-    let both = |second| all(&[&token("a", 5), release, &token("b", second)]);
+    let both = |second| check_sequential(&[&token("a", 5), release, &token("b", second)]);
     assert_eq!(both(6), "fenced held");
     assert_eq!(both(4), "fenced broken");
 }
@@ -62,7 +62,7 @@ fn lock_holder_keeps_its_identity_after_a_timeout() {
     let begin = [of("a", "'op':'acquire'"), of("a", "'op':'release','status':'timeout'")];
     let says = |rest: [String; 2]| {
         let lines = [&begin[..], &rest].concat();
-        all(&lines.iter().map(String::as_str).collect::<Vec<_>>())
+        check_sequential(&lines.iter().map(String::as_str).collect::<Vec<_>>())
     };
     let acquired = |client: &str| of(client, "'op':'acquire'");
     assert_eq!(says([of("a", "'op':'release'"), acquired("b")]), "owner-mutex held");
@@ -74,13 +74,19 @@ fn absence_may_be_reported_in_a_separate_field() {
     let deleted =
         |told: &str| format!("'client':'b','op':'delete','key':'x','value':'','deleted':{told}");
     let [gone, not_there] = ["true", "false"].map(deleted);
-    assert_eq!(all(&[PUT_1, &gone, &not_there]), "kv-delete held");
-    assert_eq!(all(&[PUT_1, &gone, &gone]), "kv-delete broken");
+    assert_eq!(check_sequential(&[PUT_1, &gone, &not_there]), "kv-delete held");
+    assert_eq!(check_sequential(&[PUT_1, &gone, &gone]), "kv-delete broken");
     let found = |told: &str| format!("'client':'a','op':'get','key':'x',{told}");
-    assert_eq!(all(&[PUT_1, &gone, &found("'value':'','found':false")]), "kv-delete held");
-    assert_eq!(all(&[PUT_1, &found("'value':'','found':false"), &gone]), "kv-delete broken");
+    assert_eq!(
+        check_sequential(&[PUT_1, &gone, &found("'value':'','found':false")]),
+        "kv-delete held"
+    );
+    assert_eq!(
+        check_sequential(&[PUT_1, &found("'value':'','found':false"), &gone]),
+        "kv-delete broken"
+    );
     // A cache miss still returns a value.
-    assert_eq!(all(&[PUT_1, &found("'value':'1','hit':false")]), "kv held");
+    assert_eq!(check_sequential(&[PUT_1, &found("'value':'1','hit':false")]), "kv held");
 }
 
 #[test]
@@ -103,14 +109,14 @@ fn value_field_may_have_other_names() {
     ] {
         let [written, read] = [("a", written), ("b", read)]
             .map(|(client, told)| format!("'client':'{client}',{told}"));
-        assert_eq!(all(&[&written, &read]), right, "{written}");
+        assert_eq!(check_sequential(&[&written, &read]), right, "{written}");
     }
     let cas = |told: &str| format!("'client':'b','op':'cas','key':'x',{told}");
     let first = "'client':'a','op':'write','key':'x','value':1";
     let read = "'client':'a','op':'read','key':'x','value':2";
     for told in ["'expected':1,'new':2", "'from':1,'to':2", "'expected':1,'value':2"] {
-        assert_eq!(all(&[first, &cas(told), read]), "register held", "{told}");
-        assert_eq!(all(&[first, read, &cas(told)]), "register broken", "{told}");
+        assert_eq!(check_sequential(&[first, &cas(told), read]), "register held", "{told}");
+        assert_eq!(check_sequential(&[first, read, &cas(told)]), "register broken", "{told}");
     }
 }
 
@@ -127,7 +133,7 @@ fn most_specific_field_determines_the_outcome() {
         ("'ok':false,'error':'not enough of it'", "register broken"),
         ("'error':'something went wrong'", "register held"),
     ] {
-        assert_eq!(all(&[&write(told), read]), right, "{told}");
+        assert_eq!(check_sequential(&[&write(told), read]), right, "{told}");
     }
     // A client that continues after a timeout is treated as a new client.
     let lines = [
@@ -135,7 +141,7 @@ fn most_specific_field_determines_the_outcome() {
         "'client':'a','op':'write','value':2,'status':'rejected'".to_owned(),
         "'client':'a','op':'read','value':1".to_owned(),
     ];
-    assert_eq!(all(&lines.each_ref().map(String::as_str)), "register held");
+    assert_eq!(check_sequential(&lines.each_ref().map(String::as_str)), "register held");
 }
 
 #[test]
@@ -143,11 +149,11 @@ fn result_may_use_the_same_field_as_the_argument() {
     let job = |client: &str, f: &str, told: &str| format!("'client':'{client}','op':'{f}',{told}");
     for (told, right) in [("'item':'u'", "fifo held"), ("'item':'v'", "fifo broken")] {
         let lines = [job("p", "enqueue", "'item':'u'"), job("c", "dequeue", told)];
-        assert_eq!(all(&lines.each_ref().map(String::as_str)), right);
+        assert_eq!(check_sequential(&lines.each_ref().map(String::as_str)), right);
     }
     // The program omits fields whose value is zero.
     let lines = [job("a", "write", "'value':5"), job("a", "write", "'key':'y'")];
-    let said = all(&lines.each_ref().map(String::as_str));
+    let said = check_sequential(&lines.each_ref().map(String::as_str));
     assert_eq!(said, "this `write` has no `value`: add its argument");
 }
 
@@ -155,7 +161,7 @@ fn result_may_use_the_same_field_as_the_argument() {
 fn response_may_have_extra_fields() {
     let client = |name: &str, told: &str| format!("'client':'{name}',{told}");
     let both = |first: &str, second: &str| {
-        all(&[client("a", first), client("b", second)].each_ref().map(String::as_str))
+        check_sequential(&[client("a", first), client("b", second)].each_ref().map(String::as_str))
     };
     let read = |told: &str| both("'op':'write','value':2", &format!("'op':'read','result':{told}"));
     assert_eq!(read("{'value':2,'version':7}"), "register held");
@@ -170,7 +176,7 @@ fn response_may_have_extra_fields() {
     let read = "'op':'read','result':{'A':9,'B':1}";
     let refused = "'op':'transfer','from':'A','to':'B','amount':50,'result':'insufficient funds'";
     let lines = [client("a", read), client("b", refused), client("a", read)];
-    assert_eq!(all(&lines.each_ref().map(String::as_str)), "bank held");
+    assert_eq!(check_sequential(&lines.each_ref().map(String::as_str)), "bank held");
 }
 
 #[test]
@@ -180,6 +186,6 @@ fn go_style_field_names_are_accepted() {
     let delete = line(2, "'Op':'Delete','Value':''");
     let [empty, stale] =
         ["''", "'1'"].map(|value| line(1, &format!("'Op':'Get','Value':{value},'Found':false")));
-    assert_eq!(all(&[&put, &delete, &empty]), "kv-delete held");
-    assert_eq!(all(&[&put, &delete, &stale]), "kv-delete broken");
+    assert_eq!(check_sequential(&[&put, &delete, &empty]), "kv-delete held");
+    assert_eq!(check_sequential(&[&put, &delete, &stale]), "kv-delete broken");
 }

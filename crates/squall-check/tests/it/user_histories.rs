@@ -1,18 +1,18 @@
 //! End-to-end checks of histories in the ad hoc formats that users write.
 
-use squall_check::checkers::Reading;
+use squall_check::checkers::CheckSettings;
 use squall_check::linear::NilRead;
 use squall_history::formats;
 
-use crate::inference::told;
+use crate::inference::check_history;
 
 /// Returns the checker and verdict for JSON lines that omit the outer braces and use `'` for `"`.
-pub(crate) fn says(lines: &[&str]) -> String {
-    says_with(lines, Reading::usual()).0
+pub(crate) fn check_lines(lines: &[&str]) -> String {
+    check_lines_with(lines, CheckSettings::standard()).0
 }
 
 /// Like `says`, but also returns the outcome's note.
-fn says_with(lines: &[&str], reading: Reading) -> (String, String) {
+fn check_lines_with(lines: &[&str], reading: CheckSettings) -> (String, String) {
     let text: String =
         lines.iter().map(|line| format!("{{{}}}\n", line.replace('\'', "\""))).collect();
     let format = formats::detect(text.as_bytes()).expect("a form");
@@ -20,7 +20,7 @@ fn says_with(lines: &[&str], reading: Reading) -> (String, String) {
         Ok(read) => read,
         Err(problem) => return (problem.hint, String::new()),
     };
-    let (said, outcome) = told(read.history, reading);
+    let (said, outcome) = check_history(read.history, reading);
     let note = outcome.result.get("note").and_then(|note| note.as_text()).unwrap_or_default();
     (said, note.to_owned())
 }
@@ -38,7 +38,7 @@ fn cas_failure_with_a_mismatch_error_is_verified() {
             "'process':2,'type':'ok','f':'read','value':1",
         ];
         let lines = [&WRITTEN[..], &[asked, &refused], &read].concat();
-        says_with(&lines, Reading::usual())
+        check_lines_with(&lines, CheckSettings::standard())
     };
     for error in [
         "'precondition-failed'",
@@ -66,7 +66,7 @@ fn ok_with_an_error_status_is_not_a_success() {
             "'process':1,'type':'invoke','f':'read'",
             "'process':1,'type':'ok','f':'read','value':1",
         ];
-        says(
+        check_lines(
             &[
                 &WRITTEN[..],
                 &["'process':0,'type':'invoke','f':'write','value':2", &written],
@@ -108,7 +108,7 @@ fn not_found_status_is_a_valid_response() {
         "'process':1,'type':'invoke','f':'delete','key':'x'",
         "'process':1,'type':'ok','f':'delete','key':'x','status':200",
     ];
-    assert_eq!(says(&lines), "kv-delete broken");
+    assert_eq!(check_lines(&lines), "kv-delete broken");
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn number_and_string_keys_merge_if_responses_equate_them() {
             format!("'process':1,'type':'ok','f':'read','key':{answered},'value':{value}");
         let written = WRITTEN.map(|line| format!("{line},'key':1"));
         let lines = [&written[0], &written[1], &asked, &answered].map(String::as_str);
-        says(&lines)
+        check_lines(&lines)
     };
     assert_eq!(both("1", "'1'", "1"), "register held");
     assert_eq!(both("1", "'1'", "2"), "register broken");
@@ -143,7 +143,10 @@ fn written_nil_is_not_a_lost_value() {
         "'process':1,'type':'invoke','f':'read'",
         "'process':1,'type':'ok','f':'read','value':3",
     ];
-    assert_eq!(says_with(&lines, Reading::usual()), ("register held".to_owned(), String::new()));
+    assert_eq!(
+        check_lines_with(&lines, CheckSettings::standard()),
+        ("register held".to_owned(), String::new())
+    );
 }
 
 #[test]
@@ -154,11 +157,11 @@ fn a_torn_read_of_several_registers_is_noted() {
         "'process':1,'type':'invoke','f':'read','value':[['x',null],['y',null]]",
         "'process':1,'type':'ok','f':'read','value':[['x',1],['y',null]]",
     ];
-    let (said, note) = says_with(&lines, Reading::usual());
+    let (said, note) = check_lines_with(&lines, CheckSettings::standard());
     assert_eq!(said, "multi-register held");
     assert!(note.contains("--nil-read initial"), "{note}");
-    let strictly = Reading { nil_read: NilRead::Initial, ..Reading::usual() };
-    assert_eq!(says_with(&lines, strictly).0, "multi-register broken");
+    let strictly = CheckSettings { nil_read: NilRead::Initial, ..CheckSettings::standard() };
+    assert_eq!(check_lines_with(&lines, strictly).0, "multi-register broken");
 }
 
 #[test]
@@ -169,7 +172,7 @@ fn client_field_is_not_part_of_the_lock_name() {
         };
         let lines = [(0, one), (1, other)].map(|it| ["invoke", "ok"].map(|kind| line(it, kind)));
         let lines = lines.concat();
-        says(&lines.iter().map(String::as_str).collect::<Vec<_>>())
+        check_lines(&lines.iter().map(String::as_str).collect::<Vec<_>>())
     };
     assert_eq!(
         both("{'lock':'L','client':'a'}", "{'lock':'L','client':'b'}"),
@@ -216,7 +219,7 @@ fn transactions_may_be_objects() {
             let lines = lines.map(|(process, kind, value)| {
                 format!("'process':{process},'type':'{kind}','f':'txn','value':{value}")
             });
-            says(&lines.each_ref().map(String::as_str))
+            check_lines(&lines.each_ref().map(String::as_str))
         };
         assert_eq!(torn(read), "rw-register broken", "{written}");
         assert_eq!(torn(&read.replace("null", "1")), "rw-register held", "{written}");
@@ -230,7 +233,7 @@ fn unordered_transactions_may_read_their_own_writes() {
     let lines = [("invoke", "{'reads':{'x':null},'writes':{'x':1}}"), ("ok", value)];
     let lines =
         lines.map(|(kind, value)| format!("'process':0,'type':'{kind}','f':'txn','value':{value}"));
-    let said = says(&lines.each_ref().map(String::as_str));
+    let said = check_lines(&lines.each_ref().map(String::as_str));
     assert!(said != "rw-register broken", "{said}");
 }
 
@@ -242,7 +245,7 @@ fn a_line_may_be_a_whole_operation() {
             |(what, [from, to]): (&str, [&str; 2])| format!("{what},'{begin}':{from},'{end}':{to}");
         let what = ["'f':'write','value':1", "'op':'write','value':2", "'type':'read','value':1"];
         let lines: Vec<String> = what.into_iter().zip(times).map(line).collect();
-        says(&lines.iter().map(String::as_str).collect::<Vec<_>>())
+        check_lines(&lines.iter().map(String::as_str).collect::<Vec<_>>())
     };
     let apart = [["1", "2"], ["3", "4"], ["5", "6"]];
     for fields in

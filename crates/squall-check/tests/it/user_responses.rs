@@ -1,21 +1,21 @@
 //! Responses in user-written formats, where results must be distinguished from arguments.
 
-use crate::user_histories::says;
+use crate::user_histories::check_lines;
 
 /// Formats an operation as an invocation and a completion, given its process, function, argument
 /// and response.
-fn operation(process: u32, f: &str, asked: &str, answered: &str) -> [String; 2] {
+fn format_operation(process: u32, f: &str, asked: &str, answered: &str) -> [String; 2] {
     let event =
         |kind: &str, value: &str| format!("'type':'{kind}','process':{process},'f':'{f}'{value}");
     [event("invoke", asked), event("ok", answered)]
 }
 
-fn all(operations: &[(u32, &str, &str, &str)]) -> String {
+fn check_sequential(operations: &[(u32, &str, &str, &str)]) -> String {
     let lines: Vec<String> = operations
         .iter()
-        .flat_map(|(process, f, asked, told)| operation(*process, f, asked, told))
+        .flat_map(|(process, f, asked, told)| format_operation(*process, f, asked, told))
         .collect();
-    says(&lines.iter().map(String::as_str).collect::<Vec<_>>())
+    check_lines(&lines.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
 #[test]
@@ -25,7 +25,7 @@ fn value_of_a_single_line_operation_may_be_its_result() {
             format!("'process':{process},{told},'start':{},'end':{}", 2 * at, 2 * at + 1)
         };
         let lines: Vec<String> = lines.iter().enumerate().map(line).collect();
-        says(&lines.iter().map(String::as_str).collect::<Vec<_>>())
+        check_lines(&lines.iter().map(String::as_str).collect::<Vec<_>>())
     };
     for (told, right) in [
         (
@@ -96,7 +96,9 @@ fn result_next_to_an_argument_works_with_and_without_keys() {
         let says = |f: &[(&str, &str, &str)]| {
             let told: Vec<_> =
                 f.iter().map(|(f, asked, told)| (*f, value(asked), value(told))).collect();
-            all(&told.iter().map(|(f, asked, told)| (0, *f, &**asked, &**told)).collect::<Vec<_>>())
+            check_sequential(
+                &told.iter().map(|(f, asked, told)| (0, *f, &**asked, &**told)).collect::<Vec<_>>(),
+            )
         };
         let first = ("put-if-absent", "5", "true");
         assert_eq!(says(&[first, ("put-if-absent", "6", "false")]), "kv-delete held", "{key}");
@@ -118,20 +120,20 @@ fn count_response_is_not_a_value() {
     let read = |value| (1, "read", "", value);
     // The responses are the new size of the set and the number of rows written.
     let added = [(0, "add", five, one), (0, "add", ",'value':6", ",'value':2")];
-    assert_eq!(all(&[added[0], added[1], read(",'value':[5,6]")]), "set-full held");
-    assert_eq!(all(&[(0, "write", five, one), read(five)]), "register held");
-    assert_eq!(all(&[(0, "write", five, one), read(one)]), "register broken");
+    assert_eq!(check_sequential(&[added[0], added[1], read(",'value':[5,6]")]), "set-full held");
+    assert_eq!(check_sequential(&[(0, "write", five, one), read(five)]), "register held");
+    assert_eq!(check_sequential(&[(0, "write", five, one), read(one)]), "register broken");
 }
 
 #[test]
 fn queue_may_report_empty_as_an_error() {
-    let [asked, _] = operation(1, "dequeue", "", "");
+    let [asked, _] = format_operation(1, "dequeue", "", "");
     for (error, right) in
         [("'empty'", "fifo broken"), ("'Queue is empty'", "fifo broken"), ("'busy'", "fifo held")]
     {
-        let [enqueued, done] = operation(0, "enqueue", ",'value':1", ",'value':1");
+        let [enqueued, done] = format_operation(0, "enqueue", ",'value':1", ",'value':1");
         let refused = format!("'type':'fail','process':1,'f':'dequeue','error':{error}");
-        let said = says(&[&enqueued, &done, &asked, &refused]);
+        let said = check_lines(&[&enqueued, &done, &asked, &refused]);
         assert_eq!(said, right, "{error}");
     }
 }
@@ -141,8 +143,8 @@ fn store_may_start_with_empty_strings() {
     let get = |value| (0, "get", "", value);
     let put = (0, "put", ",'value':'a'", ",'value':'a'");
     let (empty, a) = (",'value':''", ",'value':'a'");
-    assert_eq!(all(&[get(empty), put, get(a)]), "kv held");
-    assert_eq!(all(&[get(empty), put, get(empty)]), "kv broken");
+    assert_eq!(check_sequential(&[get(empty), put, get(a)]), "kv held");
+    assert_eq!(check_sequential(&[get(empty), put, get(empty)]), "kv broken");
 }
 
 #[test]
@@ -153,7 +155,7 @@ fn mismatched_function_does_not_complete_an_operation() {
         "'type':'invoke','process':1,'f':'read'",
         "'type':'ok','process':1,'f':'read','value':1",
     ];
-    assert_eq!(says(&told), "register unknown");
+    assert_eq!(check_lines(&told), "register unknown");
 }
 
 #[test]
@@ -162,13 +164,13 @@ fn transaction_response_may_contain_only_reads() {
     let read = (1, "txn", ",'value':[['r','x',null]]", ",'value':[['r','x',1]]");
     let both = ",'value':[['r','x',null],['w','y',2]]";
     for told in [",'value':[]", ",'value':[['w','x',1]]"] {
-        assert_eq!(all(&[write(told), read]), "rw-register held", "{told}");
+        assert_eq!(check_sequential(&[write(told), read]), "rw-register held", "{told}");
     }
     let short = (1, "txn", both, ",'value':[['r','x',1]]");
     let later = (0, "txn", ",'value':[['r','y',null]]", ",'value':[['r','y',2]]");
-    assert_eq!(all(&[write(",'value':[]"), short, later]), "rw-register held");
+    assert_eq!(check_sequential(&[write(",'value':[]"), short, later]), "rw-register held");
     let stale = (0, "txn", ",'value':[['r','y',null]]", ",'value':[['r','y',3]]");
-    assert_eq!(all(&[write(",'value':[]"), short, stale]), "rw-register broken");
+    assert_eq!(check_sequential(&[write(",'value':[]"), short, stale]), "rw-register broken");
 }
 
 #[test]
@@ -184,7 +186,7 @@ fn response_may_indicate_an_unknown_outcome() {
         ",'aborted':true",
     ] {
         let lines = [write(",'value':1", ",'value':1"), write(",'value':2", told), read];
-        assert_eq!(all(&lines), "register held", "{told}");
+        assert_eq!(check_sequential(&lines), "register held", "{told}");
     }
     // A dequeue that timed out could be have removed an element.
     let told = [
@@ -193,5 +195,5 @@ fn response_may_indicate_an_unknown_outcome() {
         "'process':1,'f':'dequeue','error':'timeout','start':4,'end':5",
         "'process':2,'f':'dequeue','value':2,'start':6,'end':7",
     ];
-    assert_eq!(says(&told), "fifo held");
+    assert_eq!(check_lines(&told), "fifo held");
 }

@@ -2,11 +2,11 @@
 //! the examples in the literature. `HISTORIES=100000` raises the number of random histories.
 
 use squall_check::Verdict;
-use squall_check::checkers::{self, Reading};
+use squall_check::checkers::{self, CheckSettings};
 use squall_check::sessions::Guarantee::{self, Causal, MonotonicReads, ReadYourWrites, Sequential};
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::simulated::Chance;
+use crate::simulated_objects::SplitMix64;
 
 /// An operation. The value 0 stands for nil.
 #[derive(Clone, Copy, Debug)]
@@ -18,7 +18,7 @@ struct Op {
     outcome: Kind,
 }
 
-fn history(ops: &[Op]) -> History {
+fn build_history(ops: &[Op]) -> History {
     let mut history = History::default();
     for op in ops {
         let pair = |value| {
@@ -36,8 +36,8 @@ fn history(ops: &[Op]) -> History {
 }
 
 fn check(ops: &[Op], guarantee: Guarantee, steps_max: u64) -> squall_check::Outcome {
-    let reading = Reading { is_keyed: Some(true), steps_max, ..Reading::usual() };
-    (checkers::find(guarantee.name()).expect("registered").check)(&history(ops), &reading)
+    let reading = CheckSettings { is_keyed: Some(true), steps_max, ..CheckSettings::standard() };
+    (checkers::find(guarantee.name()).expect("registered").check)(&build_history(ops), &reading)
 }
 
 fn holds(ops: &[Op], guarantee: Guarantee) -> bool {
@@ -47,7 +47,7 @@ fn holds(ops: &[Op], guarantee: Guarantee) -> bool {
 }
 
 /// Parses sessions such as `wx1 ry0 | wy1 rx0`.
-fn parse(text: &str) -> Vec<Op> {
+fn parse_sessions(text: &str) -> Vec<Op> {
     let op = |session, word: &str| Op {
         session,
         is_write: word.starts_with('w'),
@@ -84,16 +84,16 @@ fn examples_from_the_literature_get_their_verdicts() {
         ("answer before question", "wq1 | rq1 wa1 | ra1 rq0", &weak[1..]),
     ];
     for (name, text, expected) in examples {
-        let held = Guarantee::ALL.iter().copied().filter(|&it| holds(&parse(text), it));
+        let held = Guarantee::ALL.iter().copied().filter(|&it| holds(&parse_sessions(text), it));
         assert_eq!(held.collect::<Vec<_>>(), *expected, "{name}");
     }
 }
 
 /// Tells whether an item may follow the first list and precede the second.
-type Fits<'f> = &'f dyn Fn(&[usize], usize, &[usize]) -> bool;
+type OrderPredicate<'f> = &'f dyn Fn(&[usize], usize, &[usize]) -> bool;
 
 /// Returns whether `rest` has an order in which every item fits between the earlier and later ones.
-fn any_order(order: &mut Vec<usize>, rest: &[usize], fits: Fits<'_>) -> bool {
+fn has_valid_order(order: &mut Vec<usize>, rest: &[usize], fits: OrderPredicate<'_>) -> bool {
     rest.is_empty()
         || rest.iter().any(|&next| {
             let later: Vec<_> = rest.iter().copied().filter(|&other| other != next).collect();
@@ -101,14 +101,14 @@ fn any_order(order: &mut Vec<usize>, rest: &[usize], fits: Fits<'_>) -> bool {
                 return false;
             }
             order.push(next);
-            let is_found = any_order(order, &later, fits);
+            let is_found = has_valid_order(order, &later, fits);
             order.pop();
             is_found
         })
 }
 
 /// Applies the definitions literally to operations that all took effect.
-fn by_definition(ops: &[Op], guarantee: Guarantee) -> bool {
+fn holds_by_definition(ops: &[Op], guarantee: Guarantee) -> bool {
     let all: Vec<usize> = (0..ops.len()).collect();
     let in_session = |a: usize, b: usize| a < b && ops[a].session == ops[b].session;
     let same_key = |a: usize, b: usize| ops[a].key == ops[b].key;
@@ -119,7 +119,7 @@ fn by_definition(ops: &[Op], guarantee: Guarantee) -> bool {
             && ops[read].value == ops[write].value
     };
     if guarantee == Sequential {
-        return any_order(&mut Vec::new(), &all, &|before, next, later| {
+        return has_valid_order(&mut Vec::new(), &all, &|before, next, later| {
             let current = before.iter().rfind(|&&it| ops[it].is_write && same_key(it, next));
             !later.iter().any(|&it| in_session(it, next))
                 && (ops[next].is_write || ops[next].value == current.map_or(0, |&it| ops[it].value))
@@ -150,7 +150,7 @@ fn by_definition(ops: &[Op], guarantee: Guarantee) -> bool {
         _ => writes.iter().any(|&write| returns(read, write)),
     };
     let has_order = |session: usize| {
-        any_order(&mut Vec::new(), &writes, &|_, next, later| {
+        has_valid_order(&mut Vec::new(), &writes, &|_, next, later| {
             let mut its_reads =
                 reads.iter().filter(|&&it| ops[it].session == session && returns(it, next));
             !later.iter().any(|&it| precedes[it][next])
@@ -163,7 +163,7 @@ fn by_definition(ops: &[Op], guarantee: Guarantee) -> bool {
 }
 
 /// Tries every subset of the writes whose outcome is unknown.
-fn brute_force(ops: &[Op], guarantee: Guarantee) -> bool {
+fn holds_by_brute_force(ops: &[Op], guarantee: Guarantee) -> bool {
     let unknown: Vec<_> =
         ops.iter().filter(|op| op.outcome == Kind::Info).map(|op| op.value).collect();
     (0..1 << unknown.len()).any(|subset: u32| {
@@ -174,13 +174,13 @@ fn brute_force(ops: &[Op], guarantee: Guarantee) -> bool {
                 .is_some_and(|at| subset >> at & 1 == 1),
             outcome => outcome == Kind::Ok,
         };
-        by_definition(&ops.iter().filter(took_effect).copied().collect::<Vec<_>>(), guarantee)
+        holds_by_definition(&ops.iter().filter(took_effect).copied().collect::<Vec<_>>(), guarantee)
     })
 }
 
 /// Generates up to ten operations. Most reads return an earlier write, and a few any other value.
-fn random(seed: u64) -> Vec<Op> {
-    let chance = &mut Chance(seed);
+fn random_ops(seed: u64) -> Vec<Op> {
+    let chance = &mut SplitMix64(seed);
     let (mut sessions, keys) = (Vec::from_iter(0..2 + chance.below(3)), 1 + chance.below(3));
     let mut ops: Vec<Op> = Vec::new();
     for number in 1..=4 + chance.below(7) {
@@ -205,15 +205,15 @@ fn random(seed: u64) -> Vec<Op> {
 }
 
 /// Generates a history for other tests. With an even seed, every read returns the latest write.
-pub(crate) fn any(seed: u64) -> History {
-    let (mut ops, mut latest) = (random(seed), [0; 3]);
+pub(crate) fn random_history(seed: u64) -> History {
+    let (mut ops, mut latest) = (random_ops(seed), [0; 3]);
     ops.retain(|op| op.outcome == Kind::Ok);
     for op in ops.iter_mut().filter(|_| seed.is_multiple_of(2)) {
         let latest = &mut latest[usize::try_from(op.key).expect("small")];
         *latest = if op.is_write { op.value } else { *latest };
         op.value = *latest;
     }
-    history(&ops)
+    build_history(&ops)
 }
 
 #[test]
@@ -221,12 +221,12 @@ fn random_histories_get_the_verdicts_of_brute_force() {
     let count = std::env::var("HISTORIES").map_or(3_000, |text| text.parse().unwrap());
     let mut held = [0_u64; 4];
     for seed in 0..count {
-        let ops = random(seed);
+        let ops = random_ops(seed);
         let verdicts = Vec::from_iter(Guarantee::ALL.iter().map(|&it| holds(&ops, it)));
         for (at, &guarantee) in Guarantee::ALL.iter().enumerate() {
             assert_eq!(
                 verdicts[at],
-                brute_force(&ops, guarantee),
+                holds_by_brute_force(&ops, guarantee),
                 "{guarantee:?}, seed {seed}: {ops:?}"
             );
             assert!(verdicts[at] || !verdicts[..at.min(2)].contains(&true), "seed {seed}");
@@ -244,7 +244,7 @@ const NEEDS_SEARCH: &str = "wx1 wa1 | wx2 wb1 | wy1 wc1 | wy2 wd1 | ra1 rb1 ry1 
 
 #[test]
 fn sequential_consistency_is_decided_by_search_or_unknown_at_the_step_limit() {
-    let ops = parse(NEEDS_SEARCH);
+    let ops = parse_sessions(NEEDS_SEARCH);
     let broken = check(&ops, Sequential, 1_000_000);
     assert!(broken.anomalies[0].title.starts_with("every order"), "{broken:?}");
     assert!(holds(&ops, Causal));
@@ -255,14 +255,17 @@ fn sequential_consistency_is_decided_by_search_or_unknown_at_the_step_limit() {
 #[test]
 fn repeated_values_are_unknown() {
     for &guarantee in Guarantee::ALL {
-        assert_eq!(check(&parse("wx1 rx1 | wx1"), guarantee, 100).verdict, Verdict::Unknown);
+        assert_eq!(
+            check(&parse_sessions("wx1 rx1 | wx1"), guarantee, 100).verdict,
+            Verdict::Unknown
+        );
     }
 }
 
 #[test]
 fn a_store_that_always_reads_nil_never_holds() {
     for &guarantee in Guarantee::ALL {
-        let verdict = |text| check(&parse(text), guarantee, 100).verdict;
+        let verdict = |text| check(&parse_sessions(text), guarantee, 100).verdict;
         assert_eq!(verdict("wx1 | rx0 rx0"), Verdict::NotExercised);
         assert_eq!(verdict("wx1 | rx0 rx1"), Verdict::Held);
     }

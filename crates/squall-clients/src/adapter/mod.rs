@@ -11,7 +11,10 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHal
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::spawn_local;
 
-use crate::{Abilities, Pending, Sent, Session, kind, plain, refusal, unavailable, unknown};
+use crate::{
+    Abilities, Pending, Sent, Session, indeterminate_error, refusal, request_type, to_plain_text,
+    unavailable_error,
+};
 
 /// Maximum length of a line. A longer one is a protocol violation.
 const LINE_BYTES_MAX: u64 = 64 << 20;
@@ -24,9 +27,9 @@ const SETUP_CLIENT: &str = "c0";
 #[derive(Debug)]
 pub struct Adapter {
     node: String,
-    lines: mpsc::Sender<String>,
+    request_tx: mpsc::Sender<String>,
     last_id: Cell<u64>,
-    waiting: RefCell<BTreeMap<u64, oneshot::Sender<Value>>>,
+    pending: RefCell<BTreeMap<u64, oneshot::Sender<Value>>>,
     /// The reason why the adapter is unusable.
     failure: RefCell<Option<String>>,
 }
@@ -36,9 +39,10 @@ impl Adapter {
     /// protocol.
     pub fn new(node: &str, stream: Stream, on_failure: Box<dyn FnOnce(&str)>) -> Rc<Self> {
         let (reader, mut writer) = tokio::io::split(stream);
-        let (lines, mut outbox) = mpsc::channel::<String>(QUEUE_MAX);
-        let (last_id, waiting, failure) = Default::default();
-        let adapter = Rc::new(Self { node: node.to_owned(), lines, last_id, waiting, failure });
+        let (request_tx, mut outbox) = mpsc::channel::<String>(QUEUE_MAX);
+        let (last_id, pending, failure) = Default::default();
+        let adapter =
+            Rc::new(Self { node: node.to_owned(), request_tx, last_id, pending, failure });
         spawn_local(async move {
             while let Some(line) = outbox.recv().await {
                 writer.write_all(line.as_bytes()).await.ok();
@@ -49,7 +53,7 @@ impl Adapter {
             let why = this.read_responses(reader).await;
             on_failure(&why);
             this.failure.replace(Some(why));
-            this.waiting.take();
+            this.pending.take();
         });
         adapter
     }
@@ -68,12 +72,12 @@ impl Adapter {
             let message: Value = serde_json::from_slice(&line).unwrap_or_default();
             match message["body"]["in_reply_to"].as_u64() {
                 Some(id) => {
-                    let request = self.waiting.borrow_mut().remove(&id);
+                    let request = self.pending.borrow_mut().remove(&id);
                     request.map(|request| request.send(message["body"].clone()));
                 }
                 None if line.trim_ascii().is_empty() => {}
                 None => {
-                    let shown = unknown(String::from_utf8_lossy(&line)).text;
+                    let shown = indeterminate_error(String::from_utf8_lossy(&line)).text;
                     return format!("the adapter printed a line that is not a response: {shown}");
                 }
             }
@@ -83,21 +87,22 @@ impl Adapter {
     async fn call(&self, client: &str, request: &Value) -> Result<Value, Refusal> {
         let failure = || self.failure.borrow().clone();
         if let Some(why) = failure() {
-            return Err(unavailable(why));
+            return Err(unavailable_error(why));
         }
         let (id, mut body) = (self.last_id.get() + 1, request.clone());
         self.last_id.set(id);
         body["msg_id"] = id.into();
         let line = format!("{}\n", json!({ "src": client, "dest": self.node, "body": body }));
-        self.lines
+        self.request_tx
             .try_send(line)
-            .map_err(|_| unavailable("the adapter is not reading its input"))?;
+            .map_err(|_| unavailable_error("the adapter is not reading its input"))?;
         let (sender, response) = oneshot::channel();
-        self.waiting.borrow_mut().retain(|_, request| !request.is_closed());
-        self.waiting.borrow_mut().insert(id, sender);
-        let response = response.await.map_err(|_| unknown(failure().unwrap_or_default()))?;
-        if kind(&response) == "error" {
-            let text = response.get("text").map(plain).unwrap_or_default();
+        self.pending.borrow_mut().retain(|_, request| !request.is_closed());
+        self.pending.borrow_mut().insert(id, sender);
+        let response =
+            response.await.map_err(|_| indeterminate_error(failure().unwrap_or_default()))?;
+        if request_type(&response) == "error" {
+            let text = response.get("text").map(to_plain_text).unwrap_or_default();
             return Err(refusal(response["code"].as_u64().unwrap_or(0), text));
         }
         Ok(response)
@@ -109,10 +114,11 @@ impl Adapter {
     /// Fails if the adapter does not respond with `init_ok`.
     pub async fn init(&self, request: &Value) -> Result<Abilities, Refusal> {
         let response = self.call(SETUP_CLIENT, request).await?;
-        if kind(&response) != "init_ok" {
-            return Err(unknown(format!("the adapter answered init with {response}")));
+        if request_type(&response) != "init_ok" {
+            return Err(indeterminate_error(format!("the adapter answered init with {response}")));
         }
-        let list = |name: &str| Some(response[name].as_array()?.iter().map(plain).collect());
+        let list =
+            |name: &str| Some(response[name].as_array()?.iter().map(to_plain_text).collect());
         // An adapter that lists no optional fields probably does not know about them.
         Ok(Abilities { functions: list("functions"), fields: list("fields").or(Some(Vec::new())) })
     }

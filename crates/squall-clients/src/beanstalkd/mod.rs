@@ -9,8 +9,9 @@ use squall_node::{Refusal, code};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
 use crate::{
-    Abilities, Client, Pending, Protocol, Sent, Session, Target, kind, names, parsed, refusal,
-    unavailable, unknown, unsupported,
+    Abilities, Client, Pending, Protocol, Sent, Session, Target, indeterminate_error,
+    parse_stored_value, refusal, request_type, to_owned_names, unavailable_error,
+    unsupported_error,
 };
 
 pub(crate) static BEANSTALKD: Client = Client {
@@ -31,52 +32,54 @@ struct Beanstalkd;
 
 impl Protocol for Beanstalkd {
     fn abilities(&self) -> Abilities {
-        let functions = names(&["enqueue", "dequeue", "complete", "fail", "heartbeat"]);
-        Abilities { functions, fields: names(&["priority"]) }
+        let functions = to_owned_names(&["enqueue", "dequeue", "complete", "fail", "heartbeat"]);
+        Abilities { functions, fields: to_owned_names(&["priority"]) }
     }
 
     fn session(&self, target: Target) -> Box<dyn Session> {
-        Box::new(Worker { target, idle: None, reserved: None })
+        Box::new(BeanstalkdSession { target, idle_connection: None, reserved: None })
     }
 }
 
-struct Worker {
+struct BeanstalkdSession {
     target: Target,
-    idle: Option<BufReader<Stream>>,
-    /// The token and priority of the job that `idle` has reserved.
+    idle_connection: Option<BufReader<Stream>>,
+    /// The token and priority of the job that `idle_connection` has reserved.
     reserved: Option<(u64, u64)>,
 }
 
-impl Worker {
+impl BeanstalkdSession {
     /// Sends a command. Returns the words of the response, and the job if it has one.
     async fn call(&mut self, command: &str) -> Result<(Vec<String>, Value), Refusal> {
         let reserved = self.reserved.take();
-        let mut stream = match self.idle.take() {
+        let mut stream = match self.idle_connection.take() {
             Some(stream) => stream,
-            None => BufReader::new(self.target.connect(self.target.own()).await?),
+            None => BufReader::new(self.target.connect(self.target.node_address()).await?),
         };
-        stream.write_all(format!("{command}\r\n").as_bytes()).await.map_err(unknown)?;
+        stream.write_all(format!("{command}\r\n").as_bytes()).await.map_err(indeterminate_error)?;
         let (mut line, mut job) = (String::new(), Vec::new());
-        (&mut stream).take(BYTES_MAX).read_line(&mut line).await.map_err(unknown)?;
+        (&mut stream).take(BYTES_MAX).read_line(&mut line).await.map_err(indeterminate_error)?;
         if !line.ends_with('\n') {
-            return Err(unknown("the connection was closed"));
+            return Err(indeterminate_error("the connection was closed"));
         }
         let words: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
         if let ["RESERVED", _, size] = line.split_whitespace().collect::<Vec<_>>()[..] {
-            let size = size.parse::<u64>().map_err(unknown)?.min(BYTES_MAX) + 2;
-            if (&mut stream).take(size).read_to_end(&mut job).await.map_err(unknown)? as u64 != size
+            let size = size.parse::<u64>().map_err(indeterminate_error)?.min(BYTES_MAX) + 2;
+            if (&mut stream).take(size).read_to_end(&mut job).await.map_err(indeterminate_error)?
+                as u64
+                != size
             {
-                return Err(unknown("the connection was closed"));
+                return Err(indeterminate_error("the connection was closed"));
             }
         }
-        (self.idle, self.reserved) = (Some(stream), reserved);
-        Ok((words, parsed(&job)))
+        (self.idle_connection, self.reserved) = (Some(stream), reserved);
+        Ok((words, parse_stored_value(&job)))
     }
 
-    async fn exchange(&mut self, request: &Value) -> Result<Value, Refusal> {
+    async fn execute(&mut self, request: &Value) -> Result<Value, Refusal> {
         let id = request["id"].as_u64().unwrap_or(0);
         let held = self.reserved.filter(|(token, _)| request["token"] == *token);
-        let command = match (kind(request), held) {
+        let command = match (request_type(request), held) {
             ("enqueue", _) => {
                 // The priority travels with the job, because `release` has to repeat it.
                 let priority = request["priority"].as_u64().unwrap_or(0);
@@ -86,18 +89,18 @@ impl Worker {
             ("dequeue", _) => {
                 // A worker that has given up on its job releases it by disconnecting.
                 if self.reserved.take().is_some() {
-                    self.idle = None;
+                    self.idle_connection = None;
                 }
                 "reserve-with-timeout 0".to_owned()
             }
             ("complete", Some(_)) => format!("delete {id}"),
             ("fail", Some((_, priority))) => format!("release {id} {priority} 0"),
             ("heartbeat", Some(_)) => format!("touch {id}"),
-            ("complete" | "fail" | "heartbeat", None) => return Err(not_reserved()),
-            _ => return Err(unsupported(request)),
+            ("complete" | "fail" | "heartbeat", None) => return Err(not_reserved_error()),
+            _ => return Err(unsupported_error(request)),
         };
         let (words, job) = self.call(&command).await?;
-        let id = words.get(1).map(|id| parsed(id.as_bytes()));
+        let id = words.get(1).map(|id| parse_stored_value(id.as_bytes()));
         match words.first().map_or("", String::as_str) {
             "INSERTED" => Ok(json!({ "id": id })),
             "RESERVED" => {
@@ -111,34 +114,34 @@ impl Worker {
             }
             "TOUCHED" => Ok(Value::Null),
             "TIMED_OUT" => Err(refusal(code::NOT_YET, "no job is ready")),
-            "NOT_FOUND" => Err(not_reserved()),
-            "DRAINING" | "JOB_TOO_BIG" => Err(unavailable(words.join(" "))),
-            _ => Err(unknown(words.join(" "))),
+            "NOT_FOUND" => Err(not_reserved_error()),
+            "DRAINING" | "JOB_TOO_BIG" => Err(unavailable_error(words.join(" "))),
+            _ => Err(indeterminate_error(words.join(" "))),
         }
     }
 
     /// Forgets a connection that the server has closed, so that no request is sent on it.
     async fn check_connection(&mut self) {
-        let Some(stream) = &mut self.idle else { return };
+        let Some(stream) = &mut self.idle_connection else { return };
         let poll = |cx: &mut std::task::Context<'_>| {
             let is_readable = std::pin::pin!(stream.fill_buf()).poll(cx).is_ready();
             std::task::Poll::Ready(is_readable)
         };
         if std::future::poll_fn(poll).await {
-            (self.idle, self.reserved) = (None, None);
+            (self.idle_connection, self.reserved) = (None, None);
         }
     }
 }
 
-fn not_reserved() -> Refusal {
+fn not_reserved_error() -> Refusal {
     refusal(code::PRECONDITION_FAILED, "the job is no longer reserved by this worker")
 }
 
-impl Session for Worker {
+impl Session for BeanstalkdSession {
     fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
         Box::pin(async {
             self.check_connection().await;
-            self.exchange(request).await.map(Sent::Done)
+            self.execute(request).await.map(Sent::Done)
         })
     }
 }

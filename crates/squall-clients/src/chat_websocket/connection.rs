@@ -7,7 +7,7 @@ use squall_node::Refusal;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::{Target, kind, parsed, plain, unavailable};
+use crate::{Target, parse_stored_value, request_type, to_plain_text, unavailable_error};
 
 /// The token with which every client claims its name, so that it can reconnect.
 const TOKEN: &str = "squall-test";
@@ -23,31 +23,31 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) async fn open(target: &Target) -> Result<Self, Refusal> {
-        let (node, port) = target.own();
+        let (node, port) = target.node_address();
         let url = format!("ws://{}:{port}/ws", target.machines.nodes()[node].ip);
         let stream = target.connect((node, port)).await?;
         let opened = tokio_tungstenite::client_async(url, stream).await;
         let (socket, _) =
-            opened.map_err(|error| unavailable(format!("no WebSocket at /ws: {error}")))?;
+            opened.map_err(|error| unavailable_error(format!("no WebSocket at /ws: {error}")))?;
         Ok(Self { socket, user: None })
     }
 
     pub(super) async fn send(&mut self, frame: Value) -> Result<(), Refusal> {
-        self.socket.send(Message::text(frame.to_string())).await.map_err(unavailable)
+        self.socket.send(Message::text(frame.to_string())).await.map_err(unavailable_error)
     }
 
     /// Waits for the next frame. An `error` frame is returned as an error.
     pub(super) async fn receive(&mut self) -> Result<Value, Refusal> {
         loop {
-            let frame = match self.socket.next().await.transpose().map_err(unavailable)? {
-                Some(Message::Text(text)) => parsed(text.as_bytes()),
+            let frame = match self.socket.next().await.transpose().map_err(unavailable_error)? {
+                Some(Message::Text(text)) => parse_stored_value(text.as_bytes()),
                 Some(Message::Close(_)) | None => {
-                    return Err(unavailable("the server closed the connection"));
+                    return Err(unavailable_error("the server closed the connection"));
                 }
                 Some(_) => continue,
             };
-            return match kind(&frame) {
-                "error" => Err(unavailable(plain(&frame["data"]))),
+            return match request_type(&frame) {
+                "error" => Err(unavailable_error(to_plain_text(&frame["data"]))),
                 _ => Ok(frame),
             };
         }
@@ -73,7 +73,7 @@ impl Connection {
         self.send(frame).await?;
         loop {
             let frame = self.receive().await?;
-            if kind(&frame) == response && accept(&frame["data"]) {
+            if request_type(&frame) == response && accept(&frame["data"]) {
                 return Ok(frame["data"].clone());
             }
             other(&frame);
@@ -81,7 +81,7 @@ impl Connection {
     }
 
     /// Takes the name `user`, unless the connection already has it.
-    pub(super) async fn hello(
+    pub(super) async fn send_hello(
         &mut self,
         user: &str,
         other: &mut dyn FnMut(&Value),

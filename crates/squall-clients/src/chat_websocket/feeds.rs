@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde_json::{Value, json};
 
-use crate::{kind, parsed};
+use crate::{parse_stored_value, request_type};
 
 /// Maximum number of unread messages per room. Later ones are dropped, and the room is entered
 /// again, so a server that floods its clients cannot exhaust the memory.
@@ -20,10 +20,10 @@ pub(super) struct Feed {
     /// Whether the current connection is subscribed to the room.
     pub(super) is_live: bool,
     /// The sequence number after which the unread messages should start.
-    pub(super) read: u64,
+    pub(super) last_read: u64,
     /// The highest sequence number pushed, or the one after which the subscription started. It is
-    /// less than `read` while the pushes of skipped messages are still in flight.
-    pub(super) newest: u64,
+    /// less than `last_read` while the pushes of skipped messages are still in flight.
+    pub(super) last_pushed: u64,
     unread: VecDeque<Value>,
 }
 
@@ -31,12 +31,12 @@ impl Feeds {
     /// Records a frame if it is a message in one of the rooms.
     pub(super) fn record(&mut self, frame: &Value) {
         let message = &frame["data"];
-        let room = message["room"].as_str().filter(|_| kind(frame) == "message");
+        let room = message["room"].as_str().filter(|_| request_type(frame) == "message");
         let Some(feed) = room.and_then(|room| self.0.get_mut(room)) else { return };
-        let sequence = sequence(message);
+        let sequence = sequence_number(message);
         // Only the first push of a skipped message is dropped. A second one is the server's fault.
-        let is_skipped = feed.newest < sequence && sequence <= feed.read;
-        feed.newest = feed.newest.max(sequence);
+        let is_skipped = feed.last_pushed < sequence && sequence <= feed.last_read;
+        feed.last_pushed = feed.last_pushed.max(sequence);
         if !is_skipped {
             feed.unread.push_back(message.clone());
         }
@@ -45,7 +45,7 @@ impl Feeds {
         }
     }
 
-    pub(super) fn of(&mut self, room: &str) -> &mut Feed {
+    pub(super) fn feed_mut(&mut self, room: &str) -> &mut Feed {
         self.0.entry(room.to_owned()).or_default()
     }
 }
@@ -54,39 +54,41 @@ impl Feed {
     /// Starts a subscription in which the server must push only the messages after `last`.
     pub(super) fn start_after(&mut self, last: u64) {
         self.skip_to(last);
-        self.newest = self.newest.max(last);
+        self.last_pushed = self.last_pushed.max(last);
     }
 
     /// Skips one push of each message up to `last`, whether or not it has arrived. The client has
     /// obtained these messages in another way.
     pub(super) fn skip_to(&mut self, last: u64) {
-        while let Some(next) = self.unread.front().map(sequence)
-            && self.read < next
+        while let Some(next) = self.unread.front().map(sequence_number)
+            && self.last_read < next
             && next <= last
         {
             self.unread.pop_front();
-            self.read = next;
+            self.last_read = next;
         }
-        self.read = self.read.max(last);
+        self.last_read = self.last_read.max(last);
     }
 
     /// Removes and returns the next messages.
     pub(super) fn take(&mut self, limit: usize) -> Vec<Value> {
         let page: Vec<_> = self.unread.drain(..limit.min(self.unread.len())).collect();
         // The workload continues after the last message of a page, even if it is out of order.
-        self.read = self.read.max(page.last().map_or(0, sequence));
+        self.last_read = self.last_read.max(page.last().map_or(0, sequence_number));
         page
     }
 }
 
-pub(super) fn sequence(message: &Value) -> u64 {
+pub(super) fn sequence_number(message: &Value) -> u64 {
     message["sequence"].as_u64().unwrap_or(0)
 }
 
 /// Converts a message to the workload's form. The workload posts only numbers.
-pub(super) fn row(message: &Value) -> Value {
+pub(super) fn to_workload_message(message: &Value) -> Value {
     let content = &message["content"];
-    let text = content.as_str().map_or_else(|| content.clone(), |text| parsed(text.as_bytes()));
+    let text = content
+        .as_str()
+        .map_or_else(|| content.clone(), |text| parse_stored_value(text.as_bytes()));
     json!([message["sequence"], message["user"], text])
 }
 
@@ -104,11 +106,11 @@ mod tests {
             }
         };
         let mut feeds = Feeds::default();
-        feeds.of("garden").start_after(2);
+        feeds.feed_mut("garden").start_after(2);
         push(&mut feeds, &pushes[..early]);
-        feeds.of("garden").skip_to(fetched);
+        feeds.feed_mut("garden").skip_to(fetched);
         push(&mut feeds, &pushes[early..]);
-        feeds.of("garden").take(usize::MAX).iter().map(sequence).collect()
+        feeds.feed_mut("garden").take(usize::MAX).iter().map(sequence_number).collect()
     }
 
     #[test]

@@ -8,8 +8,11 @@ use squall_node::Refusal;
 use tokio::time::timeout;
 
 use super::connection::Connection;
-use super::feeds::{Feeds, row, sequence};
-use crate::{Pending, Sent, Session, Target, kind, plain, unknown, unsupported};
+use super::feeds::{Feeds, sequence_number, to_workload_message};
+use crate::{
+    Pending, Sent, Session, Target, indeterminate_error, request_type, to_plain_text,
+    unsupported_error,
+};
 
 /// How long to wait for a message that the server has announced.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(1);
@@ -17,42 +20,42 @@ const PUSH_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Subscriber {
     target: Target,
     /// Whether the server supports `resume`.
-    resumes: bool,
-    idle: Option<Connection>,
+    supports_resume: bool,
+    idle_connection: Option<Connection>,
     feeds: Feeds,
 }
 
 impl Subscriber {
-    pub(super) fn new(target: Target, resumes: bool) -> Self {
-        Self { target, resumes, idle: None, feeds: Feeds::default() }
+    pub(super) fn new(target: Target, supports_resume: bool) -> Self {
+        Self { target, supports_resume, idle_connection: None, feeds: Feeds::default() }
     }
 
-    async fn exchange(&mut self, request: &Value) -> Result<Value, Refusal> {
-        let mut connection = self.connection().await?;
-        let room = plain(&request["room"]);
-        let result = match kind(request) {
-            "say" => self.say(&mut connection, &room, request).await?,
-            "history" => self.history(&mut connection, &room, request).await?,
-            _ => return Err(unsupported(request)),
+    async fn execute(&mut self, request: &Value) -> Result<Value, Refusal> {
+        let mut connection = self.take_or_connect().await?;
+        let room = to_plain_text(&request["room"]);
+        let result = match request_type(request) {
+            "say" => self.send_message(&mut connection, &room, request).await?,
+            "history" => self.fetch_history(&mut connection, &room, request).await?,
+            _ => return Err(unsupported_error(request)),
         };
-        self.idle = Some(connection);
+        self.idle_connection = Some(connection);
         Ok(result)
     }
 
     /// Returns the open connection, or a new one if it has ended.
-    async fn connection(&mut self) -> Result<Connection, Refusal> {
-        if let Some(mut idle) = self.idle.take()
+    async fn take_or_connect(&mut self) -> Result<Connection, Refusal> {
+        if let Some(mut idle) = self.idle_connection.take()
             && idle.drain(&mut |frame| self.feeds.record(frame)).is_ok()
         {
             return Ok(idle);
         }
-        self.feeds.0.retain(|_, _| self.resumes);
+        self.feeds.0.retain(|_, _| self.supports_resume);
         self.feeds.0.values_mut().for_each(|feed| feed.is_live = false);
         Connection::open(&self.target).await
     }
 
     /// Subscribes to a room. A room that is new to the client is resumed after `since`, if given.
-    async fn enter(
+    async fn subscribe(
         &mut self,
         connection: &mut Connection,
         room: &str,
@@ -60,9 +63,9 @@ impl Subscriber {
     ) -> Result<(), Refusal> {
         let last = match self.feeds.0.entry(room.to_owned()) {
             Entry::Occupied(feed) if feed.get().is_live => return Ok(()),
-            Entry::Occupied(feed) => Some(feed.get().newest),
+            Entry::Occupied(feed) => Some(feed.get().last_pushed),
             Entry::Vacant(feed) => {
-                let since = since.filter(|_| self.resumes);
+                let since = since.filter(|_| self.supports_resume);
                 feed.insert(Default::default()).start_after(since.unwrap_or(0));
                 since
             }
@@ -77,10 +80,10 @@ impl Subscriber {
         } else {
             let join = json!({ "type": "join", "room": room });
             let history = connection.call(join, ("history", &in_room), record).await?;
-            let last = messages(&history).iter().map(sequence).max();
-            self.feeds.of(room).start_after(last.unwrap_or(0));
+            let last = history_messages(&history).iter().map(sequence_number).max();
+            self.feeds.feed_mut(room).start_after(last.unwrap_or(0));
         }
-        self.feeds.of(room).is_live = true;
+        self.feeds.feed_mut(room).is_live = true;
         Ok(())
     }
 
@@ -92,7 +95,7 @@ impl Subscriber {
         sequence: u64,
     ) -> Result<bool, Refusal> {
         let arrival = async {
-            while self.feeds.of(room).newest < sequence {
+            while self.feeds.feed_mut(room).last_pushed < sequence {
                 self.feeds.record(&connection.receive().await?);
             }
             Ok(true)
@@ -100,29 +103,34 @@ impl Subscriber {
         timeout(PUSH_TIMEOUT, arrival).await.unwrap_or(Ok(false))
     }
 
-    async fn say(
+    async fn send_message(
         &mut self,
         connection: &mut Connection,
         room: &str,
         request: &Value,
     ) -> Result<Value, Refusal> {
-        connection.hello(&plain(&request["user"]), &mut |frame| self.feeds.record(frame)).await?;
-        self.enter(connection, room, None).await?;
+        connection
+            .send_hello(&to_plain_text(&request["user"]), &mut |frame| self.feeds.record(frame))
+            .await?;
+        self.subscribe(connection, room, None).await?;
         let id = &request["id"];
-        let data = json!({ "room": room, "content": plain(&request["text"]), "clientMsgId": id });
+        let data =
+            json!({ "room": room, "content": to_plain_text(&request["text"]), "clientMsgId": id });
         let message = json!({ "type": "message", "data": data });
         let is_mine = |ack: &Value| ack["clientMsgId"] == *id;
         let record = &mut |frame: &Value| self.feeds.record(frame);
         let ack = connection.call(message, ("ack", &is_mine), record).await;
-        let ack = ack.map_err(|error| unknown(error.text))?;
-        match self.await_push(connection, room, sequence(&ack)).await {
+        let ack = ack.map_err(|error| indeterminate_error(error.text))?;
+        match self.await_push(connection, room, sequence_number(&ack)).await {
             Ok(true) => Ok(json!({ "sequence": ack["sequence"] })),
-            Ok(false) => Err(unknown("the message was acknowledged, but not pushed to its sender")),
-            Err(error) => Err(unknown(error.text)),
+            Ok(false) => Err(indeterminate_error(
+                "the message was acknowledged, but not pushed to its sender",
+            )),
+            Err(error) => Err(indeterminate_error(error.text)),
         }
     }
 
-    async fn history(
+    async fn fetch_history(
         &mut self,
         connection: &mut Connection,
         room: &str,
@@ -130,27 +138,28 @@ impl Subscriber {
     ) -> Result<Value, Refusal> {
         let since = request["since"].as_u64().unwrap_or(0);
         let limit = request["limit"].as_u64().and_then(|it| it.try_into().ok()).unwrap_or(1);
-        self.enter(connection, room, Some(since)).await?;
-        let feed = self.feeds.of(room);
-        let page = if since >= feed.read {
+        self.subscribe(connection, room, Some(since)).await?;
+        let feed = self.feeds.feed_mut(room);
+        let page = if since >= feed.last_read {
             feed.skip_to(since);
             feed.take(limit)
         } else {
             let ask = json!({ "type": "history", "room": room, "since": since });
             let in_room = |data: &Value| data["room"] == room;
             let record = &mut |frame: &Value| self.feeds.record(frame);
-            messages(&connection.call(ask, ("history", &in_room), record).await?).to_vec()
+            history_messages(&connection.call(ask, ("history", &in_room), record).await?).to_vec()
         };
-        Ok(json!({ "messages": page.iter().take(limit).map(row).collect::<Value>() }))
+        let messages = page.iter().take(limit).map(to_workload_message).collect::<Value>();
+        Ok(json!({ "messages": messages }))
     }
 }
 
-fn messages(history: &Value) -> &[Value] {
+fn history_messages(history: &Value) -> &[Value] {
     history["messages"].as_array().map_or(&[], Vec::as_slice)
 }
 
 impl Session for Subscriber {
     fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
-        Box::pin(async { self.exchange(request).await.map(Sent::Done) })
+        Box::pin(async { self.execute(request).await.map(Sent::Done) })
     }
 }

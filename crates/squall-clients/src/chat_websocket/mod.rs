@@ -8,7 +8,7 @@ mod presence;
 use squall_config::Entry;
 
 use self::messages::Subscriber;
-use self::presence::Visitor;
+use self::presence::PresenceSession;
 use crate::{Client, Protocol, Session, Target};
 
 pub(crate) static CHAT_WEBSOCKET: Client = Client {
@@ -18,19 +18,19 @@ pub(crate) static CHAT_WEBSOCKET: Client = Client {
     options: &["resume"],
     configure: |options| {
         let resumes = options.get("resume").map(Entry::flag).transpose()?.unwrap_or(true);
-        Ok(Box::new(Chat { resumes }))
+        Ok(Box::new(Chat { supports_resume: resumes }))
     },
 };
 
 struct Chat {
-    resumes: bool,
+    supports_resume: bool,
 }
 
 impl Protocol for Chat {
     fn session(&self, target: Target) -> Box<dyn Session> {
         match target.workload {
-            "presence" => Box::new(Visitor::new(target)),
-            _ => Box::new(Subscriber::new(target, self.resumes)),
+            "presence" => Box::new(PresenceSession::new(target)),
+            _ => Box::new(Subscriber::new(target, self.supports_resume)),
         }
     }
 }

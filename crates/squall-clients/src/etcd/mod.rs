@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use squall_config::Entry;
 use squall_node::Refusal;
 
-use crate::http::Http;
+use crate::http::HttpClient;
 use crate::{
-    Client, Pending, Protocol, Sent, Session, Target, kind, mismatch, parsed, plain, run_prefix,
-    unknown, unsupported,
+    Client, Pending, Protocol, Sent, Session, Target, cas_mismatch_error, indeterminate_error,
+    parse_stored_value, request_type, run_prefix, to_plain_text, unsupported_error,
 };
 
 pub(crate) static ETCD: Client = Client {
@@ -36,16 +36,16 @@ impl Protocol for Etcd {
     }
 
     fn session(&self, target: Target) -> Box<dyn Session> {
-        Box::new(Connection { http: Http::new(target), etcd: self.clone() })
+        Box::new(Connection { http: HttpClient::new(target), etcd: self.clone() })
     }
 }
 
 struct Connection {
-    http: Http,
+    http: HttpClient,
     etcd: Etcd,
 }
 
-fn encoded(value: &Value) -> String {
+fn encode_base64(value: &Value) -> String {
     STANDARD.encode(value.to_string())
 }
 
@@ -54,49 +54,57 @@ impl Connection {
         let head = hyper::Request::post(format!("/v3/{method}"));
         match self.http.send(head, body.to_string()).await? {
             (200, body) => Ok(body),
-            (_, body) => Err(unknown(plain(body.get("message").unwrap_or(&body)))),
+            (_, body) => {
+                Err(indeterminate_error(to_plain_text(body.get("message").unwrap_or(&body))))
+            }
         }
     }
 
     /// Returns the values of a range of keys.
-    async fn range(&mut self, mut range: Value) -> Result<Vec<Value>, Refusal> {
+    async fn read_range(&mut self, mut range: Value) -> Result<Vec<Value>, Refusal> {
         range["serializable"] = self.etcd.serializable.into();
         let body = self.call("kv/range", range).await?;
         let pairs = body["kvs"].as_array().into_iter().flatten();
         let values = pairs.map(|pair| STANDARD.decode(pair["value"].as_str().unwrap_or_default()));
-        values.map(|value| Ok(parsed(&value.map_err(unknown)?))).collect()
+        values.map(|value| Ok(parse_stored_value(&value.map_err(indeterminate_error)?))).collect()
     }
 
-    async fn exchange(&mut self, request: &Value) -> Result<Value, Refusal> {
+    async fn execute(&mut self, request: &Value) -> Result<Value, Refusal> {
         let prefix = &self.etcd.prefix;
-        let key = STANDARD.encode(format!("{prefix}/key/{}", plain(&request["key"])));
+        let key = STANDARD.encode(format!("{prefix}/key/{}", to_plain_text(&request["key"])));
         // The range of keys that holds a set's elements.
         let set = [format!("{prefix}/set/"), format!("{prefix}/set0")];
-        let (method, body) = match kind(request) {
+        let (method, body) = match request_type(request) {
             "read" if request.get("key").is_some() => {
-                return Ok(json!({ "value": self.range(json!({ "key": key })).await?.first() }));
+                return Ok(
+                    json!({ "value": self.read_range(json!({ "key": key })).await?.first() }),
+                );
             }
             "read" => {
                 let [key, end] = set.map(|key| STANDARD.encode(key));
-                let elements = self.range(json!({ "key": key, "range_end": end })).await?;
+                let elements = self.read_range(json!({ "key": key, "range_end": end })).await?;
                 return Ok(json!({ "value": elements }));
             }
             "cas" => {
-                let compare =
-                    json!({ "key": key, "target": "VALUE", "value": encoded(&request["from"]) });
-                let put =
-                    json!({ "request_put": { "key": key, "value": encoded(&request["to"]) } });
+                let from = encode_base64(&request["from"]);
+                let to = encode_base64(&request["to"]);
+                let compare = json!({ "key": key, "target": "VALUE", "value": from });
+                let put = json!({ "request_put": { "key": key, "value": to } });
                 let body =
                     self.call("kv/txn", json!({ "compare": [compare], "success": [put] })).await?;
-                return if body["succeeded"] == true { Ok(Value::Null) } else { Err(mismatch()) };
+                return if body["succeeded"] == true {
+                    Ok(Value::Null)
+                } else {
+                    Err(cas_mismatch_error())
+                };
             }
-            "write" => ("kv/put", json!({ "key": key, "value": encoded(&request["value"]) })),
+            "write" => ("kv/put", json!({ "key": key, "value": encode_base64(&request["value"]) })),
             "delete" => ("kv/deleterange", json!({ "key": key })),
             "add" => {
                 let key = STANDARD.encode(format!("{}{}", set[0], request["element"]));
-                ("kv/put", json!({ "key": key, "value": encoded(&request["element"]) }))
+                ("kv/put", json!({ "key": key, "value": encode_base64(&request["element"]) }))
             }
-            _ => return Err(unsupported(request)),
+            _ => return Err(unsupported_error(request)),
         };
         self.call(method, body).await.map(|_| Value::Null)
     }
@@ -104,7 +112,7 @@ impl Connection {
 
 impl Session for Connection {
     fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
-        Box::pin(async { self.exchange(request).await.map(Sent::Done) })
+        Box::pin(async { self.execute(request).await.map(Sent::Done) })
     }
 
     /// Waits for a leader, which a linearizable read needs.

@@ -8,14 +8,14 @@ use hyper::Method;
 use hyper::header::HeaderName;
 use serde_json::{Value, json};
 use squall_config::{Entry, Error};
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 
-use super::response::{self, Case, Meaning, example};
+use super::response::{self, StatusCase, StatusOutcome, example_mapping};
 use super::session::MappedSession;
 use crate::{Abilities, Protocol, Session, Target};
 
 /// The workloads that can be mapped, and their request types.
-const WORKLOADS: &[(&str, &[Function])] = &[
+const WORKLOADS: &[(&str, &[RequestType])] = &[
     ("lin-kv", &[READ, WRITE, optional("cas", &["key", "from", "to"], &[])]),
     ("store", &[READ, WRITE, optional("delete", &["key"], &[])]),
     ("g-set", &[required("add", &["element"], &[]), required("read", &[], &["value"])]),
@@ -37,14 +37,17 @@ const WORKLOADS: &[(&str, &[Function])] = &[
     (
         "queue",
         &[
-            Function {
-                extras: &["priority", "delay_ms", "attempts", "key", "limit"],
+            RequestType {
+                optional_inputs: &["priority", "delay_ms", "attempts", "key", "limit"],
                 ..required("enqueue", &["job"], &["id"])
             },
-            Function { extras: &["lease_ms"], ..required("dequeue", &[], &["id", "job"]) },
-            Function { extras: &["token"], ..required("complete", &["id"], &[]) },
-            Function { extras: &["token"], ..optional("fail", &["id"], &[]) },
-            Function { extras: &["token"], ..optional("heartbeat", &["id"], &[]) },
+            RequestType {
+                optional_inputs: &["lease_ms"],
+                ..required("dequeue", &[], &["id", "job"])
+            },
+            RequestType { optional_inputs: &["token"], ..required("complete", &["id"], &[]) },
+            RequestType { optional_inputs: &["token"], ..optional("fail", &["id"], &[]) },
+            RequestType { optional_inputs: &["token"], ..optional("heartbeat", &["id"], &[]) },
             optional("dead_letters", &[], &["jobs"]),
         ],
     ),
@@ -56,31 +59,32 @@ const WORKLOADS: &[(&str, &[Function])] = &[
         ],
     ),
 ];
-const READ: Function = required("read", &["key"], &["value"]);
-const WRITE: Function = required("write", &["key", "value"], &[]);
-const COUNTER: &[Function] = &[required("add", &["delta"], &[]), required("read", &[], &["value"])];
-const TRANSACTIONS: &[Function] = &[required("txn", &["txn"], &["txn"])];
+const READ: RequestType = required("read", &["key"], &["value"]);
+const WRITE: RequestType = required("write", &["key", "value"], &[]);
+const COUNTER: &[RequestType] =
+    &[required("add", &["delta"], &[]), required("read", &[], &["value"])];
+const TRANSACTIONS: &[RequestType] = &[required("txn", &["txn"], &["txn"])];
 
 /// A request type of a workload.
-pub(super) struct Function {
+pub(super) struct RequestType {
     pub(super) name: &'static str,
     is_required: bool,
     /// The request fields that the server must receive.
     inputs: &'static [&'static str],
     /// The request fields that a mapping may leave out.
-    extras: &'static [&'static str],
+    optional_inputs: &'static [&'static str],
     /// The fields of a successful response.
     pub(super) outputs: &'static [&'static str],
 }
 
 type Names = &'static [&'static str];
 
-const fn required(name: &'static str, inputs: Names, outputs: Names) -> Function {
-    Function { name, is_required: true, inputs, extras: &[], outputs }
+const fn required(name: &'static str, inputs: Names, outputs: Names) -> RequestType {
+    RequestType { name, is_required: true, inputs, optional_inputs: &[], outputs }
 }
 
-const fn optional(name: &'static str, inputs: Names, outputs: Names) -> Function {
-    Function { is_required: false, ..required(name, inputs, outputs) }
+const fn optional(name: &'static str, inputs: Names, outputs: Names) -> RequestType {
+    RequestType { is_required: false, ..required(name, inputs, outputs) }
 }
 
 /// The mapping of one request type.
@@ -89,7 +93,7 @@ pub(super) struct Route {
     pub(super) path: String,
     pub(super) headers: Vec<(HeaderName, String)>,
     pub(super) body: Body,
-    pub(super) statuses: BTreeMap<u16, Vec<Case>>,
+    pub(super) statuses: BTreeMap<u16, Vec<StatusCase>>,
 }
 
 /// The template of a request body.
@@ -101,13 +105,13 @@ pub(super) enum Body {
 struct Mapping {
     routes: Arc<BTreeMap<String, Route>>,
     /// The optional fields that the routes pass on.
-    fields: Vec<String>,
+    optional_fields: Vec<String>,
 }
 
 impl Protocol for Mapping {
     fn abilities(&self) -> Abilities {
         let functions = Some(self.routes.keys().cloned().collect());
-        Abilities { functions, fields: Some(self.fields.clone()) }
+        Abilities { functions, fields: Some(self.optional_fields.clone()) }
     }
 
     fn session(&self, target: Target) -> Box<dyn Session> {
@@ -124,13 +128,13 @@ pub fn configure(table: &Entry, workload: &str) -> Result<Box<dyn Protocol>, Err
         let known = WORKLOADS.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
         return Err(table.error(format!("{workload} needs an adapter; http supports: {known}")));
     };
-    table.only(&functions.iter().map(|function| function.name).collect::<Vec<_>>())?;
-    let (mut routes, mut fields) = (BTreeMap::new(), Vec::new());
+    table.check_known_keys(&functions.iter().map(|function| function.name).collect::<Vec<_>>())?;
+    let (mut routes, mut optional_fields) = (BTreeMap::new(), Vec::new());
     for function in *functions {
         let name = function.name;
         match table.get(name) {
             Some(entry) => {
-                routes.insert(name.to_owned(), route(entry, function, &mut fields)?);
+                routes.insert(name.to_owned(), parse_route(entry, function, &mut optional_fields)?);
             }
             None if function.is_required => {
                 return Err(table.error(format!("the {workload} workload needs http.{name}")));
@@ -138,11 +142,15 @@ pub fn configure(table: &Entry, workload: &str) -> Result<Box<dyn Protocol>, Err
             None => {}
         }
     }
-    Ok(Box::new(Mapping { routes: Arc::new(routes), fields }))
+    Ok(Box::new(Mapping { routes: Arc::new(routes), optional_fields }))
 }
 
 /// Reads a route, and adds the optional fields that it passes on to `fields`.
-fn route(entry: &Entry, function: &Function, fields: &mut Vec<String>) -> Result<Route, Error> {
+fn parse_route(
+    entry: &Entry,
+    function: &RequestType,
+    fields: &mut Vec<String>,
+) -> Result<Route, Error> {
     let ask = entry.require("ask", "\"GET /items/{key}\"")?;
     let text = ask.text()?;
     let parts =
@@ -158,7 +166,7 @@ fn route(entry: &Entry, function: &Function, fields: &mut Vec<String>) -> Result
     for part in entry.table()? {
         match (part.key.as_str(), part.key.parse()) {
             (_, Ok(status @ 100..600)) => {
-                route.statuses.insert(status, response::cases(part, function)?);
+                route.statuses.insert(status, response::parse_cases(part, function)?);
                 continue;
             }
             ("ask", _) => {}
@@ -172,11 +180,11 @@ fn route(entry: &Entry, function: &Function, fields: &mut Vec<String>) -> Result
                 }
             }
             (key, _) => {
-                let text = unknown("key", key, &["ask", "body", "text", "headers"]);
+                let text = unknown_name_message("key", key, &["ask", "body", "text", "headers"]);
                 return Err(part.error(format!("{text}, or a status such as 200")));
             }
         }
-        placeholders(part, function, &mut used)?;
+        check_placeholders(part, function, &mut used)?;
     }
     let name = function.name;
     // A server may ignore `limit`, since a history is valid at any page size.
@@ -184,28 +192,29 @@ fn route(entry: &Entry, function: &Function, fields: &mut Vec<String>) -> Result
     {
         return Err(entry.error(format!("{name} must pass {{{missing}}} to the server")));
     }
-    if !route.statuses.values().flatten().any(|it| matches!(it.meaning, Meaning::Success(_))) {
-        return Err(
-            entry.error(format!("{name} needs a status for success: {}", example(function)))
-        );
+    if !route.statuses.values().flatten().any(|it| matches!(it.outcome, StatusOutcome::Success(_)))
+    {
+        return Err(entry
+            .error(format!("{name} needs a status for success: {}", example_mapping(function))));
     }
-    fields
-        .extend(function.extras.iter().filter(|it| used.contains(**it)).map(|it| (*it).to_owned()));
+    fields.extend(
+        function.optional_inputs.iter().filter(|it| used.contains(**it)).map(|it| (*it).to_owned()),
+    );
     Ok(route)
 }
 
 /// Checks the placeholders in all strings of an entry, and adds their names to `used`.
-fn placeholders(
+fn check_placeholders(
     entry: &Entry,
-    function: &Function,
+    function: &RequestType,
     used: &mut BTreeSet<String>,
 ) -> Result<(), Error> {
-    let known = [function.inputs, function.extras, &["client"]].concat();
+    let known = [function.inputs, function.optional_inputs, &["client"]].concat();
     let mut record = |name: &str| {
         let name = name.trim_end_matches(super::session::AS_STRING);
         used.insert(name.to_owned());
         known.contains(&name).then(String::new)
     };
     let filled = super::session::fill_json(&entry.json(), &mut |name| Some(json!(record(name)?)));
-    filled.map(drop).map_err(|name| entry.error(unknown("placeholder", &name, &known)))
+    filled.map(drop).map_err(|name| entry.error(unknown_name_message("placeholder", &name, &known)))
 }

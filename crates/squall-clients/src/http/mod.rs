@@ -15,7 +15,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use squall_node::{Refusal, code};
 
-use crate::{Target, parsed, refusal, unavailable, unknown};
+use crate::{Target, indeterminate_error, parse_stored_value, refusal, unavailable_error};
 
 /// Maximum size of a response body. A larger one makes the outcome unknown.
 const BODY_BYTES_MAX: usize = 64 << 20;
@@ -27,12 +27,12 @@ const REDIRECTS_MAX: usize = 5;
 type Address = (usize, u16);
 
 /// Keep-alive connections to a session's node, and to the nodes that it redirects to.
-pub(crate) struct Http {
+pub(crate) struct HttpClient {
     pub(crate) target: Target,
     idle: BTreeMap<Address, SendRequest<String>>,
 }
 
-impl Http {
+impl HttpClient {
     pub(crate) const fn new(target: Target) -> Self {
         Self { target, idle: BTreeMap::new() }
     }
@@ -56,54 +56,64 @@ impl Http {
     ) -> Result<(u16, Value), Refusal> {
         let mut request =
             head.body(body).map_err(|error| refusal(code::MALFORMED_REQUEST, error))?;
-        let mut address = self.target.own();
+        let mut address = self.target.node_address();
         for _ in 0..=REDIRECTS_MAX {
-            let response = self.exchange(address, request.clone()).await?;
+            let response = self.send_once(address, request.clone()).await?;
             let status = response.status().as_u16();
             // After 302 or 303, the server may already have executed the request.
             let is_repeatable = matches!(status, 301 | 307 | 308)
                 || matches!(status, 302 | 303) && request.method() == Method::GET;
             match response.headers().get(LOCATION).filter(|_| is_repeatable && !is_mapped(status)) {
                 Some(location) => {
-                    (address, *request.uri_mut()) = self.resolve(location, address)?;
+                    (address, *request.uri_mut()) = self.resolve_redirect(location, address)?;
                 }
                 None => return Ok((status, response.into_body())),
             }
         }
-        Err(unavailable(format!("redirected more than {REDIRECTS_MAX} times")))
+        Err(unavailable_error(format!("redirected more than {REDIRECTS_MAX} times")))
     }
 
     /// Returns the node and the path in a redirect. Anything outside the cluster is refused.
-    fn resolve(&self, location: &HeaderValue, from: Address) -> Result<(Address, Uri), Refusal> {
+    fn resolve_redirect(
+        &self,
+        location: &HeaderValue,
+        from: Address,
+    ) -> Result<(Address, Uri), Refusal> {
         let text = String::from_utf8_lossy(location.as_bytes());
-        let refused = |why: &str| unavailable(format!("cannot follow a redirect to {text}: {why}"));
+        let refused =
+            |why: &str| unavailable_error(format!("cannot follow a redirect to {text}: {why}"));
         let absolute =
             text.strip_prefix("//").map_or(text.to_string(), |it| format!("http://{it}"));
         let uri: Uri = absolute.parse().map_err(|_| refused("it is not a URL"))?;
         let address = match (uri.scheme_str(), uri.host(), uri.port_u16().unwrap_or(80)) {
             (None, None, _) => from,
-            (Some("http"), Some(host), port) => (self.target.machines.locate(host, port))
+            (Some("http"), Some(host), port) => (self.target.machines.resolve_address(host, port))
                 .ok_or_else(|| refused("it is not a node of the cluster"))?,
             _ => return Err(refused("it is not an http URL")),
         };
         Ok((address, uri.path_and_query().cloned().map(Uri::from).unwrap_or_default()))
     }
 
-    async fn exchange(
+    async fn send_once(
         &mut self,
         address @ (node, port): Address,
         mut request: Request<String>,
     ) -> Result<Response<Value>, Refusal> {
         let host = format!("{}:{port}", self.target.machines.nodes()[node].ip);
-        request.headers_mut().entry(HOST).or_insert(host.try_into().map_err(unavailable)?);
-        let mut sender = self.sender(address).await?;
-        let (head, body) = sender.send_request(request).await.map_err(unknown)?.into_parts();
-        let body = Limited::new(body, BODY_BYTES_MAX).collect().await.map_err(unknown)?.to_bytes();
+        request.headers_mut().entry(HOST).or_insert(host.try_into().map_err(unavailable_error)?);
+        let mut sender = self.take_or_connect(address).await?;
+        let (head, body) =
+            sender.send_request(request).await.map_err(indeterminate_error)?.into_parts();
+        let body = Limited::new(body, BODY_BYTES_MAX)
+            .collect()
+            .await
+            .map_err(indeterminate_error)?
+            .to_bytes();
         self.idle.insert(address, sender);
-        Ok(Response::from_parts(head, parsed(&body)))
+        Ok(Response::from_parts(head, parse_stored_value(&body)))
     }
 
-    async fn sender(&mut self, address: Address) -> Result<SendRequest<String>, Refusal> {
+    async fn take_or_connect(&mut self, address: Address) -> Result<SendRequest<String>, Refusal> {
         if let Some(mut idle) = self.idle.remove(&address)
             && idle.ready().await.is_ok()
         {
@@ -113,7 +123,7 @@ impl Http {
         let mut builder = hyper::client::conn::http1::Builder::new();
         // Some small servers look for `Content-Length` in exactly that spelling.
         let opened = builder.title_case_headers(true).handshake(TokioIo::new(stream)).await;
-        let (sender, connection) = opened.map_err(unavailable)?;
+        let (sender, connection) = opened.map_err(unavailable_error)?;
         tokio::task::spawn_local(connection);
         Ok(sender)
     }
@@ -121,6 +131,7 @@ impl Http {
 
 /// Reads a path from a node. Returns the body if the status is 200.
 pub async fn get(target: Target, path: &str) -> Option<Value> {
-    let (status, body) = Http::new(target).send(Request::get(path), String::new()).await.ok()?;
+    let (status, body) =
+        HttpClient::new(target).send(Request::get(path), String::new()).await.ok()?;
     (status == 200).then_some(body)
 }

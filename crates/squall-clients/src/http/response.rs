@@ -3,10 +3,10 @@
 use serde_json::Value;
 use squall_config::{Entry, Error};
 use squall_node::code;
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 
-use super::mapping::Function;
-use crate::plain;
+use super::mapping::RequestType;
+use crate::to_plain_text;
 
 /// The errors that a status can stand for.
 const ERRORS: &[(&str, u64)] = &[
@@ -23,16 +23,16 @@ const ERRORS: &[(&str, u64)] = &[
 const CONDITIONS: [&str; 3] = ["when", "has", "contains"];
 
 /// The meaning of a status.
-pub(super) enum Meaning {
+pub(super) enum StatusOutcome {
     /// Success. Each field of the result has a JSON pointer, or a list of pointers to zip.
     Success(Vec<(String, Value)>),
     Error(u64),
 }
 
 /// One meaning of a status, and the conditions under which it applies.
-pub(super) struct Case {
+pub(super) struct StatusCase {
     conditions: Vec<Condition>,
-    pub(super) meaning: Meaning,
+    pub(super) outcome: StatusOutcome,
 }
 
 enum Condition {
@@ -44,22 +44,25 @@ enum Condition {
     Contains(String),
 }
 
-impl Case {
+impl StatusCase {
     pub(super) fn matches(&self, body: &Value) -> bool {
         self.conditions.iter().all(|condition| match condition {
             // Servers differ in whether they quote numbers.
             Condition::Equals(at, value) => {
-                body.pointer(at).is_some_and(|it| plain(it) == plain(value))
+                body.pointer(at).is_some_and(|it| to_plain_text(it) == to_plain_text(value))
             }
             Condition::Has(at) => body.pointer(at).is_some_and(|it| !it.is_null()),
-            Condition::Contains(text) => plain(body).contains(text),
+            Condition::Contains(text) => to_plain_text(body).contains(text),
         })
     }
 }
 
 /// Reads the meaning of a status, or a list of cases of which the first that matches applies.
-pub(super) fn cases(status: &Entry, function: &Function) -> Result<Vec<Case>, Error> {
-    let mut cases: Vec<Case> = Vec::new();
+pub(super) fn parse_cases(
+    status: &Entry,
+    function: &RequestType,
+) -> Result<Vec<StatusCase>, Error> {
+    let mut cases: Vec<StatusCase> = Vec::new();
     for entry in status.list() {
         if cases.last().is_some_and(|case| case.conditions.is_empty()) {
             return Err(
@@ -68,24 +71,26 @@ pub(super) fn cases(status: &Entry, function: &Function) -> Result<Vec<Case>, Er
         }
         let mut conditions = Vec::new();
         for test in entry.get("when").map(Entry::table).transpose()?.unwrap_or_default() {
-            conditions.push(Condition::Equals(pointer(test, test.key.clone())?, test.json()));
+            conditions
+                .push(Condition::Equals(validate_pointer(test, test.key.clone())?, test.json()));
         }
         if let Some(has) = entry.get("has") {
-            conditions.push(Condition::Has(pointer(has, has.text()?)?));
+            conditions.push(Condition::Has(validate_pointer(has, has.text()?)?));
         }
         conditions
             .extend(entry.get("contains").map(Entry::text).transpose()?.map(Condition::Contains));
-        cases.push(Case { conditions, meaning: meaning(entry, &status.key, function)? });
+        cases
+            .push(StatusCase { conditions, outcome: parse_outcome(entry, &status.key, function)? });
     }
     Ok(cases)
 }
 
-pub(super) fn example(function: &Function) -> String {
+pub(super) fn example_mapping(function: &RequestType) -> String {
     let fields: Vec<_> = function.outputs.iter().map(|it| format!(" {it} = \"/{it}\"")).collect();
     format!("200 = {{{}{}}}", fields.join(","), if fields.is_empty() { "" } else { " " })
 }
 
-fn pointer(entry: &Entry, text: String) -> Result<String, Error> {
+fn validate_pointer(entry: &Entry, text: String) -> Result<String, Error> {
     if text.is_empty() || text.starts_with('/') {
         return Ok(text);
     }
@@ -94,20 +99,25 @@ fn pointer(entry: &Entry, text: String) -> Result<String, Error> {
     )))
 }
 
-fn error(entry: &Entry) -> Result<Meaning, Error> {
+fn parse_error_name(entry: &Entry) -> Result<StatusOutcome, Error> {
     let name = entry.text()?;
     let found = ERRORS.iter().find(|(known, _)| *known == name);
     let known: Vec<_> = ERRORS.iter().map(|(name, _)| *name).collect();
-    let (_, code) = found.ok_or_else(|| entry.error(unknown("error", &name, &known)))?;
-    Ok(Meaning::Error(*code))
+    let (_, code) =
+        found.ok_or_else(|| entry.error(unknown_name_message("error", &name, &known)))?;
+    Ok(StatusOutcome::Error(*code))
 }
 
-fn meaning(entry: &Entry, status: &str, function: &Function) -> Result<Meaning, Error> {
+fn parse_outcome(
+    entry: &Entry,
+    status: &str,
+    function: &RequestType,
+) -> Result<StatusOutcome, Error> {
     if !entry.is_table() {
-        return error(entry);
+        return parse_error_name(entry);
     } else if let Some(name) = entry.get("error") {
-        entry.only(&[&["error"][..], &CONDITIONS].concat())?;
-        return error(name);
+        entry.check_known_keys(&[&["error"][..], &CONDITIONS].concat())?;
+        return parse_error_name(name);
     }
     let fields = entry.table()?.iter().filter(|it| !CONDITIONS.contains(&it.key.as_str()));
     let fields: Vec<_> = fields.collect();
@@ -115,12 +125,14 @@ fn meaning(entry: &Entry, status: &str, function: &Function) -> Result<Meaning, 
         return Err(entry.error(format!("{} has no result: write {status} = {{}}", function.name)));
     }
     let token: &[&str] = if function.name == "dequeue" { &["token"] } else { &[] };
-    entry.only(&[function.outputs, token, &CONDITIONS, &["error"]].concat())?;
+    entry.check_known_keys(&[function.outputs, token, &CONDITIONS, &["error"]].concat())?;
     if let Some(missing) = function.outputs.iter().find(|name| entry.get(name).is_none()) {
-        return Err(entry.error(format!("the result needs {missing}: {}", example(function))));
+        return Err(
+            entry.error(format!("the result needs {missing}: {}", example_mapping(function)))
+        );
     }
     for part in fields.iter().copied().flat_map(Entry::list) {
-        pointer(part, part.text()?)?;
+        validate_pointer(part, part.text()?)?;
     }
-    Ok(Meaning::Success(fields.iter().map(|it| (it.key.clone(), it.json())).collect()))
+    Ok(StatusOutcome::Success(fields.iter().map(|it| (it.key.clone(), it.json())).collect()))
 }

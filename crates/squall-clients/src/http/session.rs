@@ -9,10 +9,13 @@ use serde_json::{Map, Value};
 use squall_config::template;
 use squall_node::{Refusal, code};
 
-use super::Http;
+use super::HttpClient;
 use super::mapping::{Body, Route};
-use super::response::Meaning;
-use crate::{Pending, Sent, Session, Target, kind, plain, refusal, unknown, unsupported};
+use super::response::StatusOutcome;
+use crate::{
+    Pending, Sent, Session, Target, indeterminate_error, refusal, request_type, to_plain_text,
+    unsupported_error,
+};
 
 /// The suffix of a placeholder that stands for a JSON string even if its value is a number.
 pub(super) const AS_STRING: &str = ".text";
@@ -21,19 +24,19 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'
 
 pub(super) struct MappedSession {
     routes: Arc<BTreeMap<String, Route>>,
-    http: Http,
+    http: HttpClient,
     /// The number that stands for the latest lease token, if that is not an integer, and the token.
     token: Option<(u64, Value)>,
 }
 
 impl MappedSession {
     pub(super) const fn new(routes: Arc<BTreeMap<String, Route>>, target: Target) -> Self {
-        Self { routes, http: Http::new(target), token: None }
+        Self { routes, http: HttpClient::new(target), token: None }
     }
 
-    async fn exchange(&mut self, request: &Value) -> Result<Value, Refusal> {
+    async fn execute(&mut self, request: &Value) -> Result<Value, Refusal> {
         let routes = Arc::clone(&self.routes);
-        let route = routes.get(kind(request)).ok_or_else(|| unsupported(request))?;
+        let route = routes.get(request_type(request)).ok_or_else(|| unsupported_error(request))?;
         let mut fields = request.clone();
         fields["client"] = self.http.target.client.as_str().into();
         if let Some((_, token)) =
@@ -42,24 +45,26 @@ impl MappedSession {
             fields["token"] = token.clone();
         }
         let missing = |name| refusal(code::MALFORMED_REQUEST, format!("the request has no {name}"));
-        let (head, body) = build(route, &fields).map_err(missing)?;
+        let (head, body) = build_request(route, &fields).map_err(missing)?;
         let (status, body) =
             self.http.send_mapped(head, body, &|it| route.statuses.contains_key(&it)).await?;
-        let text = || format!("HTTP {status} {}", plain(&body));
+        let text = || format!("HTTP {status} {}", to_plain_text(&body));
         let mut cases = route.statuses.get(&status).into_iter().flatten();
-        let pointers = match cases.find(|case| case.matches(&body)).map(|case| &case.meaning) {
-            Some(Meaning::Success(pointers)) => pointers,
-            Some(Meaning::Error(code)) => return Err(refusal(*code, text())),
-            None => return Err(unknown(text())),
+        let pointers = match cases.find(|case| case.matches(&body)).map(|case| &case.outcome) {
+            Some(StatusOutcome::Success(pointers)) => pointers,
+            Some(StatusOutcome::Error(code)) => return Err(refusal(*code, text())),
+            None => return Err(indeterminate_error(text())),
         };
         let mut result = Map::new();
         for (name, pointer) in pointers {
-            let absent = || unknown(format!("the response has no {pointer}: {}", text()));
+            let absent =
+                || indeterminate_error(format!("the response has no {pointer}: {}", text()));
             let value = select(&body, pointer).ok_or_else(absent)?;
             // An id goes back to the server as it came.
-            result.insert(name.clone(), if name == "id" { value } else { with_integers(value) });
+            result
+                .insert(name.clone(), if name == "id" { value } else { normalize_integers(value) });
         }
-        if kind(request) == "dequeue" && !result.get("token").is_some_and(Value::is_u64) {
+        if request_type(request) == "dequeue" && !result.get("token").is_some_and(Value::is_u64) {
             let number = self.http.target.next_token();
             self.token = result.insert("token".to_owned(), number.into()).map(|it| (number, it));
         }
@@ -69,18 +74,21 @@ impl MappedSession {
 
 impl Session for MappedSession {
     fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
-        Box::pin(async { self.exchange(request).await.map(Sent::Done) })
+        Box::pin(async { self.execute(request).await.map(Sent::Done) })
     }
 }
 
 /// Fills in a route's templates. Fails with the name of a field that is missing.
-fn build(route: &Route, fields: &Value) -> Result<(hyper::http::request::Builder, String), String> {
+fn build_request(
+    route: &Route,
+    fields: &Value,
+) -> Result<(hyper::http::request::Builder, String), String> {
     let mut value = |name: &str| match name.strip_suffix(AS_STRING) {
-        Some(name) => fields.get(name).map(|value| plain(value).into()),
+        Some(name) => fields.get(name).map(|value| to_plain_text(value).into()),
         None => fields.get(name).cloned(),
     };
     let mut escaped =
-        |name: &str| Some(utf8_percent_encode(&plain(&value(name)?), ESCAPED).to_string());
+        |name: &str| Some(utf8_percent_encode(&to_plain_text(&value(name)?), ESCAPED).to_string());
     let path = template::fill(&route.path, &mut escaped)?;
     let mut head = hyper::Request::builder().method(&route.method).uri(path);
     for (name, text) in &route.headers {
@@ -96,16 +104,16 @@ fn build(route: &Route, fields: &Value) -> Result<(hyper::http::request::Builder
     Ok((head, body))
 }
 
-type Values<'v> = &'v mut dyn FnMut(&str) -> Option<Value>;
+type ValueLookup<'v> = &'v mut dyn FnMut(&str) -> Option<Value>;
 
-fn fill_text(text: &str, value: Values<'_>) -> Result<String, String> {
-    template::fill(text, &mut |name| value(name).as_ref().map(plain))
+fn fill_text(text: &str, value: ValueLookup<'_>) -> Result<String, String> {
+    template::fill(text, &mut |name| value(name).as_ref().map(to_plain_text))
 }
 
 /// Fills in all strings of a JSON value. A placeholder that is a whole string keeps its type.
-pub(super) fn fill_json(json: &Value, value: Values<'_>) -> Result<Value, String> {
+pub(super) fn fill_json(json: &Value, value: ValueLookup<'_>) -> Result<Value, String> {
     match json {
-        Value::String(text) => match template::whole(text) {
+        Value::String(text) => match template::sole_placeholder(text) {
             Some(name) => value(name).ok_or_else(|| name.to_owned()),
             None => fill_text(text, value).map(Value::from),
         },
@@ -120,7 +128,7 @@ pub(super) fn fill_json(json: &Value, value: Values<'_>) -> Result<Value, String
 
 /// Applies a pointer, or zips the lists that several pointers select.
 fn select(body: &Value, pointer: &Value) -> Option<Value> {
-    let Value::Array(pointers) = pointer else { return follow(body, pointer.as_str()?) };
+    let Value::Array(pointers) = pointer else { return follow_pointer(body, pointer.as_str()?) };
     let columns: Vec<_> = pointers.iter().map(|it| select(body, it)).collect::<Option<_>>()?;
     let row =
         |at: usize| columns.iter().map(|column| column.get(at).cloned()).collect::<Option<Value>>();
@@ -128,27 +136,27 @@ fn select(body: &Value, pointer: &Value) -> Option<Value> {
 }
 
 /// Follows a JSON pointer, in which `*` stands for every element of a list.
-fn follow(body: &Value, pointer: &str) -> Option<Value> {
+fn follow_pointer(body: &Value, pointer: &str) -> Option<Value> {
     let Some((list, rest)) = pointer.split_once("/*") else {
         return body.pointer(pointer).cloned();
     };
     match body.pointer(list)? {
         // Go encodes an empty slice as null.
         Value::Null => Some(Value::Array(Vec::new())),
-        list => list.as_array()?.iter().map(|item| follow(item, rest)).collect(),
+        list => list.as_array()?.iter().map(|item| follow_pointer(item, rest)).collect(),
     }
 }
 
 /// Converts strings of digits and numbers such as 100.0 to integers. Workloads write only integers,
 /// and many servers return them in these forms.
-fn with_integers(value: Value) -> Value {
+fn normalize_integers(value: Value) -> Value {
     match value {
         Value::String(text) => text.parse::<i64>().map_or_else(|_| text.into(), Value::from),
         Value::Number(number) if number.is_f64() => {
             let whole = number.to_string().strip_suffix(".0").and_then(|it| it.parse::<i64>().ok());
             whole.map_or(Value::Number(number), Value::from)
         }
-        Value::Array(items) => items.into_iter().map(with_integers).collect(),
+        Value::Array(items) => items.into_iter().map(normalize_integers).collect(),
         other => other,
     }
 }

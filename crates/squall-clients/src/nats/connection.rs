@@ -5,7 +5,7 @@ use squall_machines::Stream;
 use squall_node::Refusal;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
-use crate::{parsed, unavailable, unknown};
+use crate::{indeterminate_error, parse_stored_value, unavailable_error};
 
 /// Maximum size of a line or a message. A larger one makes the outcome unknown.
 const BYTES_MAX: u64 = 64 << 20;
@@ -16,7 +16,7 @@ pub(super) struct Connection {
     pub(super) info: Value,
     /// The prefix of the subjects to which responses are sent.
     inbox: String,
-    requests: u64,
+    request_count: u64,
 }
 
 impl Connection {
@@ -27,50 +27,61 @@ impl Connection {
         inbox: String,
     ) -> Result<Self, Refusal> {
         let mut this =
-            Self { stream: BufReader::new(stream), info: Value::Null, inbox, requests: 0 };
+            Self { stream: BufReader::new(stream), info: Value::Null, inbox, request_count: 0 };
         let handshake = async {
-            this.info = parsed(this.line().await?.trim_start_matches("INFO").as_bytes());
+            this.info =
+                parse_stored_value(this.read_line().await?.trim_start_matches("INFO").as_bytes());
             this.write(&format!("CONNECT {options}\r\nSUB {}.* 1\r\nPING\r\n", this.inbox)).await?;
-            while this.line().await? != "PONG" {}
+            while this.read_line().await? != "PONG" {}
             Ok::<_, Refusal>(())
         };
-        handshake.await.map_err(|error| unavailable(error.text))?;
+        handshake.await.map_err(|error| unavailable_error(error.text))?;
         Ok(this)
     }
 
     pub(super) async fn request(&mut self, subject: &str, payload: &str) -> Result<Value, Refusal> {
-        self.requests += 1;
-        let reply_to = format!("{}.{}", self.inbox, self.requests);
+        self.request_count += 1;
+        let reply_to = format!("{}.{}", self.inbox, self.request_count);
         self.write(&format!("PUB {subject} {reply_to} {}\r\n{payload}\r\n", payload.len())).await?;
         loop {
-            let line = self.line().await?;
+            let line = self.read_line().await?;
             let words: Vec<_> = line.split_whitespace().collect();
             let [operation @ ("MSG" | "HMSG"), to, .., size] = words[..] else { continue };
             let (size, mut body) =
-                (size.parse::<u64>().map_err(unknown)?.min(BYTES_MAX), Vec::new());
-            (&mut self.stream).take(size).read_to_end(&mut body).await.map_err(unknown)?;
+                (size.parse::<u64>().map_err(indeterminate_error)?.min(BYTES_MAX), Vec::new());
+            (&mut self.stream)
+                .take(size)
+                .read_to_end(&mut body)
+                .await
+                .map_err(indeterminate_error)?;
             match operation {
                 _ if to != reply_to => {}
                 // The only response with headers is the status "no responders". The request may
                 // still have reached a server that has not announced its subscription.
-                "HMSG" => return Err(unknown("no responders: the stream has no leader")),
-                _ => return Ok(parsed(&body)),
+                "HMSG" => {
+                    return Err(indeterminate_error("no responders: the stream has no leader"));
+                }
+                _ => return Ok(parse_stored_value(&body)),
             }
         }
     }
 
     async fn write(&mut self, text: &str) -> Result<(), Refusal> {
-        self.stream.write_all(text.as_bytes()).await.map_err(unknown)
+        self.stream.write_all(text.as_bytes()).await.map_err(indeterminate_error)
     }
 
     /// Returns the next line, after answering it if it is a `PING`.
-    async fn line(&mut self) -> Result<String, Refusal> {
+    async fn read_line(&mut self) -> Result<String, Refusal> {
         let mut line = String::new();
-        (&mut self.stream).take(BYTES_MAX).read_line(&mut line).await.map_err(unknown)?;
+        (&mut self.stream)
+            .take(BYTES_MAX)
+            .read_line(&mut line)
+            .await
+            .map_err(indeterminate_error)?;
         if !line.ends_with('\n') {
-            return Err(unknown("the connection was closed"));
+            return Err(indeterminate_error("the connection was closed"));
         } else if line.starts_with("-ERR") {
-            return Err(unknown(line));
+            return Err(indeterminate_error(line));
         } else if line.starts_with("PING") {
             self.write("PONG\r\n").await?;
         }

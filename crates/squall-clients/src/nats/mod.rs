@@ -9,8 +9,8 @@ use squall_node::Refusal;
 
 use self::connection::Connection;
 use crate::{
-    Client, Pending, Protocol, Sent, Session, Target, kind, parsed, plain, run_prefix, unavailable,
-    unknown, unsupported,
+    Client, Pending, Protocol, Sent, Session, Target, indeterminate_error, parse_stored_value,
+    request_type, run_prefix, to_plain_text, unavailable_error, unsupported_error,
 };
 
 pub(crate) static NATS: Client = Client {
@@ -49,74 +49,80 @@ impl Protocol for Nats {
     }
 
     fn session(&self, target: Target) -> Box<dyn Session> {
-        Box::new(Publisher { nats: self.clone(), target, idle: None })
+        Box::new(Publisher { nats: self.clone(), target, idle_connection: None })
     }
 }
 
 struct Publisher {
     nats: Nats,
     target: Target,
-    idle: Option<Connection>,
+    idle_connection: Option<Connection>,
 }
 
 impl Publisher {
     async fn request(&mut self, subject: &str, payload: &Value) -> Result<Value, Refusal> {
-        let mut connection = match self.idle.take() {
+        let mut connection = match self.idle_connection.take() {
             Some(idle) => idle,
             None => {
-                let stream = self.target.connect(self.target.own()).await?;
+                let stream = self.target.connect(self.target.node_address()).await?;
                 let inbox = format!("_INBOX.{}-{}", self.nats.stream, self.target.next_token());
                 Connection::open(stream, &self.nats.options, inbox).await?
             }
         };
         let response = connection.request(subject, &payload.to_string()).await?;
-        self.idle = Some(connection);
+        self.idle_connection = Some(connection);
         match response.get("error") {
-            Some(error) => Err(unknown(plain(error.get("description").unwrap_or(error)))),
+            Some(error) => {
+                Err(indeterminate_error(to_plain_text(error.get("description").unwrap_or(error))))
+            }
             None => Ok(response),
         }
     }
 
-    async fn api(&mut self, operation: &str, payload: Value) -> Result<Value, Refusal> {
+    async fn call_api(&mut self, operation: &str, payload: Value) -> Result<Value, Refusal> {
         self.request(&format!("$JS.API.STREAM.{operation}.{}", self.nats.stream), &payload).await
     }
 
     /// Returns the stream's state according to its leader. Without one, any replica may respond.
-    async fn info(&mut self, filter: Value) -> Result<Value, Refusal> {
-        let info = self.api("INFO", filter).await?;
+    async fn stream_info(&mut self, filter: Value) -> Result<Value, Refusal> {
+        let info = self.call_api("INFO", filter).await?;
         let cluster = &info["cluster"];
         if cluster["replicas"].is_array() && cluster["leader"].is_null() {
-            return Err(unavailable("the stream has no leader"));
+            return Err(unavailable_error("the stream has no leader"));
         }
         Ok(info)
     }
 
-    async fn exchange(&mut self, request: &Value) -> Result<Value, Refusal> {
+    async fn execute(&mut self, request: &Value) -> Result<Value, Refusal> {
         let prefix = format!("{}.", self.nats.stream);
-        match kind(request) {
+        match request_type(request) {
             "add" => {
                 let element = &request["element"];
                 let ack = self.request(&format!("{prefix}{element}"), element).await?;
-                ack["seq"].as_u64().map(|_| Value::Null).ok_or_else(|| unknown(plain(&ack)))
+                ack["seq"]
+                    .as_u64()
+                    .map(|_| Value::Null)
+                    .ok_or_else(|| indeterminate_error(to_plain_text(&ack)))
             }
             "read" => {
-                let info = self.info(json!({ "subjects_filter": ">" })).await?;
+                let info = self.stream_info(json!({ "subjects_filter": ">" })).await?;
                 let subjects = info["state"]["subjects"].as_object().into_iter().flatten();
                 let elements = subjects.filter_map(|(subject, _)| subject.strip_prefix(&prefix));
-                let elements: Vec<_> = elements.map(|it| parsed(it.as_bytes())).collect();
+                let elements: Vec<_> =
+                    elements.map(|it| parse_stored_value(it.as_bytes())).collect();
                 if info["total"].as_u64() > Some(elements.len() as u64) {
-                    return Err(unavailable("the set is too large for one response"));
+                    return Err(unavailable_error("the set is too large for one response"));
                 }
                 Ok(json!({ "value": elements }))
             }
-            _ => Err(unsupported(request)),
+            _ => Err(unsupported_error(request)),
         }
     }
 }
 
 impl Session for Publisher {
     fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
-        Box::pin(async { self.exchange(request).await.map(Sent::Done) })
+        Box::pin(async { self.execute(request).await.map(Sent::Done) })
     }
 
     /// Creates the stream. Doing so again with the same settings has no effect.
@@ -129,14 +135,14 @@ impl Session for Publisher {
                 "name": stream, "subjects": [format!("{stream}.*")], "storage": "file",
                 "num_replicas": replicas.map_or(all, usize::from),
             });
-            self.api("CREATE", config).await.map(drop)
+            self.call_api("CREATE", config).await.map(drop)
         })
     }
 
     fn is_leader(&mut self) -> Pending<'_, bool> {
         Box::pin(async {
-            let info = self.info(json!({})).await?;
-            let (leader, own) = (&info["cluster"]["leader"], self.idle.as_ref());
+            let info = self.stream_info(json!({})).await?;
+            let (leader, own) = (&info["cluster"]["leader"], self.idle_connection.as_ref());
             Ok(leader.is_null() || own.is_some_and(|own| own.info["server_name"] == *leader))
         })
     }

@@ -5,26 +5,27 @@ use serde_json::{Value, json};
 use squall_node::{Refusal, code};
 use tokio_postgres::Client;
 
-use super::{literal, query};
-use crate::{kind, refusal, unavailable, unsupported};
+use super::{query, quote_literal};
+use crate::{refusal, request_type, unavailable_error, unsupported_error};
 
 const ACCOUNTS: i64 = 8;
 const OPENING_BALANCE: i64 = 100;
 
-fn key(prefix: &str, account: i64) -> String {
-    literal(&format!("{prefix}:account:{account}"))
+fn account_key(prefix: &str, account: i64) -> String {
+    quote_literal(&format!("{prefix}:account:{account}"))
 }
 
 pub(super) async fn open_accounts(client: &Client, prefix: &str) -> Result<(), Refusal> {
-    let rows = (0..ACCOUNTS).map(|it| format!("({}, '{OPENING_BALANCE}')", key(prefix, it)));
+    let rows =
+        (0..ACCOUNTS).map(|it| format!("({}, '{OPENING_BALANCE}')", account_key(prefix, it)));
     let rows = rows.collect::<Vec<_>>().join(", ");
     query(client, &format!("INSERT INTO squall VALUES {rows} ON CONFLICT DO NOTHING"))
         .await
         .map(drop)
 }
 
-async fn balance(client: &Client, prefix: &str, account: i64) -> Result<Option<i64>, Refusal> {
-    let sql = format!("SELECT value FROM squall WHERE key = {}", key(prefix, account));
+async fn read_balance(client: &Client, prefix: &str, account: i64) -> Result<Option<i64>, Refusal> {
+    let sql = format!("SELECT value FROM squall WHERE key = {}", account_key(prefix, account));
     Ok(query(client, &sql).await?.and_then(|text| text.parse().ok()))
 }
 
@@ -34,23 +35,25 @@ pub(super) async fn execute(
     prefix: &str,
     request: &Value,
 ) -> Result<Value, Refusal> {
-    if kind(request) == "read" {
+    if request_type(request) == "read" {
         let mut balances = Vec::new();
         for account in 0..ACCOUNTS {
-            balances.push(balance(client, prefix, account).await?);
+            balances.push(read_balance(client, prefix, account).await?);
         }
         return Ok(json!({ "balances": balances }));
     }
     let fields = ["from", "to", "amount"].map(|name| request[name].as_i64());
-    let [Some(from), Some(to), Some(amount)] = fields else { return Err(unsupported(request)) };
+    let [Some(from), Some(to), Some(amount)] = fields else {
+        return Err(unsupported_error(request));
+    };
     let mut updates = Vec::new();
     for (account, change) in [(from, -amount), (to, amount)] {
-        let missing = || unavailable(format!("account {account} does not exist"));
-        let balance = balance(client, prefix, account).await?.ok_or_else(missing)? + change;
+        let missing = || unavailable_error(format!("account {account} does not exist"));
+        let balance = read_balance(client, prefix, account).await?.ok_or_else(missing)? + change;
         if balance < 0 {
             return Err(refusal(code::PRECONDITION_FAILED, "insufficient funds"));
         }
-        updates.push((key(prefix, account), balance));
+        updates.push((account_key(prefix, account), balance));
     }
     // A fixed order prevents deadlocks.
     updates.sort();

@@ -6,13 +6,13 @@ mod bank;
 use serde_json::{Value, json};
 use squall_config::{Entry, Error};
 use squall_node::{Refusal, code};
-use squall_terminal::names::unknown as unknown_name;
+use squall_terminal::suggestions::unknown_name_message as unknown_name;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Config, NoTls, SimpleQueryMessage};
 
 use crate::{
-    Client, Pending, Protocol, Sent, Session, Target, parsed, plain, refusal, run_prefix,
-    unavailable, unknown, unsupported,
+    Client, Pending, Protocol, Sent, Session, Target, indeterminate_error, parse_stored_value,
+    refusal, run_prefix, to_plain_text, unavailable_error, unsupported_error,
 };
 
 pub(crate) static POSTGRES: Client = Client {
@@ -54,7 +54,7 @@ impl Protocol for Postgres {
     }
 
     fn session(&self, target: Target) -> Box<dyn Session> {
-        Box::new(Connection { postgres: self.clone(), target, idle: None })
+        Box::new(Connection { postgres: self.clone(), target, idle_client: None })
     }
 }
 
@@ -62,29 +62,34 @@ struct Connection {
     postgres: Postgres,
     target: Target,
     /// A connection that is not in a transaction.
-    idle: Option<tokio_postgres::Client>,
+    idle_client: Option<tokio_postgres::Client>,
 }
 
-fn describe(error: &tokio_postgres::Error) -> String {
+fn describe_error(error: &tokio_postgres::Error) -> String {
     error.as_db_error().map_or_else(|| error.to_string(), |error| error.message().to_owned())
 }
 
 /// Classifies an error. Unless the server aborted the transaction, `otherwise` decides.
-fn classify(error: &tokio_postgres::Error, otherwise: fn(String) -> Refusal) -> Refusal {
+fn classify_error(error: &tokio_postgres::Error, otherwise: fn(String) -> Refusal) -> Refusal {
     let conflicts = [SqlState::T_R_SERIALIZATION_FAILURE, SqlState::T_R_DEADLOCK_DETECTED];
     match error.code() {
-        Some(state) if conflicts.contains(state) => refusal(code::TXN_CONFLICT, describe(error)),
-        _ => otherwise(describe(error)),
+        Some(state) if conflicts.contains(state) => {
+            refusal(code::TXN_CONFLICT, describe_error(error))
+        }
+        _ => otherwise(describe_error(error)),
     }
 }
 
-fn literal(text: &str) -> String {
+fn quote_literal(text: &str) -> String {
     format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }
 
 /// Runs a statement that has no effect until its transaction commits, and returns its first value.
 async fn query(client: &tokio_postgres::Client, sql: &str) -> Result<Option<String>, Refusal> {
-    let messages = client.simple_query(sql).await.map_err(|error| classify(&error, unavailable))?;
+    let messages = client
+        .simple_query(sql)
+        .await
+        .map_err(|error| classify_error(&error, unavailable_error))?;
     Ok(messages.iter().find_map(|message| match message {
         SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
         _ => None,
@@ -93,18 +98,19 @@ async fn query(client: &tokio_postgres::Client, sql: &str) -> Result<Option<Stri
 
 impl Connection {
     async fn connect(&mut self) -> Result<tokio_postgres::Client, Refusal> {
-        if let Some(client) = self.idle.take().filter(|client| !client.is_closed()) {
+        if let Some(client) = self.idle_client.take().filter(|client| !client.is_closed()) {
             return Ok(client);
         }
-        let stream = self.target.connect(self.target.own()).await?;
+        let stream = self.target.connect(self.target.node_address()).await?;
         let opened = self.postgres.config.connect_raw(stream, NoTls).await;
-        let (client, connection) = opened.map_err(|error| unavailable(describe(&error)))?;
+        let (client, connection) =
+            opened.map_err(|error| unavailable_error(describe_error(&error)))?;
         tokio::task::spawn_local(connection);
         Ok(client)
     }
 
     /// Runs a transaction's statements, and returns the fields of its response.
-    async fn statements(
+    async fn execute_statements(
         &self,
         client: &tokio_postgres::Client,
         request: &Value,
@@ -113,16 +119,18 @@ impl Connection {
         if self.target.workload == "bank" {
             return bank::execute(client, &self.postgres.prefix, request).await;
         }
-        let mut steps = request["txn"].as_array().ok_or_else(|| unsupported(request))?.clone();
+        let mut steps =
+            request["txn"].as_array().ok_or_else(|| unsupported_error(request))?.clone();
         let is_list = self.target.workload == "txn-list-append";
         for step in &mut steps {
-            let key = literal(&format!("{}:{}", self.postgres.prefix, plain(&step[1])));
-            let value = literal(&step[2].to_string());
+            let key =
+                quote_literal(&format!("{}:{}", self.postgres.prefix, to_plain_text(&step[1])));
+            let value = quote_literal(&step[2].to_string());
             if step[0] == "r" {
                 let text =
                     query(client, &format!("SELECT value FROM squall WHERE key = {key}")).await?;
                 let text = text.map(|text| if is_list { format!("[{text}]") } else { text });
-                step[2] = text.map_or(Value::Null, |text| parsed(text.as_bytes()));
+                step[2] = text.map_or(Value::Null, |text| parse_stored_value(text.as_bytes()));
             } else {
                 let before = if is_list { "squall.value || ',' || " } else { "" };
                 let sql = format!(
@@ -135,25 +143,25 @@ impl Connection {
         Ok(json!({ "txn": steps }))
     }
 
-    async fn transact(&mut self, request: &Value) -> Result<Sent, Refusal> {
+    async fn run_transaction(&mut self, request: &Value) -> Result<Sent, Refusal> {
         let client = self.connect().await?;
-        let fields = match self.statements(&client, request).await {
+        let fields = match self.execute_statements(&client, request).await {
             Ok(fields) => fields,
             Err(error) => {
-                self.idle = client.simple_query("ROLLBACK").await.is_ok().then_some(client);
+                self.idle_client = client.simple_query("ROLLBACK").await.is_ok().then_some(client);
                 return Err(error);
             }
         };
         let committed = client.simple_query("COMMIT").await;
-        self.idle = Some(client);
-        committed.map_err(|error| classify(&error, unknown))?;
+        self.idle_client = Some(client);
+        committed.map_err(|error| classify_error(&error, indeterminate_error))?;
         Ok(Sent::Done(fields))
     }
 }
 
 impl Session for Connection {
     fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
-        Box::pin(self.transact(request))
+        Box::pin(self.run_transaction(request))
     }
 
     /// Creates the table. A standby gets it from its primary.
@@ -174,7 +182,7 @@ impl Session for Connection {
         Box::pin(async {
             let client = self.connect().await?;
             let is_standby = query(&client, "SELECT pg_is_in_recovery()").await?;
-            self.idle = Some(client);
+            self.idle_client = Some(client);
             Ok(is_standby.as_deref() != Some("t"))
         })
     }

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, spawn_local};
 
-use crate::{Pending, unavailable, unknown};
+use crate::{Pending, indeterminate_error, unavailable_error};
 
 /// Maximum size of a reply. A larger one closes the connection.
 const REPLY_BYTES_MAX: usize = 64 << 20;
@@ -35,34 +35,34 @@ const DEFINITE: &[&str] = &[
 ];
 
 /// The commands that await their replies, in order, or `None` once the connection has closed.
-type Waiting = Rc<RefCell<Option<VecDeque<oneshot::Sender<OwnedFrame>>>>>;
+type PendingReplies = Rc<RefCell<Option<VecDeque<oneshot::Sender<OwnedFrame>>>>>;
 
 pub(super) struct Connection {
     writer: WriteHalf<Stream>,
     reader: JoinHandle<()>,
-    waiting: Waiting,
+    pending: PendingReplies,
 }
 
 impl Connection {
     pub(super) fn new(stream: Stream) -> Self {
         let (reader, writer) = tokio::io::split(stream);
-        let waiting = Rc::new(RefCell::new(Some(VecDeque::new())));
-        let shared = Rc::clone(&waiting);
+        let pending = Rc::new(RefCell::new(Some(VecDeque::new())));
+        let shared = Rc::clone(&pending);
         let reader = spawn_local(async move {
             read_replies(reader, &shared).await;
             shared.take();
         });
-        Self { writer, reader, waiting }
+        Self { writer, reader, pending }
     }
 
     /// Returns whether the connection is open, and no caller has given up on a reply.
     pub(super) fn is_healthy(&self) -> bool {
-        let waiting = self.waiting.borrow();
+        let waiting = self.pending.borrow();
         waiting.as_ref().is_some_and(|all| !all.front().is_some_and(oneshot::Sender::is_closed))
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.waiting.borrow().as_ref().is_none_or(VecDeque::is_empty)
+        self.pending.borrow().as_ref().is_none_or(VecDeque::is_empty)
     }
 
     /// Sends a command, and returns its future reply. Strings in the reply stay strings.
@@ -71,15 +71,19 @@ impl Connection {
         let frame = OwnedFrame::Array(parts.collect());
         let mut bytes = vec![0; frame.encode_len(false)];
         let (sender, reply) = oneshot::channel();
-        if let Some(waiting) = self.waiting.borrow_mut().as_mut() {
+        if let Some(waiting) = self.pending.borrow_mut().as_mut() {
             waiting.push_back(sender);
         }
         if encode::encode(&mut bytes, &frame, false).is_err()
             || self.writer.write_all(&bytes).await.is_err()
         {
-            self.waiting.take();
+            self.pending.take();
         }
-        Box::pin(async { value(reply.await.map_err(|_| unknown("the connection was closed"))?) })
+        Box::pin(async {
+            frame_to_value(
+                reply.await.map_err(|_| indeterminate_error("the connection was closed"))?,
+            )
+        })
     }
 
     pub(super) async fn call(&mut self, command: &[&str]) -> Result<Value, Refusal> {
@@ -92,11 +96,11 @@ impl Drop for Connection {
     /// be overtaken by a command on the next connection.
     fn drop(&mut self) {
         self.reader.abort();
-        self.waiting.take();
+        self.pending.take();
     }
 }
 
-async fn read_replies(mut reader: ReadHalf<Stream>, waiting: &Waiting) -> Option<()> {
+async fn read_replies(mut reader: ReadHalf<Stream>, waiting: &PendingReplies) -> Option<()> {
     let mut buffer = Vec::new();
     while buffer.len() < REPLY_BYTES_MAX {
         while let Some((frame, used)) = decode::decode(&buffer).ok()? {
@@ -109,19 +113,19 @@ async fn read_replies(mut reader: ReadHalf<Stream>, waiting: &Waiting) -> Option
     None
 }
 
-fn value(frame: OwnedFrame) -> Result<Value, Refusal> {
+fn frame_to_value(frame: OwnedFrame) -> Result<Value, Refusal> {
     match frame {
         OwnedFrame::SimpleString(bytes) | OwnedFrame::BulkString(bytes) => {
             Ok(String::from_utf8_lossy(&bytes).into())
         }
         OwnedFrame::Integer(number) => Ok(number.into()),
-        OwnedFrame::Array(frames) => frames.into_iter().map(value).collect(),
+        OwnedFrame::Array(frames) => frames.into_iter().map(frame_to_value).collect(),
         OwnedFrame::Null => Ok(Value::Null),
         OwnedFrame::Error(text)
             if DEFINITE.contains(&text.split(' ').next().unwrap_or_default()) =>
         {
-            Err(unavailable(text))
+            Err(unavailable_error(text))
         }
-        OwnedFrame::Error(text) => Err(unknown(text)),
+        OwnedFrame::Error(text) => Err(indeterminate_error(text)),
     }
 }

@@ -16,10 +16,10 @@ use squall_config::{Entry, Error};
 use squall_node::Refusal;
 
 use self::connection::Connection;
-use self::topology::{Address, Sentinels};
+use self::topology::{Address, SentinelConfig};
 use crate::{
-    Client, Pending, Protocol, Sent, Session, Target, kind, mismatch, parsed, plain, run_prefix,
-    unknown, unsupported,
+    Client, Pending, Protocol, Sent, Session, Target, cas_mismatch_error, indeterminate_error,
+    parse_stored_value, request_type, run_prefix, to_plain_text, unsupported_error,
 };
 
 pub(crate) static SINGLE: Client = Client {
@@ -43,7 +43,7 @@ pub(crate) static SENTINEL: Client = Client {
     configure: |options| {
         let master = options.text_or("master", "mymaster")?;
         let password = options.text_or("sentinel_password", &options.text_or("password", "")?)?;
-        configure(options, Mode::Sentinel(Sentinels { master, password }))
+        configure(options, Mode::Sentinel(SentinelConfig { master, password }))
     },
     ..SINGLE
 };
@@ -60,7 +60,7 @@ pub(crate) enum Mode {
     Single,
     Cluster,
     /// The nodes' ports are those of Sentinels.
-    Sentinel(Sentinels),
+    Sentinel(SentinelConfig),
     /// squall's own stores, which have a `CAS` command.
     Squall,
 }
@@ -69,18 +69,20 @@ pub(crate) enum Mode {
 struct Redis {
     mode: Mode,
     /// The number of replicas that must acknowledge a write.
-    wait: u16,
+    wait_replicas: u16,
     password: String,
     prefix: String,
     /// The keys that together hold the set or the counter.
-    parts: Arc<[String]>,
+    shard_keys: Arc<[String]>,
 }
 
 pub(crate) fn configure(options: &Entry, mode: Mode) -> Result<Box<dyn Protocol>, Error> {
-    let wait = options.get("wait").map_or(Ok(0), |wait| wait.number(0, 100))?;
+    let wait_replicas =
+        options.get("wait").map_or(Ok(0), |wait_replicas| wait_replicas.number(0, 100))?;
     let (password, prefix) = (options.text_or("password", "")?, run_prefix());
-    let parts = shards::keys(&prefix, matches!(mode, Mode::Cluster | Mode::Squall)).into();
-    Ok(Box::new(Redis { mode, wait, password, prefix, parts }))
+    let shard_keys =
+        shards::shard_keys(&prefix, matches!(mode, Mode::Cluster | Mode::Squall)).into();
+    Ok(Box::new(Redis { mode, wait_replicas, password, prefix, shard_keys }))
 }
 
 impl Protocol for Redis {
@@ -93,7 +95,7 @@ impl Protocol for Redis {
             redis: self.clone(),
             target,
             connection: None,
-            error: Rc::default(),
+            last_error: Rc::default(),
         })
     }
 }
@@ -103,92 +105,100 @@ struct RedisSession {
     target: Target,
     connection: Option<Connection>,
     /// The latest error, which determines the next server.
-    error: Rc<RefCell<Option<Refusal>>>,
+    last_error: Rc<RefCell<Option<Refusal>>>,
 }
 
 /// Converts a reply to the fields of a response.
-type Convert = fn(Value) -> Result<Value, Refusal>;
+type ReplyConverter = fn(Value) -> Result<Value, Refusal>;
 
-fn stored(reply: &Value) -> Value {
-    reply.as_str().map_or_else(|| reply.clone(), |text| parsed(text.as_bytes()))
+fn parse_stored_reply(reply: &Value) -> Value {
+    reply.as_str().map_or_else(|| reply.clone(), |text| parse_stored_value(text.as_bytes()))
 }
 
 impl Redis {
     /// Returns the command for a request. `part` selects the key of a set or a counter.
-    fn command(
+    fn build_command(
         &self,
         workload: &str,
         request: &Value,
         part: usize,
-    ) -> Result<(Vec<String>, Convert), Refusal> {
-        let key = format!("{}:{}", self.prefix, plain(&request["key"]));
-        let part = &self.parts[part % self.parts.len()];
+    ) -> Result<(Vec<String>, ReplyConverter), Refusal> {
+        let key = format!("{}:{}", self.prefix, to_plain_text(&request["key"]));
+        let part = &self.shard_keys[part % self.shard_keys.len()];
         let [value, element, delta, from, to] =
             ["value", "element", "delta", "from", "to"].map(|name| request[name].to_string());
-        let done: Convert = |_| Ok(Value::Null);
-        let swapped: Convert = |reply| if reply == 1 { Ok(Value::Null) } else { Err(mismatch()) };
-        let (command, convert): (&[&str], Convert) = match (kind(request), workload) {
+        let done: ReplyConverter = |_| Ok(Value::Null);
+        let swapped: ReplyConverter =
+            |reply| if reply == 1 { Ok(Value::Null) } else { Err(cas_mismatch_error()) };
+        let (command, convert): (&[&str], ReplyConverter) = match (request_type(request), workload)
+        {
             ("read", "g-set") => (&["SMEMBERS", part], |reply| {
-                let elements = reply.as_array().into_iter().flatten().map(stored);
+                let elements = reply.as_array().into_iter().flatten().map(parse_stored_reply);
                 Ok(json!({ "value": elements.collect::<Value>() }))
             }),
             ("add", "g-set") => (&["SADD", part, &element], done),
             ("read", "g-counter" | "pn-counter") => (&["GET", part], |reply| {
-                Ok(json!({ "value": if reply.is_null() { 0.into() } else { stored(&reply) } }))
+                let value = if reply.is_null() { 0.into() } else { parse_stored_reply(&reply) };
+                Ok(json!({ "value": value }))
             }),
             ("add", _) => (&["INCRBY", part, &delta], done),
-            ("read", _) => (&["GET", &key], |reply| Ok(json!({ "value": stored(&reply) }))),
+            ("read", _) => {
+                (&["GET", &key], |reply| Ok(json!({ "value": parse_stored_reply(&reply) })))
+            }
             ("write", _) => (&["SET", &key, &value], done),
             ("delete", _) => (&["DEL", &key], done),
             ("cas", _) if self.mode == Mode::Squall => (&["CAS", &key, &from, &to], swapped),
             ("cas", _) => (&["EVAL", CAS_SCRIPT, "1", &key, &from, &to], swapped),
-            _ => return Err(unsupported(request)),
+            _ => return Err(unsupported_error(request)),
         };
         Ok((command.iter().map(|part| (*part).to_owned()).collect(), convert))
     }
 }
 
 /// Returns the address in a `MOVED` error.
-fn moved(target: &Target, error: &Refusal) -> Option<Result<Address, Refusal>> {
+fn parse_moved_address(target: &Target, error: &Refusal) -> Option<Result<Address, Refusal>> {
     let address = error.text.strip_prefix("MOVED ")?.split(' ').nth(1)?;
     let (host, port) = address.rsplit_once(':')?;
-    Some(target.locate(host, port))
+    Some(target.resolve_address(host, port))
 }
 
 impl RedisSession {
     /// Returns the connection for the next command. It never changes while replies are pending,
     /// because commands on different connections could overtake each other.
-    async fn connection(&mut self) -> Result<&mut Connection, Refusal> {
-        let has_failed = self.error.borrow().is_some();
+    async fn ensure_connected(&mut self) -> Result<&mut Connection, Refusal> {
+        let has_failed = self.last_error.borrow().is_some();
         let is_usable = |it: &Connection| it.is_healthy() && !(has_failed && it.is_idle());
         if let Some(connection) = self.connection.take().filter(is_usable) {
             return Ok(self.connection.insert(connection));
         }
         let (Redis { mode, password, .. }, target) = (&self.redis, &self.target);
-        let address = match (mode, self.error.take().and_then(|error| moved(target, &error))) {
+        let address = match (
+            mode,
+            self.last_error.take().and_then(|error| parse_moved_address(target, &error)),
+        ) {
             (_, Some(address)) => address?,
             (Mode::Sentinel(sentinels), None) => {
                 if target.is_final {
                     topology::check_sentinels(target, sentinels, password).await?;
                 }
-                topology::master(target, target.own(), sentinels).await?
+                topology::find_master(target, target.node_address(), sentinels).await?
             }
-            (_, None) => target.own(),
+            (_, None) => target.node_address(),
         };
         Ok(self.connection.insert(topology::open(target, address, password).await?))
     }
 
-    async fn start(
+    async fn send_command(
         &mut self,
         request: &Value,
         part: usize,
     ) -> Result<Pending<'static, Value>, Refusal> {
-        let (command, convert) = self.redis.command(self.target.workload, request, part)?;
-        let (wait, error) = (self.redis.wait, Rc::clone(&self.error));
-        let connection = self.connection().await?;
+        let (command, convert) = self.redis.build_command(self.target.workload, request, part)?;
+        let (wait, error) = (self.redis.wait_replicas, Rc::clone(&self.last_error));
+        let connection = self.ensure_connected().await?;
         let reply = connection.send(&command).await;
         let mut replicas = None;
-        if wait > 0 && kind(request) != "read" {
+        if wait > 0 && request_type(request) != "read" {
             replicas = Some(connection.send(&["WAIT", &wait.to_string(), WAIT_MS]).await);
         }
         Ok(Box::pin(async move {
@@ -196,7 +206,9 @@ impl RedisSession {
             if let Some(replicas) = replicas {
                 let count = replicas.await.ok().and_then(|count| count.as_u64()).unwrap_or(0);
                 if count < u64::from(wait) && reply.is_ok() {
-                    reply = Err(unknown(format!("WAIT: {count} of {wait} replicas acknowledged")));
+                    reply = Err(indeterminate_error(format!(
+                        "WAIT: {count} of {wait} replicas acknowledged"
+                    )));
                 }
             }
             convert(reply.inspect_err(|why| drop(error.replace(Some(why.clone()))))?)
@@ -206,12 +218,12 @@ impl RedisSession {
     /// Sends a command, and follows its redirects.
     async fn call(&mut self, request: &Value, part: usize) -> Result<Value, Refusal> {
         for _ in 0..REDIRECTS_MAX {
-            match self.start(request, part).await?.await {
-                Err(error) if moved(&self.target, &error).is_some() => {}
+            match self.send_command(request, part).await?.await {
+                Err(error) if parse_moved_address(&self.target, &error).is_some() => {}
                 result => return result,
             }
         }
-        self.start(request, part).await?.await
+        self.send_command(request, part).await?.await
     }
 }
 
@@ -219,10 +231,10 @@ impl Session for RedisSession {
     fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
         Box::pin(async {
             if self.target.pipelines && !self.target.is_final {
-                return self.start(request, 0).await.map(Sent::Pipelined);
-            } else if kind(request) == "read" && request["key"].is_null() {
+                return self.send_command(request, 0).await.map(Sent::Pipelined);
+            } else if request_type(request) == "read" && request["key"].is_null() {
                 let mut parts = Vec::new();
-                for part in 0..self.redis.parts.len() {
+                for part in 0..self.redis.shard_keys.len() {
                     parts.push(self.call(request, part).await?["value"].take());
                 }
                 return Ok(Sent::Done(json!({ "value": shards::merge(parts) })));
@@ -236,10 +248,12 @@ impl Session for RedisSession {
     fn is_leader(&mut self) -> Pending<'_, bool> {
         Box::pin(async {
             if let Mode::Sentinel(sentinels) = &self.redis.mode {
-                let master = topology::master(&self.target, self.target.own(), sentinels).await?;
+                let master =
+                    topology::find_master(&self.target, self.target.node_address(), sentinels)
+                        .await?;
                 return Ok(master.0 == self.target.node);
             }
-            Ok(self.connection().await?.call(&["ROLE"]).await?[0] == "master")
+            Ok(self.ensure_connected().await?.call(&["ROLE"]).await?[0] == "master")
         })
     }
 
@@ -250,8 +264,8 @@ impl Session for RedisSession {
                 Mode::Sentinel(sentinels) => {
                     topology::check_sentinels(&self.target, &sentinels, &password).await
                 }
-                Mode::Cluster => topology::check_cluster(self.connection().await?).await,
-                Mode::Single => topology::check_replica(self.connection().await?).await,
+                Mode::Cluster => topology::check_cluster(self.ensure_connected().await?).await,
+                Mode::Single => topology::check_replica(self.ensure_connected().await?).await,
                 Mode::Squall => Ok(()),
             }
         })

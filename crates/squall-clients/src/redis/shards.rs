@@ -11,7 +11,7 @@ const SLOTS: u16 = 16_384;
 const PARTS: u16 = 16;
 
 /// Returns the keys of the parts, in the order of their slots.
-pub(super) fn keys(prefix: &str, is_sharded: bool) -> Vec<String> {
+pub(super) fn shard_keys(prefix: &str, is_sharded: bool) -> Vec<String> {
     let candidates = || (0_u32..).map(|number| format!("{prefix}:part:{number}"));
     let key_in =
         |part| candidates().find(|it| redis_keyslot(it.as_bytes()) / (SLOTS / PARTS) == part);

@@ -3,34 +3,39 @@
 use hyper::Request;
 use serde_json::Value;
 
-use crate::http::Http;
-use crate::{Client, Pending, Protocol, Sent, Session, Target, kind, plain, refusal, unknown};
+use crate::http::HttpClient;
+use crate::{
+    Client, Pending, Protocol, Sent, Session, Target, indeterminate_error, refusal, request_type,
+    to_plain_text,
+};
 
 pub(crate) static NODE: Client = Client {
     name: "node",
     port: 8001,
     workloads: &[],
     options: &[],
-    configure: |_| Ok(Box::new(Hosted)),
+    configure: |_| Ok(Box::new(HostedNodeProtocol)),
 };
 
-struct Hosted;
+struct HostedNodeProtocol;
 
-impl Protocol for Hosted {
+impl Protocol for HostedNodeProtocol {
     fn session(&self, target: Target) -> Box<dyn Session> {
-        Box::new(Caller(Http::new(target)))
+        Box::new(HostedNodeSession(HttpClient::new(target)))
     }
 }
 
-struct Caller(Http);
+struct HostedNodeSession(HttpClient);
 
-impl Session for Caller {
+impl Session for HostedNodeSession {
     fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, Sent> {
         Box::pin(async {
-            let head = Request::post(format!("/{}", kind(request)));
+            let head = Request::post(format!("/{}", request_type(request)));
             let (status, body) = self.0.send(head, request.to_string()).await?;
-            match (kind(&body), body["code"].as_u64()) {
-                ("", _) => Err(unknown(format!("HTTP {status} {}", plain(&body)))),
+            match (request_type(&body), body["code"].as_u64()) {
+                ("", _) => {
+                    Err(indeterminate_error(format!("HTTP {status} {}", to_plain_text(&body))))
+                }
                 ("error", Some(code)) => {
                     Err(refusal(code, body["text"].as_str().unwrap_or_default()))
                 }

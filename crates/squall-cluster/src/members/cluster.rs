@@ -6,16 +6,16 @@ use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
 use serde_json::{Map, Value, json};
-use squall_view::{Tone, Wording};
+use squall_view::{SentenceKind, Wording};
 
-use super::cuts::{Change, Cuts};
-use super::process::{Event, Launch, Life, Process};
-use super::story::EventLog;
+use super::cuts::{CutChange, Cuts};
+use super::event_log::EventLog;
+use super::process::{Incarnation, Launch, Process, ProcessEvent};
 use super::worker::Worker;
-use crate::channel::{self, Told};
-use squall_page::{Ask, Look};
+use crate::channel::{self, StatusReport};
+use squall_page::{PollRequest, PollResponse};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::remark;
+use squall_terminal::out::print_stderr;
 use squall_terminal::stop;
 
 /// A page that has not polled for this long is considered closed.
@@ -31,11 +31,11 @@ const ABSENT: &str = "absent";
 const SHARED_AFTER: Duration = Duration::from_secs(2);
 
 /// The number of group replicas on each member.
-type Copies = BTreeMap<String, u64>;
+type ReplicaCounts = BTreeMap<String, u64>;
 
 /// Describes how many replicas have moved between members. Returns an empty string if none have, or
 /// if `before` is empty.
-fn moved(before: &Copies, now: &Copies) -> String {
+fn describe_replica_moves(before: &ReplicaCounts, now: &ReplicaCounts) -> String {
     let new =
         |(name, count): (&String, &u64)| count.saturating_sub(*before.get(name).unwrap_or(&0));
     let (moved, all): (u64, u64) = (now.iter().map(new).sum(), now.values().sum());
@@ -56,27 +56,27 @@ pub struct Cluster {
     /// The name and latest data of the system's own panel.
     pub(super) panel: Option<(&'static str, Value)>,
     cuts: Cuts,
-    pub(super) story: EventLog,
+    pub(super) event_log: EventLog,
     /// The verdict on the responses that clients have received.
     pub verdict: Value,
     /// The result of the last `finish` in the page's format: `{"word":"held","text":"280 writes
     /// …"}`. `None` if there was none, or if the load has resumed since.
-    pub(super) finished: Option<Value>,
-    events: Sender<Event>,
+    pub(super) finish_result: Option<Value>,
+    events: Sender<ProcessEvent>,
     /// When a page last polled, and when the members were last polled.
-    watched: Option<Instant>,
-    asked: Option<Instant>,
+    page_polled_at: Option<Instant>,
+    members_polled_at: Option<Instant>,
     /// Whether startup is complete. During startup, a member that exits prints its own error, and
     /// the others are stopped.
-    pub(super) has_begun: bool,
-    is_ending: bool,
+    pub(super) has_started: bool,
+    is_shutting_down: bool,
     /// The current distribution of leaders and replicas, and when it last changed if it has not
     /// been reported yet.
-    shared: ((String, Copies), Option<Instant>),
+    distribution: ((String, ReplicaCounts), Option<Instant>),
     /// The distribution of replicas at the last report.
-    copies: Copies,
+    reported_replica_counts: ReplicaCounts,
     /// The highest exit code of any member that exited on its own.
-    worst: u8,
+    max_exit_code: u8,
 }
 
 /// A member's process and its last known status.
@@ -85,23 +85,31 @@ pub(super) struct Member {
     pub(super) launch: Launch,
     process: Option<Process>,
     /// The number of times that it has been started.
-    lives: u64,
+    incarnation_count: u64,
     /// Whether it is down on purpose: killed by the user, or not yet started.
     was_killed: bool,
     /// Whether a status request is outstanding.
-    is_asked: bool,
+    is_status_pending: bool,
     /// The last status that the current incarnation reported.
-    told: Option<Told>,
+    last_status: Option<StatusReport>,
     /// The view of its node that pages already have.
-    shown: Map<String, Value>,
+    published_view: Map<String, Value>,
 }
 
 impl Member {
     /// Creates a member that has not been started yet.
     fn new(launch: Launch) -> Self {
-        let (process, told, shown) = (None, None, Map::new());
+        let (process, last_status, published_view) = (None, None, Map::new());
         let was_killed = launch.is_later;
-        Self { launch, process, lives: 0, was_killed, is_asked: false, told, shown }
+        Self {
+            launch,
+            process,
+            incarnation_count: 0,
+            was_killed,
+            is_status_pending: false,
+            last_status,
+            published_view,
+        }
     }
 
     /// Returns whether the member is paused, or `None` if it is not running.
@@ -110,27 +118,27 @@ impl Member {
     }
 
     /// Returns whether the member is down unexpectedly.
-    const fn is_lost(&self) -> bool {
+    const fn has_failed(&self) -> bool {
         self.process.is_none() && !self.was_killed
     }
 
     /// Returns whether the member has never been started.
-    pub(super) const fn is_absent(&self) -> bool {
-        self.lives == 0
+    pub(super) const fn is_unstarted(&self) -> bool {
+        self.incarnation_count == 0
     }
 
     /// Returns the last view that the member's node reported.
-    pub(super) fn node(&self) -> Option<&Map<String, Value>> {
-        self.told.as_ref().map(|told| &told.node)
+    pub(super) fn node_view(&self) -> Option<&Map<String, Value>> {
+        self.last_status.as_ref().map(|told| &told.node)
     }
 
     /// Returns the fields that changed since pages were last updated. Removed fields are null.
-    fn news(&self) -> Map<String, Value> {
+    fn changed_fields(&self) -> Map<String, Value> {
         let nothing = Map::new();
-        let node = self.node().unwrap_or(&nothing);
-        let gone = self.shown.keys().filter(|name| !node.contains_key(*name));
+        let node = self.node_view().unwrap_or(&nothing);
+        let gone = self.published_view.keys().filter(|name| !node.contains_key(*name));
         let gone = gone.map(|name| (name.clone(), Value::Null));
-        let new = node.iter().filter(|(name, value)| self.shown.get(*name) != Some(value));
+        let new = node.iter().filter(|(name, value)| self.published_view.get(*name) != Some(value));
         gone.chain(new.map(|(name, value)| (name.clone(), value.clone()))).collect()
     }
 }
@@ -143,15 +151,15 @@ impl Cluster {
     }
 
     /// Adds a sentence to the event list and the terminal.
-    pub fn report(&mut self, tone: Tone, text: &str) {
-        self.story.say(tone, text);
+    pub fn report(&mut self, tone: SentenceKind, text: &str) {
+        self.event_log.add_message(tone, text);
     }
 
     /// Starts all members.
     pub(super) fn start(
         launches: Vec<Launch>,
         wording: Wording,
-        events: Sender<Event>,
+        events: Sender<ProcessEvent>,
     ) -> Result<Self, Failure> {
         let names: Vec<_> = launches.iter().map(|launch| launch.name.clone()).collect();
         let mut cluster = Self {
@@ -159,29 +167,29 @@ impl Cluster {
             workers: Vec::new(),
             panel: None,
             cuts: Cuts::default(),
-            story: EventLog::new(&names, wording),
+            event_log: EventLog::new(&names, wording),
             names,
             verdict: json!({
                 "word": "not exercised",
                 "counts": {"acknowledged": 0, "refused": 0, "unknown": 0, "lost": 0},
                 "load": 0,
             }),
-            finished: None,
+            finish_result: None,
             events,
-            watched: None,
-            asked: None,
-            has_begun: false,
-            is_ending: false,
-            shared: Default::default(),
-            copies: Copies::new(),
-            worst: 0,
+            page_polled_at: None,
+            members_polled_at: None,
+            has_started: false,
+            is_shutting_down: false,
+            distribution: Default::default(),
+            reported_replica_counts: ReplicaCounts::new(),
+            max_exit_code: 0,
         };
         for at in 0..cluster.members.len() {
             if cluster.members[at].launch.is_later {
-                cluster.story.life(&cluster.names[at], 0, ABSENT, None);
+                cluster.event_log.record_lifecycle(&cluster.names[at], 0, ABSENT, None);
                 continue;
             }
-            cluster.begin(at).map_err(|error| Failure::environment(error.to_string()))?;
+            cluster.start_member(at).map_err(|error| Failure::environment(error.to_string()))?;
         }
         Ok(cluster)
     }
@@ -189,15 +197,15 @@ impl Cluster {
     // Controlling members.
 
     /// Starts a member that is not running.
-    pub(super) fn begin(&mut self, at: usize) -> std::io::Result<()> {
+    pub(super) fn start_member(&mut self, at: usize) -> std::io::Result<()> {
         let member = &mut self.members[at];
-        let life = Life { member: at, number: member.lives };
+        let incarnation = Incarnation { member: at, number: member.incarnation_count };
         let deaf_to = self.cuts.blocked_senders(&member.launch.name);
-        member.process = Some(Process::start(&member.launch, &deaf_to, life, &self.events)?);
-        member.lives += 1;
-        (member.was_killed, member.is_asked) = (false, false);
-        (member.told, member.shown) = (None, Map::new());
-        self.story.life(&self.names[at], life.number, "start", None);
+        member.process = Some(Process::start(&member.launch, &deaf_to, incarnation, &self.events)?);
+        member.incarnation_count += 1;
+        (member.was_killed, member.is_status_pending) = (false, false);
+        (member.last_status, member.published_view) = (None, Map::new());
+        self.event_log.record_lifecycle(&self.names[at], incarnation.number, "start", None);
         Ok(())
     }
 
@@ -207,26 +215,34 @@ impl Cluster {
         let Some(process) = member.process.take() else { return Ok(false) };
         process.kill()?;
         member.was_killed = true;
-        self.story.life(&self.names[at], member.lives - 1, "kill", None);
+        self.event_log.record_lifecycle(
+            &self.names[at],
+            member.incarnation_count - 1,
+            "kill",
+            None,
+        );
         Ok(true)
     }
 
     /// Pauses or resumes a member. Returns `false` if it is down or already in that state.
-    pub(super) fn pause(&mut self, at: usize, is_paused: bool) -> std::io::Result<bool> {
+    pub(super) fn set_paused(&mut self, at: usize, is_paused: bool) -> std::io::Result<bool> {
         let member = &mut self.members[at];
         let process = member.process.as_mut().filter(|process| process.is_paused != is_paused);
         let Some(process) = process else { return Ok(false) };
-        process.pause(is_paused)?;
+        process.set_paused(is_paused)?;
         let what = if is_paused { "pause" } else { "resume" };
-        self.story.life(&self.names[at], member.lives - 1, what, None);
+        self.event_log.record_lifecycle(&self.names[at], member.incarnation_count - 1, what, None);
         self.send_cuts();
         Ok(true)
     }
 
     /// Changes which links are cut.
-    pub(super) fn change_cuts(&mut self, change: impl FnOnce(&mut Cuts, &[String]) -> Vec<Change>) {
+    pub(super) fn change_cuts(
+        &mut self,
+        change: impl FnOnce(&mut Cuts, &[String]) -> Vec<CutChange>,
+    ) {
         for change in change(&mut self.cuts, &self.names) {
-            self.story.cut(&change);
+            self.event_log.record_cut(&change);
         }
         self.send_cuts();
     }
@@ -235,14 +251,16 @@ impl Cluster {
     fn send_cuts(&mut self) {
         for Member { launch, process, .. } in &mut self.members {
             if let Some(process) = process.as_mut().filter(|process| !process.is_paused) {
-                process.tell(&channel::deafen(&self.cuts.blocked_senders(&launch.name)));
+                process.write_line(&channel::block_peers_command(
+                    &self.cuts.blocked_senders(&launch.name),
+                ));
             }
         }
     }
 
     /// Asks all members to shut down. Returns whether all have exited.
     pub(super) fn request_exit(&mut self) -> bool {
-        self.is_ending = true;
+        self.is_shutting_down = true;
         self.workers.clear();
         let running = self.members.iter_mut().filter_map(|member| member.process.as_mut());
         running.map(Process::request_exit).count() == 0
@@ -251,33 +269,33 @@ impl Cluster {
     // Querying status.
 
     /// Returns the highest exit code if all members have exited unexpectedly.
-    pub(super) fn failure(&self) -> Option<u8> {
-        self.members.iter().all(Member::is_lost).then_some(self.worst)
+    pub(super) fn failure_exit_code(&self) -> Option<u8> {
+        self.members.iter().all(Member::has_failed).then_some(self.max_exit_code)
     }
 
     /// Returns the highest exit code so far.
-    pub(super) const fn worst(&self) -> u8 {
-        self.worst
+    pub(super) const fn max_exit_code(&self) -> u8 {
+        self.max_exit_code
     }
 
     /// Returns whether every started member has reported its status, which means that its ports are
     /// open.
-    pub(super) fn is_open(&self) -> bool {
-        self.members.iter().all(|member| member.told.is_some() || member.was_killed)
+    pub(super) fn are_ports_open(&self) -> bool {
+        self.members.iter().all(|member| member.last_status.is_some() || member.was_killed)
     }
 
     /// Returns whether any member is down unexpectedly.
     pub(super) fn has_failed_member(&self) -> bool {
-        self.members.iter().any(Member::is_lost)
+        self.members.iter().any(Member::has_failed)
     }
 
     /// Returns whether a member is running or paused.
-    pub(super) fn runs(&self, at: usize) -> bool {
+    pub(super) fn is_alive(&self, at: usize) -> bool {
         self.members[at].process.is_some()
     }
 
     /// Lists the cut links in command syntax, such as `n1>n3`.
-    pub(super) fn links_cut(&self) -> Vec<String> {
+    pub(super) fn cut_link_names(&self) -> Vec<String> {
         let unheard = |name: &String| {
             let from = self.cuts.blocked_senders(name).into_iter();
             from.map(|from| format!("{from}>{name}")).collect::<Vec<_>>()
@@ -288,7 +306,7 @@ impl Cluster {
     /// Returns the leader and its term, according to the running members.
     pub(super) fn leader(&self) -> Option<(&str, u64)> {
         let term = |member: &Member| {
-            let node = member.process.as_ref().and(member.node())?;
+            let node = member.process.as_ref().and(member.node_view())?;
             let leads = node.get("role").is_some_and(|role| role == "leader");
             leads.then(|| node.get("term").and_then(Value::as_u64)).flatten()
         };
@@ -298,10 +316,10 @@ impl Cluster {
 
     /// Describes how many groups each member leads, if the system is sharded and every group has a
     /// leader.
-    pub(super) fn shares(&self) -> Option<String> {
+    pub(super) fn describe_leader_distribution(&self) -> Option<String> {
         // The field has the form `3 of 12`.
         let led = |member: &Member| {
-            let (led, groups) = member.node()?.get("leads")?.as_str()?.split_once(" of ")?;
+            let (led, groups) = member.node_view()?.get("leads")?.as_str()?.split_once(" of ")?;
             Some((led.parse::<u64>().ok()?, groups.parse::<u64>().ok()?))
         };
         let running = self.members.iter().filter(|member| member.process.is_some());
@@ -316,55 +334,61 @@ impl Cluster {
 
     /// Returns the current number of replicas per member. A member that is down keeps its last
     /// count.
-    fn copies(&self) -> Copies {
+    fn replica_counts(&self) -> ReplicaCounts {
         let running = self.members.iter().filter(|member| member.process.is_some());
-        let count = |member: &Member| member.node()?.get("copies")?.as_u64();
+        let count = |member: &Member| member.node_view()?.get("copies")?.as_u64();
         let now = running.filter_map(|it| Some((it.launch.name.clone(), count(it)?)));
-        self.copies.clone().into_iter().chain(now).collect()
+        self.reported_replica_counts.clone().into_iter().chain(now).collect()
     }
 
     /// Reports the distribution of leaders and any moved replicas, once a change has settled.
     fn report_distribution(&mut self) {
-        let Some(shares) = self.shares() else { return };
-        let now = (shares, self.copies());
+        let Some(shares) = self.describe_leader_distribution() else { return };
+        let now = (shares, self.replica_counts());
         // Record the initial distribution early, since a new member may start before it is
         // reported.
         let running = self.members.iter().filter(|member| member.process.is_some()).count();
-        if self.copies.is_empty() && now.1.values().filter(|count| **count > 0).count() == running {
-            self.copies = now.1.clone();
+        if self.reported_replica_counts.is_empty()
+            && now.1.values().filter(|count| **count > 0).count() == running
+        {
+            self.reported_replica_counts = now.1.clone();
         }
-        let (last, since) = &mut self.shared;
+        let (last, since) = &mut self.distribution;
         if *last != now {
             (*last, *since) = (now, Some(Instant::now()));
         } else if since.take_if(|since| since.elapsed() >= SHARED_AFTER).is_some() {
             let (shares, copies) = now;
-            let text = format!("{shares}{}", moved(&self.copies, &copies));
-            self.story.say(Tone::Phase, &text);
-            self.copies = copies;
+            let text = format!(
+                "{shares}{}",
+                describe_replica_moves(&self.reported_replica_counts, &copies)
+            );
+            self.event_log.add_message(SentenceKind::Phase, &text);
+            self.reported_replica_counts = copies;
         }
     }
 
     /// Polls the members for their status if due. Also truncates an overlong event log, whether or
     /// not a page is open.
-    pub(super) fn maybe_ask(&mut self) {
+    pub(super) fn maybe_poll_status(&mut self) {
         let every = if self.is_watched() { POLL_INTERVAL } else { IDLE_POLL_INTERVAL };
-        if self.asked.is_some_and(|at| at.elapsed() < every) {
+        if self.members_polled_at.is_some_and(|at| at.elapsed() < every) {
             return;
         }
-        self.asked = Some(Instant::now());
-        self.maybe_renew();
+        self.members_polled_at = Some(Instant::now());
+        self.maybe_compact_log();
         self.report_distribution();
         for worker in &mut self.workers {
-            if let Some(status) = worker.take_end() {
+            if let Some(status) = worker.take_exit_status() {
                 let text = format!("{} exited: {status}.", worker.name());
-                self.story.say(Tone::Fault, &text);
+                self.event_log.add_message(SentenceKind::Fault, &text);
             }
         }
-        for Member { process, is_asked, .. } in &mut self.members {
-            let process = process.as_mut().filter(|process| !process.is_paused && !*is_asked);
+        for Member { process, is_status_pending, .. } in &mut self.members {
+            let process =
+                process.as_mut().filter(|process| !process.is_paused && !*is_status_pending);
             if let Some(process) = process {
-                process.tell(channel::STATUS);
-                *is_asked = true;
+                process.write_line(channel::STATUS);
+                *is_status_pending = true;
             }
         }
     }
@@ -372,103 +396,115 @@ impl Cluster {
     /// Returns whether a page is open.
     #[must_use]
     pub fn is_watched(&self) -> bool {
-        self.watched.is_some_and(|at| at.elapsed() < WATCHED_FOR)
+        self.page_polled_at.is_some_and(|at| at.elapsed() < WATCHED_FOR)
     }
 
     /// Handles an event from a member's process. Events from earlier incarnations are ignored.
-    pub(super) fn hear(&mut self, event: Event) {
-        let (Event::Told(life, _) | Event::Ended(life, _)) = event;
-        let member = &mut self.members[life.member];
-        if member.lives != life.number + 1 || member.process.is_none() {
+    pub(super) fn handle_event(&mut self, event: ProcessEvent) {
+        let (ProcessEvent::Told(incarnation, _) | ProcessEvent::Ended(incarnation, _)) = event;
+        let member = &mut self.members[incarnation.member];
+        if member.incarnation_count != incarnation.number + 1 || member.process.is_none() {
             return;
         }
         match event {
-            Event::Told(_, line) => {
-                member.is_asked = false;
+            ProcessEvent::Told(_, line) => {
+                member.is_status_pending = false;
                 if let Ok(told) = serde_json::from_str(&line) {
-                    self.handle_status(life.member, told);
+                    self.handle_status(incarnation.member, told);
                 }
             }
-            Event::Ended(_, last) => {
-                let status = member.process.take().map(|mut process| process.status());
+            ProcessEvent::Ended(_, last) => {
+                let status = member.process.take().map(|mut process| process.wait());
                 if let Some(Ok(status)) = status {
-                    self.handle_exit(life.member, status, &last);
+                    self.handle_exit(incarnation.member, status, &last);
                 }
             }
         }
     }
 
-    fn handle_status(&mut self, at: usize, told: Told) {
+    fn handle_status(&mut self, at: usize, told: StatusReport) {
         let (is_watched, member) = (self.is_watched(), &mut self.members[at]);
-        let before = member.told.replace(told);
-        let sent = member.told.iter().flat_map(|told| &told.sent).filter(|_| is_watched);
+        let before = member.last_status.replace(told);
+        let sent = member.last_status.iter().flat_map(|told| &told.sent).filter(|_| is_watched);
         for (to, count) in sent {
             let known = before.as_ref().and_then(|told| told.sent.get(to)).copied();
             let new = count.saturating_sub(known.unwrap_or(0));
             if new > 0 {
-                self.story.count(&self.names[at], to, new);
+                self.event_log.record_message_count(&self.names[at], to, new);
             }
         }
-        let news = member.news();
+        let news = member.changed_fields();
         let matters = |name: &String| is_watched || LEADER_FIELDS.contains(&name.as_str());
         if news.keys().any(matters) {
-            self.story.view(&self.names[at], &news);
-            member.shown = member.node().cloned().unwrap_or_default();
+            self.event_log.record_view(&self.names[at], &news);
+            member.published_view = member.node_view().cloned().unwrap_or_default();
         }
     }
 
     fn handle_exit(&mut self, at: usize, status: ExitStatus, last: &str) {
-        if self.is_ending || stop::is_asked() {
+        if self.is_shutting_down || stop::is_requested() {
             return;
         }
         let code = status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(74);
-        self.worst = self.worst.max(code);
-        if !self.has_begun {
+        self.max_exit_code = self.max_exit_code.max(code);
+        if !self.has_started {
             return;
         }
         let name = &self.names[at];
-        remark(&format!("{name} exited: {status}"));
+        print_stderr(&format!("{name} exited: {status}"));
         // A member that exits on its own prints the reason; for a killed one, use the exit status.
         let why = last.strip_prefix("squall: ").map_or_else(|| status.to_string(), str::to_owned);
-        self.story.life(name, self.members[at].lives - 1, "exit", Some(&why));
+        self.event_log.record_lifecycle(
+            name,
+            self.members[at].incarnation_count - 1,
+            "exit",
+            Some(&why),
+        );
     }
 
     /// Returns everything that has happened since the page last polled.
-    pub(super) fn look(&mut self, ask: Ask) -> Look {
-        self.watched = Some(Instant::now());
+    pub(super) fn poll_updates(&mut self, ask: PollRequest) -> PollResponse {
+        self.page_polled_at = Some(Instant::now());
         let mut verdict = self.verdict.clone();
-        if let Some(finished) = &self.finished {
+        if let Some(finished) = &self.finish_result {
             verdict["finished"] = finished.clone();
         }
         if let Some((name, data)) = &self.panel {
             verdict[*name] = data.clone();
             if data.is_object() && !self.workers.is_empty() {
-                verdict[*name]["workers"] = self.workers.iter().map(Worker::shown).collect();
+                verdict[*name]["workers"] = self.workers.iter().map(Worker::to_json).collect();
             }
         }
-        self.story.look(ask, verdict)
+        self.event_log.poll_updates(ask, verdict)
     }
 
     /// Replaces an overlong event log with a snapshot of the current state.
-    fn maybe_renew(&mut self) {
-        if !self.story.is_long() {
+    fn maybe_compact_log(&mut self) {
+        if !self.event_log.needs_truncation() {
             return;
         }
-        let Self { story, members, cuts, names, .. } = self;
-        story.renew(|story| {
-            for Member { launch: Launch { name, .. }, process, lives, shown, .. } in members {
-                let what = match (process.is_some(), *lives) {
+        let Self { event_log, members, cuts, names, .. } = self;
+        event_log.reset(|event_log| {
+            for Member {
+                launch: Launch { name, .. },
+                process,
+                incarnation_count,
+                published_view,
+                ..
+            } in members
+            {
+                let what = match (process.is_some(), *incarnation_count) {
                     (true, _) => "start",
                     (false, 0) => ABSENT,
                     (false, _) => "kill",
                 };
-                story.life(name, lives.saturating_sub(1), what, None);
+                event_log.record_lifecycle(name, incarnation_count.saturating_sub(1), what, None);
                 if process.as_ref().is_some_and(|process| process.is_paused) {
-                    story.life(name, *lives - 1, "pause", None);
+                    event_log.record_lifecycle(name, *incarnation_count - 1, "pause", None);
                 }
-                story.view(name, shown);
+                event_log.record_view(name, published_view);
             }
-            cuts.in_force(names).iter().for_each(|cut| story.cut(cut));
+            cuts.active_cuts(names).iter().for_each(|cut| event_log.record_cut(cut));
         });
     }
 }
@@ -483,10 +519,10 @@ mod tests {
     fn a_story_that_is_too_long_begins_again_while_no_page_is_open() {
         let mut cluster = Cluster::start(Vec::new(), |_, _| None, mpsc::channel().0)
             .expect("an empty cluster always starts");
-        while !cluster.story.is_long() {
-            cluster.story.count("n1", "n2", 1);
+        while !cluster.event_log.needs_truncation() {
+            cluster.event_log.record_message_count("n1", "n2", 1);
         }
-        cluster.maybe_ask();
-        assert!(!cluster.story.is_long());
+        cluster.maybe_poll_status();
+        assert!(!cluster.event_log.needs_truncation());
     }
 }

@@ -12,7 +12,7 @@ type Link = (String, String);
 pub(super) struct Cuts {
     cuts: Vec<Cut>,
     /// The total number of cuts so far, which is also the next id.
-    count: u64,
+    next_id: u64,
 }
 
 #[derive(Debug)]
@@ -23,30 +23,30 @@ struct Cut {
 
 /// The start or end of a cut, in the terms of the trace format; see `docs/trace.md`.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Change {
+pub(super) struct CutChange {
     pub(super) id: u64,
-    pub(super) begins: bool,
+    pub(super) is_start: bool,
     pub(super) targets: Value,
 }
 
 impl Cuts {
     /// Cuts those of `links` that are still intact. Returns `None` if all are already cut.
-    pub(super) fn cut(&mut self, links: BTreeSet<Link>, nodes: &[String]) -> Option<Change> {
+    pub(super) fn cut(&mut self, links: BTreeSet<Link>, nodes: &[String]) -> Option<CutChange> {
         let known: BTreeSet<_> = self.cuts.iter().flat_map(|cut| &cut.links).cloned().collect();
         let links: BTreeSet<_> = links.difference(&known).cloned().collect();
-        (!links.is_empty()).then(|| self.begin(links, nodes))
+        (!links.is_empty()).then(|| self.add_cut(links, nodes))
     }
 
-    fn begin(&mut self, links: BTreeSet<Link>, nodes: &[String]) -> Change {
-        let (id, targets) = (self.count, targets(&links, nodes));
-        self.count += 1;
+    fn add_cut(&mut self, links: BTreeSet<Link>, nodes: &[String]) -> CutChange {
+        let (id, targets) = (self.next_id, trace_targets(&links, nodes));
+        self.next_id += 1;
         self.cuts.push(Cut { id, links });
-        Change { id, begins: true, targets }
+        CutChange { id, is_start: true, targets }
     }
 
     /// Heals the link between two members, all links of one member, or all links. A partly healed
     /// cut ends, and a new one starts with the remaining links.
-    pub(super) fn heal(&mut self, names: &[String], nodes: &[String]) -> Vec<Change> {
+    pub(super) fn heal(&mut self, names: &[String], nodes: &[String]) -> Vec<CutChange> {
         let is_healed = |(from, to): &Link| names.iter().all(|name| [from, to].contains(&name));
         let mut changes = Vec::new();
         for Cut { id, links } in std::mem::take(&mut self.cuts) {
@@ -55,9 +55,9 @@ impl Cuts {
                 self.cuts.push(Cut { id, links });
                 continue;
             }
-            changes.push(Change { id, begins: false, targets: targets(&links, nodes) });
+            changes.push(CutChange { id, is_start: false, targets: trace_targets(&links, nodes) });
             if !rest.is_empty() {
-                changes.push(self.begin(rest, nodes));
+                changes.push(self.add_cut(rest, nodes));
             }
         }
         changes
@@ -70,29 +70,32 @@ impl Cuts {
     }
 
     /// Returns the start event of every active cut.
-    pub(super) fn in_force(&self, nodes: &[String]) -> Vec<Change> {
-        let begun =
-            |cut: &Cut| Change { id: cut.id, begins: true, targets: targets(&cut.links, nodes) };
+    pub(super) fn active_cuts(&self, nodes: &[String]) -> Vec<CutChange> {
+        let begun = |cut: &Cut| CutChange {
+            id: cut.id,
+            is_start: true,
+            targets: trace_targets(&cut.links, nodes),
+        };
         self.cuts.iter().map(begun).collect()
     }
 }
 
 /// Returns all links between the named members and the rest, in both directions.
-pub(super) fn links_of(names: &[String], nodes: &[String]) -> BTreeSet<Link> {
+pub(super) fn boundary_links(names: &[String], nodes: &[String]) -> BTreeSet<Link> {
     let others = nodes.iter().filter(|node| !names.contains(node));
-    others.flat_map(|other| names.iter().flat_map(|name| both(name, other))).collect()
+    others.flat_map(|other| names.iter().flat_map(|name| both_directions(name, other))).collect()
 }
 
 /// Returns both directions of a link.
-pub(super) fn both(a: &str, b: &str) -> [Link; 2] {
+pub(super) fn both_directions(a: &str, b: &str) -> [Link; 2] {
     [(a.to_owned(), b.to_owned()), (b.to_owned(), a.to_owned())]
 }
 
 /// Describes the links for the trace: as two groups if one member is isolated, or else as each
 /// member's blocked senders.
-fn targets(links: &BTreeSet<Link>, nodes: &[String]) -> Value {
+fn trace_targets(links: &BTreeSet<Link>, nodes: &[String]) -> Value {
     if let Some(alone) =
-        nodes.iter().find(|node| *links == links_of(std::slice::from_ref(node), nodes))
+        nodes.iter().find(|node| *links == boundary_links(std::slice::from_ref(node), nodes))
     {
         let others: Vec<_> = nodes.iter().filter(|node| *node != alone).collect();
         return json!({"groups": [[alone], others]});
@@ -117,12 +120,16 @@ mod tests {
         let name = |at: usize| nodes[at].clone();
         let mut cuts = Cuts::default();
         let alone = json!({"groups": [["n2"], ["n1", "n3"]]});
-        let isolated = cuts.cut(links_of(&["n2".to_owned()], &nodes), &nodes);
-        assert_eq!(isolated, Some(Change { id: 0, begins: true, targets: alone.clone() }));
-        assert_eq!(cuts.cut(both("n1", "n2").into(), &nodes), None, "the link is already cut");
+        let isolated = cuts.cut(boundary_links(&["n2".to_owned()], &nodes), &nodes);
+        assert_eq!(isolated, Some(CutChange { id: 0, is_start: true, targets: alone.clone() }));
+        assert_eq!(
+            cuts.cut(both_directions("n1", "n2").into(), &nodes),
+            None,
+            "the link is already cut"
+        );
         let rest = json!({"blocked": {"n2": ["n3"], "n3": ["n2"]}});
-        let ended = Change { id: 0, begins: false, targets: alone };
-        let begun = Change { id: 1, begins: true, targets: rest };
+        let ended = CutChange { id: 0, is_start: false, targets: alone };
+        let begun = CutChange { id: 1, is_start: true, targets: rest };
         assert_eq!(cuts.heal(&[name(0), name(1)], &nodes), [ended, begun]);
         assert_eq!(cuts.blocked_senders("n2"), ["n3"]);
         assert_eq!(cuts.heal(&[name(0)], &nodes), [], "n1 has no cut links left");

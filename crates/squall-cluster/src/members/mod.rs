@@ -10,16 +10,16 @@
 //! link is cut at the receiver, which is given a list of peers to ignore. `channel.rs` defines
 //! the protocol for both.
 
-mod acts;
-pub(crate) mod ask;
 pub(crate) mod cluster;
+mod commands;
 mod cuts;
+mod event_log;
 pub mod load;
 mod panel;
 mod process;
-mod story;
+pub(crate) mod request;
 mod summary;
-mod watch;
+mod supervisor;
 mod worker;
 
 use std::sync::atomic::AtomicI64;
@@ -29,18 +29,18 @@ use std::thread;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use squall_view::Tone;
+use squall_view::SentenceKind;
 
-use self::acts::Done;
 use self::cluster::Cluster;
-use self::load::Load;
+use self::commands::CommandOutput;
+use self::load::LoadGenerator;
 use crate::{ClientProfile, Profile};
-use squall_page::{Ask, Look, Source};
+use squall_page::{PollRequest, PollResponse, RunSource};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{plain, say};
+use squall_terminal::out::{escape_for_display, print_stdout};
 
 pub use self::process::Launch;
-pub(crate) use self::watch::Watch;
+pub(crate) use self::supervisor::Supervisor;
 pub(crate) use self::worker::Worker;
 
 /// How long a page waits for the response to a request. Later responses appear in the event list.
@@ -57,18 +57,18 @@ pub(crate) struct Members {
     system: Profile,
     clients: &'static ClientProfile,
     cluster: Arc<Mutex<Cluster>>,
-    load: Arc<OnceLock<Load>>,
+    load: Arc<OnceLock<LoadGenerator>>,
     /// Ensures that the panel's polling is started only once.
-    is_followed: Arc<Once>,
+    panel_poller_started: Arc<Once>,
     /// The number of requests that the user has sent.
-    asked: Arc<AtomicI64>,
+    request_count: Arc<AtomicI64>,
     /// Held while printing to the terminal.
-    terminal: Arc<Mutex<()>>,
+    terminal_lock: Arc<Mutex<()>>,
 }
 
 impl Members {
-    /// Starts all members of a system. Their output goes to the returned [`Watch`].
-    pub(crate) fn start(system: Profile, all: Vec<Launch>) -> Result<(Self, Watch), Failure> {
+    /// Starts all members of a system. Their output goes to the returned [`Supervisor`].
+    pub(crate) fn start(system: Profile, all: Vec<Launch>) -> Result<(Self, Supervisor), Failure> {
         let (events, inbox) = mpsc::channel();
         let cluster = Arc::new(Mutex::new(Cluster::start(all, system.clients.wording, events)?));
         let members = Self {
@@ -76,52 +76,52 @@ impl Members {
             clients: system.clients,
             cluster,
             load: Arc::default(),
-            is_followed: Arc::new(Once::new()),
-            asked: Arc::default(),
-            terminal: Arc::default(),
+            panel_poller_started: Arc::new(Once::new()),
+            request_count: Arc::default(),
+            terminal_lock: Arc::default(),
         };
-        Ok((members.clone(), Watch::new(members, inbox)))
+        Ok((members.clone(), Supervisor::new(members, inbox)))
     }
 
-    fn cluster(&self) -> MutexGuard<'_, Cluster> {
+    fn lock_cluster(&self) -> MutexGuard<'_, Cluster> {
         lock(&self.cluster)
     }
 
     /// Adds workers to the cluster, so that commands can target them too.
     pub(crate) fn set_workers(&self, workers: Vec<Worker>) {
-        self.cluster().workers = workers;
+        self.lock_cluster().workers = workers;
     }
 
     /// Returns a sentence that names the current leader or leaders.
-    pub(crate) fn leader(&self) -> Option<String> {
-        let cluster = self.cluster();
-        if let Some(shares) = cluster.shares() {
+    pub(crate) fn describe_leaders(&self) -> Option<String> {
+        let cluster = self.lock_cluster();
+        if let Some(shares) = cluster.describe_leader_distribution() {
             return Some(shares);
         }
         cluster.leader().map(|(name, term)| format!("{name} leads in term {term}."))
     }
 
     /// Executes a typed command and prints the result.
-    pub(crate) fn answer(&self, words: &str) -> Result<(), Failure> {
+    pub(crate) fn execute_and_print(&self, words: &str) -> Result<(), Failure> {
         let done = self.execute(words);
-        self.tell()?;
+        self.print_pending_events()?;
         match done {
-            Ok(Done::Told(_)) => Ok(()),
-            Ok(Done::Answer(text)) => say(&text),
-            Err(why) => say(&plain(&why)),
+            Ok(CommandOutput::Told(_)) => Ok(()),
+            Ok(CommandOutput::Answer(text)) => print_stdout(&text),
+            Err(why) => print_stdout(&escape_for_display(&why)),
         }
     }
 
     /// Discards the events that have not been printed yet.
-    pub(crate) fn skip_news(&self) {
-        self.cluster().story.take_news();
+    pub(crate) fn discard_pending_events(&self) {
+        self.lock_cluster().event_log.take_pending();
     }
 
     /// Prints the events since the last call.
-    pub(crate) fn tell(&self) -> Result<(), Failure> {
-        let _terminal = self.terminal.lock().unwrap_or_else(PoisonError::into_inner);
-        let news = self.cluster().story.take_news();
-        news.iter().try_for_each(|sentence| say(sentence))
+    pub(crate) fn print_pending_events(&self) -> Result<(), Failure> {
+        let _terminal = self.terminal_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let news = self.lock_cluster().event_log.take_pending();
+        news.iter().try_for_each(|sentence| print_stdout(sentence))
     }
 }
 
@@ -130,9 +130,9 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Source for Members {
+impl RunSource for Members {
     fn about(&self) -> Value {
-        let cluster = self.cluster();
+        let cluster = self.lock_cluster();
         let members = &cluster.members;
         let count = members.len();
         json!({
@@ -150,14 +150,15 @@ impl Source for Members {
         })
     }
 
-    fn look(&mut self, ask: Ask) -> Look {
+    fn look(&mut self, ask: PollRequest) -> PollResponse {
         if let Some(load) = self.load.get() {
-            load.note_page();
+            load.record_page_poll();
         }
         if let Some(panel) = self.system.panel {
-            self.is_followed.call_once(|| panel::follow(Arc::clone(&self.cluster), panel));
+            self.panel_poller_started
+                .call_once(|| panel::spawn_panel_poller(Arc::clone(&self.cluster), panel));
         }
-        self.cluster().look(ask)
+        self.lock_cluster().poll_updates(ask)
     }
 
     fn act(&mut self, _at: Option<u64>, words: &str) -> Result<String, String> {
@@ -171,11 +172,14 @@ impl Source for Members {
             // The page has stopped waiting. A success is already in the event list, but an error
             // would be lost.
             if let Err(SendError(Err(why))) = answer.send(members.execute(&words)) {
-                members.cluster().story.say(Tone::Refused, &format!("{words}: {why}"));
+                members
+                    .lock_cluster()
+                    .event_log
+                    .add_message(SentenceKind::Refused, &format!("{words}: {why}"));
             }
         });
         match done.recv_timeout(PAGE_TIMEOUT) {
-            Ok(done) => done.map(|(Done::Told(text) | Done::Answer(text))| text),
+            Ok(done) => done.map(|(CommandOutput::Told(text) | CommandOutput::Answer(text))| text),
             Err(_) => Ok(LATE.to_owned()),
         }
     }

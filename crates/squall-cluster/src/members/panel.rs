@@ -14,7 +14,7 @@ use crate::Panel;
 const PANEL_POLL_INTERVAL: Duration = Duration::from_millis(150);
 
 /// Keeps [`Cluster::panel`] up to date while a page is open.
-pub(super) fn follow(cluster: Arc<Mutex<Cluster>>, panel: Panel) {
+pub(super) fn spawn_panel_poller(cluster: Arc<Mutex<Cluster>>, panel: Panel) {
     thread::spawn(move || {
         let members = lock(&cluster).addresses();
         let mut client = Client::new(members.iter().map(|at| format!("http://{at}")).collect());

@@ -10,7 +10,7 @@ use std::thread;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use squall_terminal::out::remark;
+use squall_terminal::out::print_stderr;
 
 /// The settings for starting a member.
 #[derive(Clone, Debug)]
@@ -29,18 +29,18 @@ pub struct Launch {
 
 /// One incarnation of a member: the member's index and its number of earlier incarnations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Life {
+pub(crate) struct Incarnation {
     pub(crate) member: usize,
     pub(crate) number: u64,
 }
 
 /// An event from a member's process.
 #[derive(Debug)]
-pub(crate) enum Event {
+pub(crate) enum ProcessEvent {
     /// A line of standard output; see `run/channel.rs`.
-    Told(Life, String),
+    Told(Incarnation, String),
     /// The process has exited and closed its standard error. Holds the last line written there.
-    Ended(Life, String),
+    Ended(Incarnation, String),
 }
 
 /// A running or paused process.
@@ -57,8 +57,8 @@ impl Process {
     pub(super) fn start(
         launch: &Launch,
         deaf_to: &[String],
-        life: Life,
-        events: &Sender<Event>,
+        incarnation: Incarnation,
+        events: &Sender<ProcessEvent>,
     ) -> io::Result<Self> {
         let mut command = Command::new(&launch.program);
         command.args(&launch.args);
@@ -70,24 +70,24 @@ impl Process {
         let (input, output, log) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
         let told = events.clone();
         thread::spawn(move || {
-            for line in lines(output) {
-                told.send(Event::Told(life, line)).ok();
+            for line in read_lines(output) {
+                told.send(ProcessEvent::Told(incarnation, line)).ok();
             }
         });
         let ended = events.clone();
         thread::spawn(move || {
             let mut last = String::new();
-            for line in lines(log) {
-                remark(&line);
+            for line in read_lines(log) {
+                print_stderr(&line);
                 last = line;
             }
-            ended.send(Event::Ended(life, last)).ok();
+            ended.send(ProcessEvent::Ended(incarnation, last)).ok();
         });
         Ok(Self { child, input, is_paused: false })
     }
 
     /// Writes a line to the member's standard input. Does nothing if the process has exited.
-    pub(super) fn tell(&mut self, line: &str) {
+    pub(super) fn write_line(&mut self, line: &str) {
         if let Some(input) = &mut self.input {
             input.write_all(format!("{line}\n").as_bytes()).ok();
         }
@@ -100,7 +100,7 @@ impl Process {
     }
 
     /// Suspends or resumes the process.
-    pub(super) fn pause(&mut self, is_paused: bool) -> io::Result<()> {
+    pub(super) fn set_paused(&mut self, is_paused: bool) -> io::Result<()> {
         let signal = if is_paused { Signal::STOP } else { Signal::CONT };
         kill_process(Pid::from_child(&self.child), signal)?;
         self.is_paused = is_paused;
@@ -111,19 +111,19 @@ impl Process {
     pub(super) fn request_exit(&mut self) {
         if self.is_paused {
             // This fails harmlessly if the process has already exited.
-            self.pause(false).ok();
+            self.set_paused(false).ok();
         }
         self.input = None;
     }
 
     /// Waits for the process and returns its exit status.
-    pub(super) fn status(&mut self) -> io::Result<ExitStatus> {
+    pub(super) fn wait(&mut self) -> io::Result<ExitStatus> {
         self.child.wait()
     }
 }
 
 /// Iterates over the lines of a pipe until it is closed.
-fn lines(pipe: Option<impl Read>) -> impl Iterator<Item = String> {
+fn read_lines(pipe: Option<impl Read>) -> impl Iterator<Item = String> {
     let lines = pipe.into_iter().flat_map(|pipe| BufReader::new(pipe).split(b'\n'));
     lines.map_while(Result::ok).map(|line| String::from_utf8_lossy(&line).into_owned())
 }

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use squall_page::words::Action;
+use squall_page::commands::Action;
 
 /// A worker process, which is killed on drop.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ impl Worker {
     pub(crate) fn start(name: &str, program: PathBuf, args: Vec<OsString>) -> io::Result<Self> {
         let (child, is_paused) = (None, false);
         let mut worker = Self { name: name.to_owned(), program, args, child, is_paused };
-        worker.begin()?;
+        worker.spawn()?;
         Ok(worker)
     }
 
@@ -35,11 +35,11 @@ impl Worker {
     }
 
     /// Returns the process id, if the worker is running.
-    pub(crate) fn process(&self) -> Option<u32> {
+    pub(crate) fn pid(&self) -> Option<u32> {
         self.child.as_ref().map(Child::id)
     }
 
-    fn begin(&mut self) -> io::Result<()> {
+    fn spawn(&mut self) -> io::Result<()> {
         let mut command = Command::new(&self.program);
         command.args(&self.args).stdin(Stdio::piped()).stdout(Stdio::null());
         self.child = Some(command.spawn()?);
@@ -48,7 +48,7 @@ impl Worker {
     }
 
     /// Kills the process, like `kill -9`.
-    fn end(&mut self) {
+    fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
             // The process may already have been killed externally.
             child.kill().ok();
@@ -56,7 +56,7 @@ impl Worker {
         }
     }
 
-    fn pause(&mut self, is_paused: bool) -> io::Result<()> {
+    fn set_paused(&mut self, is_paused: bool) -> io::Result<()> {
         let Some(child) = &self.child else { return Ok(()) };
         kill_process(Pid::from_child(child), if is_paused { Signal::STOP } else { Signal::CONT })?;
         self.is_paused = is_paused;
@@ -64,7 +64,7 @@ impl Worker {
     }
 
     /// Returns the exit status if the process has exited since the last call.
-    pub(super) fn take_end(&mut self) -> Option<String> {
+    pub(super) fn take_exit_status(&mut self) -> Option<String> {
         let status = self.child.as_mut()?.try_wait().ok()??;
         self.child = None;
         Some(status.to_string())
@@ -72,29 +72,29 @@ impl Worker {
 
     /// Executes an action on the worker and describes the result. The outer error is an OS error;
     /// the inner one explains why the action does not apply.
-    pub(super) fn execute(&mut self, deed: &Action) -> io::Result<Result<String, String>> {
+    pub(super) fn execute(&mut self, action: &Action) -> io::Result<Result<String, String>> {
         let (name, runs) = (self.name.clone(), self.child.is_some());
         let refused = |why: &str| Ok(Err(format!("{name} {why}")));
-        let verb = match deed {
+        let verb = match action {
             Action::Kill(_) | Action::Pause(_) | Action::Resume(_) if !runs => {
                 return refused("is not running");
             }
             Action::Start(_) if runs => return refused("is already running"),
             Action::Kill(_) => {
-                self.end();
+                self.kill();
                 "was killed"
             }
             Action::Start(_) | Action::Restart(_) => {
-                self.end();
-                self.begin()?;
+                self.kill();
+                self.spawn()?;
                 "restarted"
             }
             Action::Pause(_) => {
-                self.pause(true)?;
+                self.set_paused(true)?;
                 "was paused"
             }
             Action::Resume(_) => {
-                self.pause(false)?;
+                self.set_paused(false)?;
                 "resumed"
             }
             _ => {
@@ -107,19 +107,19 @@ impl Worker {
     }
 
     /// Returns the worker's name and state, for pages.
-    pub(super) fn shown(&self) -> Value {
-        let life = match &self.child {
+    pub(super) fn to_json(&self) -> Value {
+        let incarnation = match &self.child {
             None => "down",
             Some(_) if self.is_paused => "paused",
             Some(_) => "up",
         };
-        json!({ "name": self.name, "life": life })
+        json!({ "name": self.name, "life": incarnation })
     }
 }
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        self.end();
+        self.kill();
     }
 }
 
@@ -132,18 +132,18 @@ mod tests {
         let args = vec!["-c".into(), "read end".into()];
         let mut worker =
             Worker::start("worker-1", "/bin/sh".into(), args).expect("the shell starts");
-        let mut says = |deed: fn(String) -> Action| {
-            let said = worker.execute(&deed("worker-1".to_owned())).expect("no OS error occurs");
-            (said.unwrap_or_else(|why| why), worker.shown()["life"].clone())
+        let mut says = |action: fn(String) -> Action| {
+            let said = worker.execute(&action("worker-1".to_owned())).expect("no OS error occurs");
+            (said.unwrap_or_else(|why| why), worker.to_json()["life"].clone())
         };
-        for (deed, text, life) in [
+        for (action, text, incarnation) in [
             (Action::Start as fn(String) -> Action, "worker-1 is already running", "up"),
             (Action::Pause, "worker-1 was paused.", "paused"),
             (Action::Kill, "worker-1 was killed.", "down"),
             (Action::Pause, "worker-1 is not running", "down"),
             (Action::Start, "worker-1 restarted.", "up"),
         ] {
-            assert_eq!(says(deed), (text.to_owned(), life.into()));
+            assert_eq!(says(action), (text.to_owned(), incarnation.into()));
         }
     }
 }

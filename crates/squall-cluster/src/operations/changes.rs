@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
-use squall_tcp::{Listed, MEMBERS_MAX, MemberList, Standing};
+use squall_tcp::{MEMBERS_MAX, MemberEntry, MemberList, MembershipState};
 
-use super::protocol::{Change, Error, Problem, Report};
+use super::protocol::{ClusterReport, Error, MemberProblem, MembershipChange};
 
 fn refuse<T>(text: String) -> Result<T, Error> {
     Err(Error::Refused(text))
@@ -15,70 +15,91 @@ fn is_routable(address: &str) -> bool {
     !address.parse::<SocketAddr>().is_ok_and(|it| it.ip().is_unspecified() || it.port() == 0)
 }
 
-impl Report {
+impl ClusterReport {
     /// Returns the list after a change, or `None` if it has been made already. The cluster needs
     /// `members_min` members.
-    pub(super) fn changed(
+    pub(super) fn list_after_change(
         &self,
-        change: &Change,
+        change: &MembershipChange,
         members_min: usize,
     ) -> Result<Option<MemberList>, Error> {
         let mut list = MemberList { version: self.list.version + 1, ..self.list.clone() };
         match change {
-            Change::Add { name, address } => {
-                let is_same = |it: &Listed| (&it.name, &it.address) == (name, address);
-                if list.members.iter().any(|it| is_same(it) && it.standing == Standing::Active) {
+            MembershipChange::Add { name, address } => {
+                let is_same = |it: &MemberEntry| (&it.name, &it.address) == (name, address);
+                if list
+                    .members
+                    .iter()
+                    .any(|it| is_same(it) && it.standing == MembershipState::Active)
+                {
                     return Ok(None);
                 }
                 self.check_addition(name, address)?;
                 let (name, address) = (name.clone(), address.clone());
-                list.members.push(Listed { name, address, disk: 0, standing: Standing::Active });
+                list.members.push(MemberEntry {
+                    name,
+                    address,
+                    disk: 0,
+                    standing: MembershipState::Active,
+                });
             }
-            Change::Join { name, disk } => match &mut list.members[self.find(name)?] {
-                Listed { standing: Standing::Leaving | Standing::Removed, .. } => {
-                    return refuse(format!("{name} was removed from the cluster"));
+            MembershipChange::Join { name, disk } => {
+                match &mut list.members[self.member_index(name)?] {
+                    MemberEntry {
+                        standing: MembershipState::Leaving | MembershipState::Removed,
+                        ..
+                    } => {
+                        return refuse(format!("{name} was removed from the cluster"));
+                    }
+                    member if member.disk == *disk => return Ok(None),
+                    member if member.disk == 0 => member.disk = *disk,
+                    _ => {
+                        return refuse(format!(
+                            "{name} has already joined with another data directory. Check --data; \
+                             if that directory is lost, add --recover {name}"
+                        ));
+                    }
                 }
-                member if member.disk == *disk => return Ok(None),
-                member if member.disk == 0 => member.disk = *disk,
-                _ => {
-                    return refuse(format!(
-                        "{name} has already joined with another data directory. Check --data; if \
-                         that directory is lost, add --recover {name}"
-                    ));
-                }
-            },
-            Change::Leave { name } => {
-                let at = self.find(name)?;
-                if list.members[at].standing != Standing::Active {
+            }
+            MembershipChange::Leave { name } => {
+                let at = self.member_index(name)?;
+                if list.members[at].standing != MembershipState::Active {
                     return Ok(None);
                 }
                 self.check_departure(at, members_min)?;
-                list.members[at].standing = Standing::Leaving;
+                list.members[at].standing = MembershipState::Leaving;
             }
-            Change::Remove { name } => match &mut list.members[self.find(name)?].standing {
-                Standing::Active => return refuse(format!("{name} is not leaving")),
-                Standing::Removed => return Ok(None),
-                standing @ Standing::Leaving => *standing = Standing::Removed,
-            },
+            MembershipChange::Remove { name } => {
+                match &mut list.members[self.member_index(name)?].standing {
+                    MembershipState::Active => return refuse(format!("{name} is not leaving")),
+                    MembershipState::Removed => return Ok(None),
+                    standing @ MembershipState::Leaving => *standing = MembershipState::Removed,
+                }
+            }
         }
         self.check_members().map(|()| Some(list))
     }
 
-    pub(super) fn find(&self, name: &str) -> Result<usize, Error> {
+    pub(super) fn member_index(&self, name: &str) -> Result<usize, Error> {
         self.list.position(name).ok_or_else(|| {
-            let names: Vec<_> = self.current().map(|(_, member)| member.name.as_str()).collect();
+            let names: Vec<_> =
+                self.current_members().map(|(_, member)| member.name.as_str()).collect();
             Error::Refused(format!("unknown member {name}; the members are {}", names.join(", ")))
         })
     }
 
     /// Returns the members that have not been removed, with their positions.
-    pub(super) fn current(&self) -> impl Iterator<Item = (usize, &Listed)> {
-        self.list.members.iter().enumerate().filter(|(_, it)| it.standing != Standing::Removed)
+    pub(super) fn current_members(&self) -> impl Iterator<Item = (usize, &MemberEntry)> {
+        self.list
+            .members
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| it.standing != MembershipState::Removed)
     }
 
     /// Checks that the present members allow any change.
     fn check_members(&self) -> Result<(), Error> {
-        for (at, Listed { name, address, disk, .. }) in self.current() {
+        for (at, MemberEntry { name, address, disk, .. }) in self.current_members() {
             if *disk != 0 && self.levels[at] == 0 {
                 return refuse(format!("{name} runs an older version; upgrade it first"));
             }
@@ -94,11 +115,14 @@ impl Report {
     fn check_addition(&self, name: &str, address: &str) -> Result<(), Error> {
         if let Some(member) = self.list.position(name).map(|at| &self.list.members[at]) {
             return refuse(match member.standing {
-                Standing::Active => format!("{name} is already a member, at {}", member.address),
+                MembershipState::Active => {
+                    format!("{name} is already a member, at {}", member.address)
+                }
                 _ => format!("{name} was a member before, and names cannot be reused"),
             });
         }
-        if let Some((_, other)) = self.current().find(|(_, other)| other.address == address) {
+        if let Some((_, other)) = self.current_members().find(|(_, other)| other.address == address)
+        {
             return refuse(format!("{address} is the address of {}", other.name));
         }
         if !is_routable(address) {
@@ -115,23 +139,23 @@ impl Report {
 
     /// Checks that the cluster stays available without a member.
     fn check_departure(&self, leaving: usize, members_min: usize) -> Result<(), Error> {
-        let Listed { name, disk, .. } = &self.list.members[leaving];
-        let stays = |(at, it): &(usize, &Listed)| {
-            *at != leaving && it.standing == Standing::Active && it.disk != 0
+        let MemberEntry { name, disk, .. } = &self.list.members[leaving];
+        let stays = |(at, it): &(usize, &MemberEntry)| {
+            *at != leaving && it.standing == MembershipState::Active && it.disk != 0
         };
-        let rest: Vec<_> = self.current().filter(stays).collect();
+        let rest: Vec<_> = self.current_members().filter(stays).collect();
         let absent = rest.iter().filter_map(|(at, member)| {
             Some(format!("{} is {}", member.name, self.reason_not_to_vote(*at)?))
         });
         let absent: Vec<_> = absent.collect();
         let is_settling = self.groups.iter().all(|group| group.members.is_none())
-            || rest.iter().any(|(at, _)| self.problem(*at) == Some(Problem::Starting));
+            || rest.iter().any(|(at, _)| self.problem(*at) == Some(MemberProblem::Starting));
         if *disk == 0 {
             Ok(())
         } else if rest.len() < members_min {
             refuse(format!("{} needs {members_min} or more members; add one first", self.system))
         } else if 2 * absent.len() < rest.len() {
-            self.check_groups_of(leaving)
+            self.check_group_majorities(leaving)
         } else {
             let text = format!("without {name} there would be no majority: {}", absent.join(", "));
             Err(if is_settling { Error::Unavailable(text) } else { Error::Refused(text) })
@@ -139,7 +163,7 @@ impl Report {
     }
 
     /// Checks that each of a member's groups has the majority that is needed to replace it there.
-    fn check_groups_of(&self, leaving: usize) -> Result<(), Error> {
+    fn check_group_majorities(&self, leaving: usize) -> Result<(), Error> {
         let groups = self.groups.iter().filter_map(|group| group.members.as_ref());
         for (voters, _) in groups.filter(|(voters, _)| voters.contains(&leaving)) {
             let absent = voters.iter().filter_map(|&at| {
@@ -150,7 +174,7 @@ impl Report {
             if self.groups.len() > 1 && 2 * absent.len() >= voters.len() {
                 let text = format!("a group of slots has no majority: {}", absent.join(", "));
                 let is_settling =
-                    voters.iter().any(|at| self.problem(*at) == Some(Problem::Starting));
+                    voters.iter().any(|at| self.problem(*at) == Some(MemberProblem::Starting));
                 return Err(if is_settling {
                     Error::Unavailable(text)
                 } else {
@@ -166,8 +190,8 @@ impl Report {
         let mut memberships = self.groups.iter().filter_map(|group| group.members.as_ref());
         match self.problem(at) {
             _ if !self.is_connected[at] => Some("unreachable"),
-            Some(Problem::DiskFull) => Some("out of disk space"),
-            Some(Problem::DiskStalled) => Some("waiting for its disk"),
+            Some(MemberProblem::DiskFull) => Some("out of disk space"),
+            Some(MemberProblem::DiskStalled) => Some("waiting for its disk"),
             Some(problem) => Some(problem.name()),
             None if !memberships.any(|(voters, _)| voters.contains(&at)) => Some("not a voter yet"),
             None => None,
@@ -182,72 +206,88 @@ mod tests {
     use super::super::protocol::Group;
     use super::*;
 
-    fn report(is_connected: [bool; 3]) -> Report {
-        let member = |number: u64| Listed {
+    fn sample_report(is_connected: [bool; 3]) -> ClusterReport {
+        let member = |number: u64| MemberEntry {
             name: format!("n{number}"),
             address: format!("host{number}:1"),
             disk: number,
-            standing: Standing::Active,
+            standing: MembershipState::Active,
         };
         let list = MemberList { version: 0, founders: 3, members: (1..=3).map(member).collect() };
         let (is_connected, levels) = (is_connected.to_vec(), vec![FEATURE_LEVEL; 3]);
         let groups = vec![Group { leader: Some(0), members: Some((vec![0, 1, 2], Vec::new())) }];
         let (system, problems) = ("store".into(), vec![None; 3]);
-        Report { system, list, me: 0, is_connected, levels, groups, cluster: 1, problems }
+        ClusterReport { system, list, me: 0, is_connected, levels, groups, cluster: 1, problems }
     }
 
-    fn refusal(report: &Report, change: &Change, members_min: usize) -> String {
-        report.changed(change, members_min).expect_err("the change is refused").to_string()
+    fn refusal_message(
+        report: &ClusterReport,
+        change: &MembershipChange,
+        members_min: usize,
+    ) -> String {
+        report
+            .list_after_change(change, members_min)
+            .expect_err("the change is refused")
+            .to_string()
     }
 
     #[test]
     fn a_removal_must_leave_a_majority() {
-        let (report, leave) =
-            (report([true, true, false]), |name: &str| Change::Leave { name: name.into() });
-        assert!(refusal(&report, &leave("n2"), 1).ends_with("n3 is unreachable"));
-        assert!(report.changed(&leave("n3"), 1).unwrap().is_some());
-        assert!(refusal(&report, &leave("n3"), 3).contains("add one first"));
-        assert!(refusal(&report, &leave("n7"), 1).ends_with("n1, n2, n3"));
+        let (report, leave) = (sample_report([true, true, false]), |name: &str| {
+            MembershipChange::Leave { name: name.into() }
+        });
+        assert!(refusal_message(&report, &leave("n2"), 1).ends_with("n3 is unreachable"));
+        assert!(report.list_after_change(&leave("n3"), 1).unwrap().is_some());
+        assert!(refusal_message(&report, &leave("n3"), 3).contains("add one first"));
+        assert!(refusal_message(&report, &leave("n7"), 1).ends_with("n1, n2, n3"));
     }
 
     #[test]
     fn a_removal_counts_only_members_that_can_vote_now() {
-        let leave = Change::Leave { name: "n2".into() };
-        for problem in [Problem::Recovering, Problem::DiskFull, Problem::DiskStalled] {
-            let report = Report { problems: vec![None, None, Some(problem)], ..report([true; 3]) };
-            assert!(refusal(&report, &leave, 1).contains("no majority: n3 is "));
+        let leave = MembershipChange::Leave { name: "n2".into() };
+        for problem in
+            [MemberProblem::Recovering, MemberProblem::DiskFull, MemberProblem::DiskStalled]
+        {
+            let report = ClusterReport {
+                problems: vec![None, None, Some(problem)],
+                ..sample_report([true; 3])
+            };
+            assert!(refusal_message(&report, &leave, 1).contains("no majority: n3 is "));
         }
-        let mut report = report([true; 3]);
-        assert!(report.changed(&leave, 1).is_ok());
+        let mut report = sample_report([true; 3]);
+        assert!(report.list_after_change(&leave, 1).is_ok());
         report.groups[0].members = Some((vec![0, 1], vec![2]));
-        assert!(refusal(&report, &leave, 1).ends_with("n3 is not a voter yet"));
+        assert!(refusal_message(&report, &leave, 1).ends_with("n3 is not a voter yet"));
     }
 
     #[test]
     fn a_removal_needs_a_majority_in_each_group_of_the_member() {
-        let mut report = report([true, true, false]);
+        let mut report = sample_report([true, true, false]);
         report.groups.push(Group { leader: None, members: Some((vec![1, 2], Vec::new())) });
-        let text = refusal(&report, &Change::Leave { name: "n3".into() }, 1);
+        let text = refusal_message(&report, &MembershipChange::Leave { name: "n3".into() }, 1);
         assert_eq!(text, "a group of slots has no majority: n3 is unreachable");
     }
 
     #[test]
     fn a_name_belongs_to_one_directory() {
-        let mut report = report([true; 3]);
-        let add = Change::Add { name: "n4".into(), address: "host4:1".into() };
-        let join = |disk| Change::Join { name: "n4".into(), disk };
+        let mut report = sample_report([true; 3]);
+        let add = MembershipChange::Add { name: "n4".into(), address: "host4:1".into() };
+        let join = |disk| MembershipChange::Join { name: "n4".into(), disk };
         for change in [add, join(7)] {
-            report.list = report.changed(&change, 1).unwrap().unwrap();
+            report.list = report.list_after_change(&change, 1).unwrap().unwrap();
             report.levels.push(FEATURE_LEVEL);
-            assert!(report.changed(&change, 1).unwrap().is_none());
+            assert!(report.list_after_change(&change, 1).unwrap().is_none());
         }
-        assert!(refusal(&report, &join(8), 1).contains("--recover n4"));
+        assert!(refusal_message(&report, &join(8), 1).contains("--recover n4"));
     }
 
     #[test]
     fn an_older_member_blocks_changes() {
-        let report = Report { levels: vec![FEATURE_LEVEL, 0, FEATURE_LEVEL], ..report([true; 3]) };
-        let add = Change::Add { name: "n4".into(), address: "host4:1".into() };
-        assert!(refusal(&report, &add, 1).starts_with("n2 runs an older version"));
+        let report = ClusterReport {
+            levels: vec![FEATURE_LEVEL, 0, FEATURE_LEVEL],
+            ..sample_report([true; 3])
+        };
+        let add = MembershipChange::Add { name: "n4".into(), address: "host4:1".into() };
+        assert!(refusal_message(&report, &add, 1).starts_with("n2 runs an older version"));
     }
 }

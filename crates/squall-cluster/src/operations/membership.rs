@@ -5,13 +5,13 @@ use std::path::Path;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use squall_node::FEATURE_LEVEL;
-use squall_tcp::{Listed, MemberList, Peer, Security, ServeError, Standing};
+use squall_tcp::{MemberEntry, MemberList, MembershipState, Peer, ServeError, TlsConfig};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::say;
+use squall_terminal::out::print_stdout;
 
-use super::protocol::{Change, Problem, Report, Request, call};
+use super::protocol::{ClusterReport, MemberProblem, MembershipChange, Request, call};
 use super::session::{Session, TlsArgs};
-use crate::run::addresses::peer;
+use crate::run::addresses::parse_peer;
 use crate::run::member::serve_failure;
 use crate::system::Descriptor;
 
@@ -56,7 +56,7 @@ enum Action {
 }
 
 impl Session {
-    fn change(&mut self, change: Change) -> Result<MemberList, Failure> {
+    fn change_membership(&mut self, change: MembershipChange) -> Result<MemberList, Failure> {
         let request = Request::Change(change);
         self.retry(0, &mut |channel| call(channel, &request, &mut |_| Ok(())))
     }
@@ -73,12 +73,12 @@ pub fn member(args: &MemberArgs) -> Result<u8, Failure> {
     let text = match &args.action {
         Action::List { json } => {
             // The leader knows best, but a cluster without one must be listed too.
-            session.leader(0).ok();
-            list(&session.report, *json)
+            session.connect_to_leader(0).ok();
+            format_member_list(&session.report, *json)
         }
         Action::Add { member } => {
-            let Peer { name, address } = peer(member, false)?;
-            session.change(Change::Add { name: name.clone(), address })?;
+            let Peer { name, address } = parse_peer(member, false)?;
+            session.change_membership(MembershipChange::Add { name: name.clone(), address })?;
             format!(
                 "{name} was added. Start it with the other members' flags, but with --join in \
                  place of --members:\n\n  squall run {} --me {name} --join {at} --listen HOST:PORT",
@@ -86,16 +86,16 @@ pub fn member(args: &MemberArgs) -> Result<u8, Failure> {
             )
         }
         Action::Remove { name } => {
-            session.change(Change::Leave { name: name.clone() })?;
-            session.change(Change::Remove { name: name.clone() })?;
+            session.change_membership(MembershipChange::Leave { name: name.clone() })?;
+            session.change_membership(MembershipChange::Remove { name: name.clone() })?;
             format!("{name} was removed. Its data directory is no longer needed.")
         }
     };
-    say(&text).map(|()| 0)
+    print_stdout(&text).map(|()| 0)
 }
 
 /// Returns a member's state and its role.
-fn describe(report: &Report, (at, member): (usize, &Listed)) -> [String; 2] {
+fn describe_member(report: &ClusterReport, (at, member): (usize, &MemberEntry)) -> [String; 2] {
     let groups = || report.groups.iter();
     let led = groups().filter(|group| group.leader == Some(at)).count();
     let memberships = || groups().filter_map(|group| group.members.as_ref());
@@ -108,21 +108,21 @@ fn describe(report: &Report, (at, member): (usize, &Listed)) -> [String; 2] {
         _ => "-".to_owned(),
     };
     let state = match member {
-        Listed { standing: Standing::Leaving, .. } => "leaving",
-        Listed { disk: 0, .. } if !report.is_connected[at] => "not started",
+        MemberEntry { standing: MembershipState::Leaving, .. } => "leaving",
+        MemberEntry { disk: 0, .. } if !report.is_connected[at] => "not started",
         _ if !report.is_connected[at] => "unreachable",
         _ if report.levels[at] < FEATURE_LEVEL => "older version",
-        _ => report.problem(at).map_or("up", Problem::name),
+        _ => report.problem(at).map_or("up", MemberProblem::name),
     };
     [state.to_owned(), role]
 }
 
-fn list(report: &Report, is_json: bool) -> String {
-    let row = |member: (usize, &Listed)| {
-        let [state, role] = describe(report, member);
+fn format_member_list(report: &ClusterReport, is_json: bool) -> String {
+    let row = |member: (usize, &MemberEntry)| {
+        let [state, role] = describe_member(report, member);
         [member.1.name.clone(), member.1.address.clone(), state, role]
     };
-    let mut rows: Vec<_> = report.current().map(row).collect();
+    let mut rows: Vec<_> = report.current_members().map(row).collect();
     if !is_json {
         rows.insert(0, ["member", "address", "state", "role"].map(str::to_owned));
     }
@@ -140,7 +140,7 @@ fn list(report: &Report, is_json: bool) -> String {
 pub(crate) fn join(
     system: &Descriptor,
     (name, data): (&str, &Path),
-    (address, security): (&str, Option<&Security>),
+    (address, security): (&str, Option<&TlsConfig>),
     recovers: bool,
 ) -> Result<MemberList, Failure> {
     let session = Session::open(address, security.cloned());
@@ -150,7 +150,7 @@ pub(crate) fn join(
     if ours != theirs {
         return Err(Failure::configuration(format!("--join {address} runs {theirs}, not {ours}")));
     }
-    session.leader(0).ok();
+    session.connect_to_leader(0).ok();
     let (list, cluster) = (session.report.list.clone(), session.report.cluster);
     if list.position(name).is_none() {
         return Err(Failure::configuration(format!(
@@ -160,7 +160,7 @@ pub(crate) fn join(
     let mut fetch = |disk| match recovers {
         true => Ok(list.clone()),
         false => session
-            .change(Change::Join { name: name.to_owned(), disk })
+            .change_membership(MembershipChange::Join { name: name.to_owned(), disk })
             .map_err(|failure| ServeError::Foreign(failure.into_text())),
     };
     MemberList::join_cluster(data, cluster, &mut fetch).map_err(serve_failure)

@@ -18,7 +18,7 @@ pub(super) enum Request {
     /// Returns a [`Report`].
     Report,
     /// Returns the new member list. Only the leader of group 0 accepts this.
-    Change(Change),
+    Change(MembershipChange),
     /// Sends a group's state as data, and returns the term and index of its last entry. Only the
     /// group's leader accepts this.
     Export(u16),
@@ -28,7 +28,7 @@ pub(super) enum Request {
 
 /// A change to the member list. Each is idempotent.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) enum Change {
+pub(super) enum MembershipChange {
     Add {
         name: String,
         address: String,
@@ -49,7 +49,7 @@ pub(super) enum Change {
 
 /// A member's knowledge of its cluster. Members appear as their positions in `list`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Report {
+pub(super) struct ClusterReport {
     pub(super) system: String,
     pub(super) list: MemberList,
     pub(super) me: usize,
@@ -60,12 +60,12 @@ pub(super) struct Report {
     #[serde(default)]
     pub(super) cluster: u64,
     #[serde(default)]
-    pub(super) problems: Vec<Option<Problem>>,
+    pub(super) problems: Vec<Option<MemberProblem>>,
 }
 
 /// The reason why a reachable member is not fully in service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Problem {
+pub(super) enum MemberProblem {
     Starting,
     Recovering,
     DiskFull,
@@ -76,7 +76,7 @@ pub(super) enum Problem {
     Unhealthy,
 }
 
-impl Problem {
+impl MemberProblem {
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Starting => "starting",
@@ -89,8 +89,8 @@ impl Problem {
     }
 }
 
-impl Report {
-    pub(super) fn problem(&self, member: usize) -> Option<Problem> {
+impl ClusterReport {
+    pub(super) fn problem(&self, member: usize) -> Option<MemberProblem> {
         self.problems.get(member).copied().flatten()
     }
 }

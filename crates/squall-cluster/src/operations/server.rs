@@ -8,10 +8,12 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use squall_node::ActorId;
 use squall_replica::control::{self, Control, GroupStatus, Response, Status};
-use squall_tcp::{Channel, DiskCondition, Handle, MemberList, Overview, PeerReport};
+use squall_tcp::{Channel, ClusterOverview, DiskCondition, Handle, MemberList, PeerReport};
 
-use super::protocol::{Change, Error, Group, Problem, Report, Request, send_data, send_result};
-use crate::run::monitoring::inspector::Published;
+use super::protocol::{
+    ClusterReport, Error, Group, MemberProblem, MembershipChange, Request, send_data, send_result,
+};
+use crate::run::monitoring::inspector::ReplicaHealth;
 use crate::system::{Contents, Descriptor};
 
 /// Maximum number of connections that are served at once. Further ones are closed.
@@ -36,7 +38,7 @@ pub(crate) fn serve(
     handle: Handle,
     contents: Arc<OnceLock<Box<dyn Contents>>>,
 ) {
-    let operators = handle.operators();
+    let operators = handle.accept_operators();
     let server = Arc::new(Server { system: *system, handle, contents });
     thread::spawn(move || {
         for channel in operators.iter().filter(|_| Arc::strong_count(&server) <= CONNECTIONS_MAX) {
@@ -46,35 +48,35 @@ pub(crate) fn serve(
     });
 }
 
-fn not_running() -> Error {
+fn not_running_error() -> Error {
     Error::Unavailable("the member is starting or stopping".to_owned())
 }
 
-fn no_majority() -> Error {
+fn no_majority_error() -> Error {
     Error::Unavailable("a majority of the members did not respond".to_owned())
 }
 
-fn ask(handle: &Handle, group: u16, request: control::Request) -> Result<Response, Error> {
+fn call_control(handle: &Handle, group: u16, request: control::Request) -> Result<Response, Error> {
     let control = handle.control(Control { group, request, response: None });
-    Ok(control.and_then(|control| control.response).ok_or_else(not_running)??)
+    Ok(control.and_then(|control| control.response).ok_or_else(not_running_error)??)
 }
 
 /// Returns the status of a member's groups, or `None` unless it is running.
 pub(crate) fn status(handle: &Handle) -> Option<Status> {
-    match ask(handle, 0, control::Request::Status) {
+    match call_control(handle, 0, control::Request::Status) {
         Ok(Response::Status(status)) => Some(status),
         _ => None,
     }
 }
 
 /// Returns the problem in a member's heartbeats. One below feature level 2 sends none.
-fn problem(member: &PeerReport, level: u32) -> Option<Problem> {
-    match (member.disk, Published::of(member)) {
-        (DiskCondition::Stalled, _) => Some(Problem::DiskStalled),
-        (_, None) => (level >= 2 && member.silence.is_some()).then_some(Problem::Starting),
-        (_, Some(replicas)) if replicas.is_recovering => Some(Problem::Recovering),
-        (_, Some(replicas)) if replicas.is_outvoted => Some(Problem::Diverged),
-        (disk, _) => (disk == DiskCondition::Full).then_some(Problem::DiskFull),
+fn detect_problem(member: &PeerReport, level: u32) -> Option<MemberProblem> {
+    match (member.disk, ReplicaHealth::from_peer_report(member)) {
+        (DiskCondition::Stalled, _) => Some(MemberProblem::DiskStalled),
+        (_, None) => (level >= 2 && member.silence.is_some()).then_some(MemberProblem::Starting),
+        (_, Some(replicas)) if replicas.is_recovering => Some(MemberProblem::Recovering),
+        (_, Some(replicas)) if replicas.is_outvoted => Some(MemberProblem::Diverged),
+        (disk, _) => (disk == DiskCondition::Full).then_some(MemberProblem::DiskFull),
     }
 }
 
@@ -91,21 +93,23 @@ impl Server {
 
     fn execute(&self, request: Request, channel: &mut Channel) -> Result<Value, Error> {
         match request {
-            Request::Report => Ok(json!(self.report(status(&self.handle).unwrap_or_default())?)),
-            Request::Change(change) => self.change(&change).map(|list| json!(list)),
+            Request::Report => {
+                Ok(json!(self.build_report(status(&self.handle).unwrap_or_default())?))
+            }
+            Request::Change(change) => self.change_membership(&change).map(|list| json!(list)),
             Request::Export(group) => {
                 let Response::Export(number) =
-                    ask(&self.handle, group, control::Request::BeginExport)?
+                    call_control(&self.handle, group, control::Request::BeginExport)?
                 else {
-                    return Err(not_running());
+                    return Err(not_running_error());
                 };
                 let result = self.export((group, number), channel);
                 // This fails only if the export is already gone.
-                ask(&self.handle, group, control::Request::EndExport(number)).ok();
+                call_control(&self.handle, group, control::Request::EndExport(number)).ok();
                 result
             }
             Request::ExportContents => {
-                let contents = self.contents.get().ok_or_else(not_running)?;
+                let contents = self.contents.get().ok_or_else(not_running_error)?;
                 match contents.export(&mut |record| send_data(channel, record)) {
                     Err(error) if error.kind() == ErrorKind::InvalidData => {
                         Err(Error::Refused(error.to_string()))
@@ -116,19 +120,20 @@ impl Server {
         }
     }
 
-    fn report(&self, status: Status) -> Result<Report, Error> {
-        let overview = self.handle.overview().ok_or_else(not_running)?;
-        let Overview { list, me, is_connected, levels } = overview;
+    fn build_report(&self, status: Status) -> Result<ClusterReport, Error> {
+        let overview = self.handle.overview().ok_or_else(not_running_error)?;
+        let ClusterOverview { list, me, is_connected, levels } = overview;
         let positions = |ids: &[ActorId]| ids.iter().map(|id| id.index()).collect();
         let group = |group: GroupStatus| Group {
             leader: group.leader.map(ActorId::index),
             members: group.members.map(|it| (positions(&it.voters), positions(&it.learners))),
         };
         let (system, groups) = (self.system.name.to_owned(), status.groups.into_iter().map(group));
-        let roll_call = self.handle.roll_call().ok_or_else(not_running)?;
-        let problems = roll_call.members.iter().zip(&levels).map(|(it, level)| problem(it, *level));
+        let roll_call = self.handle.cluster_health().ok_or_else(not_running_error)?;
+        let problems =
+            roll_call.members.iter().zip(&levels).map(|(it, level)| detect_problem(it, *level));
         let (groups, problems, cluster) = (groups.collect(), problems.collect(), roll_call.cluster);
-        Ok(Report { system, list, me, is_connected, levels, groups, cluster, problems })
+        Ok(ClusterReport { system, list, me, is_connected, levels, groups, cluster, problems })
     }
 
     /// Returns the members that do not send anything from now on, although they are connected.
@@ -136,7 +141,7 @@ impl Server {
         let begun = Instant::now();
         loop {
             let elapsed = begun.elapsed();
-            let members = self.handle.roll_call().ok_or_else(not_running)?.members;
+            let members = self.handle.cluster_health().ok_or_else(not_running_error)?.members;
             let is_silent = |at: &usize| members[*at].silence.is_some_and(|it| it > elapsed);
             let silent: Vec<_> = (0..members.len()).filter(is_silent).collect();
             if silent.is_empty() || elapsed >= ROLL_CALL_TIME_MAX {
@@ -147,41 +152,47 @@ impl Server {
     }
 
     /// Proposes the changed list until a list with that change is committed, and spreads it.
-    fn change(&self, change: &Change) -> Result<MemberList, Error> {
-        let is_departure = matches!(change, Change::Leave { .. });
+    fn change_membership(&self, change: &MembershipChange) -> Result<MemberList, Error> {
+        let is_departure = matches!(change, MembershipChange::Leave { .. });
         let silent = if is_departure { self.silent_members()? } else { Vec::new() };
         let mut proposed = 0;
         for _ in 0..POLLS_MAX {
-            let status = status(&self.handle).ok_or_else(not_running)?;
+            let status = status(&self.handle).ok_or_else(not_running_error)?;
             let (committed, list) = status.member_list.clone();
             if committed < proposed {
                 thread::sleep(POLL_INTERVAL);
                 continue;
             }
             if committed > 0 {
-                let stored = self.handle.adopt(serde_json::from_slice(&list)?);
+                let stored = self.handle.adopt_member_list(serde_json::from_slice(&list)?);
                 stored.ok_or_else(|| Error::Unavailable("cannot store the member list".into()))?;
             }
-            let mut report = self.report(status)?;
+            let mut report = self.build_report(status)?;
             silent.iter().for_each(|at| report.is_connected[*at] = false);
             let is_leader = report.groups.first().is_some_and(|it| it.leader == Some(report.me));
             if report.list.version > committed || proposed == 0 && !is_leader {
                 return Err(Error::Unavailable("the leader has changed".to_owned()));
             }
             let members_min = self.system.layout.map_or(1, |layout| layout.copies);
-            let Some(list) = report.changed(change, members_min)? else { return Ok(report.list) };
-            if let Change::Remove { name } = change {
-                self.check_unneeded(&report, name)?;
+            let Some(list) = report.list_after_change(change, members_min)? else {
+                return Ok(report.list);
+            };
+            if let MembershipChange::Remove { name } = change {
+                self.check_removable(&report, name)?;
             }
             proposed = list.version;
-            ask(&self.handle, 0, control::Request::Propose(proposed, serde_json::to_vec(&list)?))?;
+            call_control(
+                &self.handle,
+                0,
+                control::Request::Propose(proposed, serde_json::to_vec(&list)?),
+            )?;
         }
-        Err(no_majority())
+        Err(no_majority_error())
     }
 
     /// Checks that no group and no data depends on a member.
-    fn check_unneeded(&self, report: &Report, name: &str) -> Result<(), Error> {
-        let at = report.find(name)?;
+    fn check_removable(&self, report: &ClusterReport, name: &str) -> Result<(), Error> {
+        let at = report.member_index(name)?;
         let has_it = |group: &&Group| {
             let members = group.members.as_ref();
             members.is_none_or(|(voters, learners)| voters.contains(&at) || learners.contains(&at))
@@ -200,9 +211,9 @@ impl Server {
     fn export(&self, (group, number): (u16, u64), channel: &mut Channel) -> Result<Value, Error> {
         let (mut last, mut polls) = (control::EntryId::default(), 0..POLLS_MAX);
         loop {
-            match ask(&self.handle, group, control::Request::Export(number))? {
+            match call_control(&self.handle, group, control::Request::Export(number))? {
                 Response::Pending => {
-                    polls.next().ok_or_else(no_majority)?;
+                    polls.next().ok_or_else(no_majority_error)?;
                     thread::sleep(POLL_INTERVAL);
                 }
                 Response::Piece(entry, bytes) => {

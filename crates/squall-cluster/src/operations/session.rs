@@ -6,11 +6,11 @@ use std::thread;
 use std::time::Duration;
 
 use clap::Args;
-use squall_tcp::{Channel, Security};
+use squall_tcp::{Channel, TlsConfig};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{Status, is_interactive, remark};
+use squall_terminal::out::{StatusLine, is_interactive, print_stderr};
 
-use super::protocol::{Error, Report, Request, call};
+use super::protocol::{ClusterReport, Error, Request, call};
 
 /// Advice for a user who has given some other address.
 pub const ADDRESS_HINT: &str = "--at takes a member's address from --members. By default, that \
@@ -40,13 +40,13 @@ impl TlsArgs {
     ///
     /// # Errors
     /// Fails if a file is unreadable or invalid.
-    pub fn load(&self) -> Result<Option<Security>, Failure> {
+    pub fn load(&self) -> Result<Option<TlsConfig>, Failure> {
         let (Some(ca), Some(cert), Some(key)) =
             (&self.members_ca, &self.member_cert, &self.member_key)
         else {
             return Ok(None);
         };
-        let security = Security::read(cert, key, ca);
+        let security = TlsConfig::read(cert, key, ca);
         security.map(Some).map_err(|error| Failure::configuration(error.to_string()))
     }
 }
@@ -56,11 +56,14 @@ impl TlsArgs {
 pub struct Session {
     /// The known addresses, starting with the member that sent `report`.
     addresses: Vec<String>,
-    security: Option<Security>,
-    pub(super) report: Report,
+    security: Option<TlsConfig>,
+    pub(super) report: ClusterReport,
 }
 
-fn report(address: &str, security: Option<&Security>) -> io::Result<(Channel, Report)> {
+fn fetch_report(
+    address: &str,
+    security: Option<&TlsConfig>,
+) -> io::Result<(Channel, ClusterReport)> {
     let mut channel = Channel::connect(address, security)?;
     let report = call(&mut channel, &Request::Report, &mut |_| Ok(()));
     Ok((channel, report.map_err(|error| io::Error::other(error.to_string()))?))
@@ -71,8 +74,8 @@ impl Session {
     ///
     /// # Errors
     /// Fails as [`Channel::connect`] does.
-    pub fn open(address: &str, security: Option<Security>) -> io::Result<Self> {
-        let (_, report) = report(address, security.as_ref())?;
+    pub fn open(address: &str, security: Option<TlsConfig>) -> io::Result<Self> {
+        let (_, report) = fetch_report(address, security.as_ref())?;
         Ok(Self { addresses: vec![address.to_owned()], security, report })
     }
 
@@ -80,20 +83,20 @@ impl Session {
     ///
     /// # Errors
     /// Fails if the member cannot be reached.
-    pub fn connect(address: &str, security: Option<Security>) -> Result<Self, Failure> {
+    pub fn connect(address: &str, security: Option<TlsConfig>) -> Result<Self, Failure> {
         Self::open(address, security)
             .map_err(|error| Failure::input_output(format!("{address}: {error}\n{ADDRESS_HINT}")))
     }
 
     /// Connects to the first known member, and updates the report.
     fn refresh(&mut self) -> Result<Channel, Error> {
-        for (_, member) in self.report.current() {
+        for (_, member) in self.report.current_members() {
             if member.disk != 0 && !self.addresses.contains(&member.address) {
                 self.addresses.push(member.address.clone());
             }
         }
         let address = &self.addresses[0];
-        let found = report(address, self.security.as_ref());
+        let found = fetch_report(address, self.security.as_ref());
         let (channel, report) =
             found.map_err(|why| Error::Unavailable(format!("{address}: {why}")))?;
         self.report = report;
@@ -101,9 +104,9 @@ impl Session {
     }
 
     /// Connects to the leader of a group.
-    pub(super) fn leader(&mut self, group: u16) -> Result<Channel, Error> {
+    pub(super) fn connect_to_leader(&mut self, group: u16) -> Result<Channel, Error> {
         let channel = self.refresh()?;
-        let Report { groups, list, me, is_connected, levels, .. } = &self.report;
+        let ClusterReport { groups, list, me, is_connected, levels, .. } = &self.report;
         let leader = groups.get(usize::from(group)).and_then(|group| group.leader);
         if leader == Some(*me) {
             return Ok(channel);
@@ -122,8 +125,8 @@ impl Session {
     }
 
     /// Describes why the cluster stayed unavailable.
-    fn unavailable(&self, why: &str) -> Failure {
-        let down = self.report.current().filter(|(at, _)| !self.report.is_connected[*at]);
+    fn unavailable_error(&self, why: &str) -> Failure {
+        let down = self.report.current_members().filter(|(at, _)| !self.report.is_connected[*at]);
         let down: Vec<_> = down.map(|(_, member)| &member.name[..]).collect();
         let advice = match down.join(", ") {
             names if names.is_empty() => names,
@@ -141,14 +144,14 @@ impl Session {
         group: u16,
         act: &mut dyn FnMut(&mut Channel) -> Result<T, Error>,
     ) -> Result<T, Failure> {
-        let (mut attempts, mut status) = (0, Status::new());
+        let (mut attempts, mut status) = (0, StatusLine::new());
         let (mut polls, mut printed) = (0, String::new());
         let result = loop {
-            match self.leader(group).and_then(|mut channel| act(&mut channel)) {
+            match self.connect_to_leader(group).and_then(|mut channel| act(&mut channel)) {
                 Ok(done) => break Ok(done),
                 Err(Error::Refused(why)) => break Err(Failure::configuration(why)),
                 Err(Error::Unavailable(why)) if attempts == ATTEMPTS_MAX => {
-                    break Err(self.unavailable(&why));
+                    break Err(self.unavailable_error(&why));
                 }
                 Err(Error::Unavailable(why)) => {
                     status.set(&format!("waiting: {why}"));
@@ -162,7 +165,7 @@ impl Session {
                     let line = if is_interactive(&io::stderr()) { advice } else { &what };
                     if polls % ATTEMPTS_PER_LINE == 0 && !line.is_empty() && line != printed {
                         status.clear();
-                        remark(line);
+                        print_stderr(line);
                         line.clone_into(&mut printed);
                     }
                     status.set(progress);

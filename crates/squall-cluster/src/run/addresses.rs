@@ -9,16 +9,16 @@ use tokio::net::TcpSocket;
 use super::{NODES_MAX, System};
 use crate::args::RunArgs;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::remark;
+use squall_terminal::out::print_stderr;
 
 /// The offset from a member's client port to its port for other members.
 const MEMBER_PORTS: u16 = 10_000;
 
 /// Parses the member list and sorts it by name, so that the order on the command line does not
 /// matter.
-pub(super) fn peers(list: &[String]) -> Result<Vec<Peer>, Failure> {
+pub(super) fn parse_peers(list: &[String]) -> Result<Vec<Peer>, Failure> {
     let mut members =
-        list.iter().map(|text| peer(text, list.len() == 1)).collect::<Result<Vec<_>, _>>()?;
+        list.iter().map(|text| parse_peer(text, list.len() == 1)).collect::<Result<Vec<_>, _>>()?;
     members.sort_by(|a, b| a.name.cmp(&b.name));
     for (at, one) in members.iter().enumerate() {
         let twice = members[..at].iter().find_map(|other| match other {
@@ -35,7 +35,7 @@ pub(super) fn peers(list: &[String]) -> Result<Vec<Peer>, Failure> {
 
 /// Parses a member in the form `NAME=HOST:PORT`. The only member may use any free loopback port,
 /// since no other member connects to it.
-pub(crate) fn peer(text: &str, is_alone: bool) -> Result<Peer, Failure> {
+pub(crate) fn parse_peer(text: &str, is_alone: bool) -> Result<Peer, Failure> {
     let (name, at) = text.split_once('=').ok_or_else(|| {
         Failure::usage(format!("expected a member as NAME=HOST:PORT, found {text:?}"))
     })?;
@@ -67,7 +67,7 @@ pub fn listen(address: SocketAddr) -> Result<TcpListener, ServeError> {
 }
 
 /// Resolves a `HOST:PORT` address.
-pub fn address(text: &str) -> Result<SocketAddr, Failure> {
+pub fn resolve_address(text: &str) -> Result<SocketAddr, Failure> {
     let found = text.to_socket_addrs().ok().and_then(|mut all| all.next());
     found.ok_or_else(|| {
         Failure::usage(format!("{text:?} is not a HOST:PORT address, or its host is unknown"))
@@ -77,21 +77,25 @@ pub fn address(text: &str) -> Result<SocketAddr, Failure> {
 /// The ports of a member on this machine.
 pub(super) struct Ports {
     /// The client ports, in the order of the system's listeners.
-    pub(super) doors: Vec<u16>,
+    pub(super) client_ports: Vec<u16>,
     /// The port for connections from other members.
-    pub(super) member: u16,
+    pub(super) peer_port: u16,
     /// Sockets that keep the ports reserved for as long as this value lives.
     _reserved: Vec<TcpSocket>,
 }
 
 impl Ports {
     /// Closes the listeners so that a member can bind their ports, and reserves those ports.
-    fn reserved(doors: Vec<TcpListener>, member: TcpListener) -> io::Result<Self> {
+    fn from_listeners(client_ports: Vec<TcpListener>, peer_port: TcpListener) -> io::Result<Self> {
         let port = |listener: TcpListener| listener.local_addr().map(|it| it.port());
-        let doors = doors.into_iter().map(port).collect::<io::Result<Vec<_>>>()?;
-        let member = port(member)?;
-        let reserved = doors.iter().chain([&member]).filter_map(|port| reserve(*port)).collect();
-        Ok(Self { doors, member, _reserved: reserved })
+        let client_ports = client_ports.into_iter().map(port).collect::<io::Result<Vec<_>>>()?;
+        let peer_port = port(peer_port)?;
+        let reserved = client_ports
+            .iter()
+            .chain([&peer_port])
+            .filter_map(|port| reserve_port(*port))
+            .collect();
+        Ok(Self { client_ports, peer_port, _reserved: reserved })
     }
 }
 
@@ -99,7 +103,7 @@ impl Ports {
 /// connections are refused while none does, but Linux will not assign it as an ephemeral port.
 /// Without this, a killed member may find its port in use when it restarts. Other operating systems
 /// would reject the member's bind too, so this is Linux-only.
-pub(super) fn reserve(port: u16) -> Option<TcpSocket> {
+pub(super) fn reserve_port(port: u16) -> Option<TcpSocket> {
     let socket = TcpSocket::new_v4().ok().filter(|_| cfg!(target_os = "linux"))?;
     socket.set_reuseaddr(true).ok()?;
     socket.bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).ok()?;
@@ -127,7 +131,7 @@ pub(super) fn check_ports(wanted: &[u16], count: u16) -> Result<(), Failure> {
 }
 
 /// Allocates the ports of each member.
-pub(super) fn ports(system: &System, args: &RunArgs) -> Result<Vec<Ports>, Failure> {
+pub(super) fn allocate_ports(system: &System, args: &RunArgs) -> Result<Vec<Ports>, Failure> {
     let listen = |port: u16| {
         TcpListener::bind((IpAddr::V4(Ipv4Addr::LOCALHOST), port))
             .map_err(|error| Failure::environment(format!("cannot use port {port}: {error}")))
@@ -138,7 +142,7 @@ pub(super) fn ports(system: &System, args: &RunArgs) -> Result<Vec<Ports>, Failu
     if args.port.is_empty()
         && let Some(door) = system.doors.last().filter(|door| door.is_extra && !is_free(door.port))
     {
-        remark(&format!(
+        print_stderr(&format!(
             "port {} or one of the following ports is unavailable, so {} is disabled",
             door.port, door.protocol
         ));
@@ -155,6 +159,6 @@ pub(super) fn ports(system: &System, args: &RunArgs) -> Result<Vec<Ports>, Failu
         held.push((doors, listen(member).or_else(|_| listen(0))?));
     }
     // All listeners were open at the same time, so their ports are distinct.
-    let ports = held.into_iter().map(|(doors, member)| Ports::reserved(doors, member));
+    let ports = held.into_iter().map(|(doors, member)| Ports::from_listeners(doors, member));
     ports.collect::<io::Result<_>>().map_err(|error| Failure::environment(error.to_string()))
 }

@@ -4,7 +4,7 @@ use super::{System, workers};
 use crate::args::RunArgs;
 
 /// Returns the text of the Compose file.
-pub(super) fn compose(system: &System, args: &RunArgs) -> String {
+pub(super) fn render_compose_file(system: &System, args: &RunArgs) -> String {
     let (name, count) = (system.name, args.node_count);
     let chosen = system.ports(args);
     // Optional listeners that were not requested stay closed.

@@ -5,60 +5,63 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use squall_node::DiskError;
-use squall_tcp::{Handle, MemberList, Options, Peer, Security, ServeError};
+use squall_tcp::{Handle, MemberList, Options, Peer, ServeError, TlsConfig};
 
-use super::addresses::{address, check_name, listen, peers};
-use super::entry::{RequiredClaims, check, entry, jwt_secrets, passwords, security};
-use super::monitoring::{Monitor, Subject, inspector};
-use super::{Door, Start, System, channel, is_among};
+use super::access::{
+    RequiredClaims, check_exposed_addresses, load_access_config, load_peer_security,
+    read_jwt_secrets, read_passwords,
+};
+use super::addresses::{check_name, listen, parse_peers, resolve_address};
+use super::monitoring::{MemberResources, Monitor, inspector};
+use super::{Endpoint, StartConfig, System, channel, check_is_member};
 use crate::args::RunArgs;
 use crate::operations;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::remark;
+use squall_terminal::out::print_stderr;
 
 /// Configures the member named `me` and runs it until it stops.
 pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failure> {
-    let (data, security) = (system.data(args).join(me), security(args)?);
-    let (members, founders) = members(system, args, (me, &data), security.as_ref())?;
+    let (data, security) = (system.data_dir(args).join(me), load_peer_security(args)?);
+    let (members, founders) = resolve_members(system, args, (me, &data), security.as_ref())?;
     let names: Vec<_> = members.iter().map(|peer| peer.name.clone()).collect();
     let place = names.iter().position(|name| name == me).ok_or_else(|| {
         Failure::usage(format!("--me {me} is not listed in --members: {}", names.join(", ")))
     })?;
-    args.recover.as_ref().map_or(Ok(()), |name| is_among(name, &names))?;
-    let own = address(&members[place].address)?;
+    args.recover.as_ref().map_or(Ok(()), |name| check_is_member(name, &names))?;
+    let own = resolve_address(&members[place].address)?;
     let doors = match &args.listen[..] {
         [] => system.ports(args).into_iter().map(|port| SocketAddr::new(own.ip(), port)).collect(),
-        chosen => chosen.iter().map(|text| address(text)).collect::<Result<Vec<_>, _>>()?,
+        chosen => chosen.iter().map(|text| resolve_address(text)).collect::<Result<Vec<_>, _>>()?,
     };
     let announced = args.announce.clone();
     announced.as_deref().map_or(Ok(()), check_announced)?;
-    let passwords = args.passwords.as_deref().map(passwords).transpose()?.unwrap_or_default();
-    let entry = entry(args, &passwords)?;
-    let metrics = args.metrics.as_deref().map(address).transpose()?;
+    let passwords = args.passwords.as_deref().map(read_passwords).transpose()?.unwrap_or_default();
+    let entry = load_access_config(args, &passwords)?;
+    let metrics = args.metrics.as_deref().map(resolve_address).transpose()?;
     let open = system.doors.iter().zip(doors.iter().copied());
     let open: Vec<_> = open.chain(metrics.map(|address| (&METRICS, address))).collect();
-    check(args, &entry, &open, own)?;
+    check_exposed_addresses(args, &entry, &open, own)?;
     RequiredClaims::set(args);
     let memory_limit = memory_limit(args, 1).filter(|bytes| *bytes > 0);
-    let subject = Subject { data: data.clone(), memory_limit };
+    let resources = MemberResources { data_dir: data.clone(), memory_limit };
     let listener = metrics.map(listen).transpose().map_err(serve_failure)?;
     let contents = Arc::new(OnceLock::new());
     let mut monitor = listener.map(|listener| Monitor {
         listener,
         entry: entry.clone(),
-        subject,
+        resources,
         contents: Arc::clone(&contents),
     });
     let mut watched = None;
-    let options = options(args, (members, place), doors[0], data);
+    let options = build_options(args, (members, place), doors[0], data);
     let mut ready = |handle: Handle| {
-        security.iter().for_each(|security| handle.secure(security.clone()));
+        security.iter().for_each(|security| handle.enable_tls(security.clone()));
         supervise(&handle, args, memory_limit);
         operations::serve(system, handle.clone(), Arc::clone(&contents));
         if let Some(monitor) = monitor.take() {
             match monitor.serve(handle.clone()) {
                 Ok(running) => watched = Some(running),
-                Err(error) => remark(&format!("squall: cannot serve metrics: {error}")),
+                Err(error) => print_stderr(&format!("squall: cannot serve metrics: {error}")),
             }
         }
         if args.with_parent {
@@ -66,8 +69,8 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
         }
     };
     let (levels, jwt_secrets, contents) =
-        (args.level.clone(), jwt_secrets(args)?, contents.clone());
-    let start = Start {
+        (args.level.clone(), read_jwt_secrets(args)?, contents.clone());
+    let start = StartConfig {
         options,
         doors,
         announced,
@@ -89,14 +92,14 @@ fn supervise(handle: &Handle, args: &RunArgs, memory_limit: Option<u64>) {
     memory_limit.iter().for_each(|bytes| handle.limit_memory(*bytes));
     inspector::start(handle.clone(), memory_limit, log);
     if !args.deaf_to.is_empty() {
-        handle.deafen(args.deaf_to.clone());
+        handle.drop_messages_from(args.deaf_to.clone());
     }
     if args.followed {
-        handle.follow();
+        handle.suppress_status_logs();
     }
 }
 
-fn options(
+fn build_options(
     args: &RunArgs,
     (members, me): (Vec<Peer>, usize),
     clients: SocketAddr,
@@ -110,14 +113,14 @@ fn options(
 
 /// Returns all members and the number of founders. They come from the data directory if the
 /// membership has changed, and otherwise from the flags.
-fn members(
+fn resolve_members(
     system: &System,
     args: &RunArgs,
     (me, data): (&str, &Path),
-    security: Option<&Security>,
+    security: Option<&TlsConfig>,
 ) -> Result<(Vec<Peer>, usize), Failure> {
     check_name(me)?;
-    let given = peers(&args.members)?;
+    let given = parse_peers(&args.members)?;
     let list = match (MemberList::load(data).map_err(serve_failure)?, &args.join) {
         (Some(list), _) => list,
         (None, Some(at)) => {
@@ -139,7 +142,7 @@ pub(super) fn memory_limit(args: &RunArgs, count: u16) -> Option<u64> {
 }
 
 /// Describes the metrics listener for the access check.
-const METRICS: Door = Door::http(0);
+const METRICS: Endpoint = Endpoint::http(0);
 
 /// Validates `--announce`, whose value ends up in clients' URLs and in the page's content security
 /// policy.
@@ -158,7 +161,7 @@ static NAME: OnceLock<String> = OnceLock::new();
 /// Prints a log line with a timestamp and the member's name, since local members share a terminal.
 fn log(text: &str) {
     let time = jiff::Zoned::now().strftime("%Y-%m-%d %H:%M:%S%.3f");
-    remark(&format!("{time} {}: {text}", NAME.get().map_or("", String::as_str)));
+    print_stderr(&format!("{time} {}: {text}", NAME.get().map_or("", String::as_str)));
 }
 
 /// Converts a member's error into its exit code and message.

@@ -1,9 +1,9 @@
 //! `squall run SYSTEM`: runs real members, with sockets and files.
 
+pub(crate) mod access;
 pub(crate) mod addresses;
-mod all;
 mod compose;
-pub(crate) mod entry;
+mod local_cluster;
 pub(crate) mod member;
 pub(crate) mod monitoring;
 pub(crate) mod stateless;
@@ -14,13 +14,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
-use squall_terminal::out::say;
+use squall_terminal::out::print_stdout;
 use squall_terminal::stop;
+use squall_terminal::suggestions::unknown_name_message;
 
 use crate::args::RunArgs;
 use crate::channel;
-use crate::system::{Descriptor as System, Door, Start};
+use crate::system::{Descriptor as System, Endpoint, StartConfig};
 
 const NODES_MAX: u16 = 9;
 /// A member that does not accept a connection within this time is unhealthy.
@@ -44,7 +44,7 @@ pub(crate) fn default_data_dir(at: &Path, system: &str) -> PathBuf {
 
 impl System {
     /// Returns the directory that holds the members' data.
-    fn data(&self, args: &RunArgs) -> PathBuf {
+    fn data_dir(&self, args: &RunArgs) -> PathBuf {
         args.data.clone().unwrap_or_else(|| default_data_dir(Path::new("."), self.name))
     }
 
@@ -74,13 +74,13 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
         }
         let names: Vec<_> =
             systems.iter().map(|it| it.name).chain(others.iter().copied()).collect();
-        return Err(Failure::usage(unknown("system", name, &names)));
+        return Err(Failure::usage(unknown_name_message("system", name, &names)));
     };
     if !(1..=NODES_MAX).contains(&args.node_count) {
         return Err(Failure::usage(format!("--node-count must be between 1 and {NODES_MAX}")));
     }
     if let Some(name) = &args.work_as {
-        return workers::work(system, name, &args.listen, args.with_parent);
+        return workers::run_worker(system, name, &args.listen, args.with_parent);
     }
     if args.probe {
         return probe(&args.listen);
@@ -103,15 +103,15 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
         addresses::check_ports(&system.ports(args), args.node_count)?;
     }
     if args.print_compose {
-        return say(&compose::compose(system, args)).map(|()| 0);
+        return print_stdout(&compose::render_compose_file(system, args)).map(|()| 0);
     }
     if let (None, Some(name)) = (&args.me, &args.recover) {
-        is_among(name, &(1..=args.node_count).map(|n| format!("n{n}")).collect::<Vec<_>>())?;
+        check_is_member(name, &(1..=args.node_count).map(|n| format!("n{n}")).collect::<Vec<_>>())?;
     }
-    stop::listen();
+    stop::install_handler();
     match &args.me {
         Some(me) => member::run(system, args, me),
-        None => all::run(system, args),
+        None => local_cluster::run(system, args),
     }
 }
 
@@ -148,7 +148,7 @@ fn check_founders(system: &System, args: &RunArgs, founders: u16) -> Result<(), 
 /// Returns exit code 0 if every address accepts connections. Used for container health checks.
 fn probe(addresses: &[String]) -> Result<u8, Failure> {
     let is_open = |address: &String| {
-        let address = addresses::address(address)?;
+        let address = addresses::resolve_address(address)?;
         Ok(TcpStream::connect_timeout(&address, PROBE_MAX).is_ok())
     };
     let all = addresses.iter().map(is_open).collect::<Result<Vec<_>, Failure>>()?;
@@ -156,7 +156,7 @@ fn probe(addresses: &[String]) -> Result<u8, Failure> {
 }
 
 /// Checks that the name given to `--recover` is a member.
-fn is_among(name: &str, names: &[String]) -> Result<(), Failure> {
+fn check_is_member(name: &str, names: &[String]) -> Result<(), Failure> {
     match names.iter().any(|it| it == name) {
         true => Ok(()),
         false => Err(Failure::usage(format!(
@@ -174,17 +174,17 @@ mod tests {
     fn data_do_not_go_into_the_folder_of_a_program() {
         let scratch = tempfile::tempdir().expect("a temporary directory");
         let at = scratch.path().join("files");
-        let folder = at.join("chat");
+        let dir = at.join("chat");
         assert_eq!(default_data_dir(&at, "chat"), Path::new("chat"));
-        std::fs::create_dir_all(&folder).expect("the directory is created");
-        std::fs::write(folder.join("chat.py"), "").expect("the file is written");
+        std::fs::create_dir_all(&dir).expect("the directory is created");
+        std::fs::write(dir.join("chat.py"), "").expect("the file is written");
         assert_eq!(default_data_dir(&at, "chat"), Path::new("chat-data"));
-        std::fs::create_dir(folder.join("anna")).expect("the directory is created");
+        std::fs::create_dir(dir.join("anna")).expect("the directory is created");
         assert_eq!(default_data_dir(&at, "chat"), Path::new("chat-data"));
-        std::fs::write(folder.join("anna/LOCK"), "").expect("the file is written");
+        std::fs::write(dir.join("anna/LOCK"), "").expect("the file is written");
         assert_eq!(default_data_dir(&at, "chat"), Path::new("chat"));
-        std::fs::remove_file(folder.join("chat.py")).expect("the path exists");
-        std::fs::remove_file(folder.join("anna/LOCK")).expect("the path exists");
+        std::fs::remove_file(dir.join("chat.py")).expect("the path exists");
+        std::fs::remove_file(dir.join("anna/LOCK")).expect("the path exists");
         assert_eq!(default_data_dir(&at, "chat"), Path::new("chat"));
     }
 }

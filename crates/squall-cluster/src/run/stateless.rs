@@ -5,11 +5,11 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::say;
+use squall_terminal::out::print_stdout;
 use squall_terminal::stop;
 use tokio::net::TcpSocket;
 
-use super::all::{READY_MAX, open_page, read_commands};
+use super::local_cluster::{READY_MAX, open_page, read_commands};
 use crate::channel::{Supervised, serve_parent};
 use crate::members::{Launch, Members};
 use crate::{ClientProfile, Panel};
@@ -59,20 +59,20 @@ impl ChildArgs {
 
 /// A TCP port on loopback that stays free for a member, even while that member is down.
 #[derive(Debug)]
-pub struct Reserved {
+pub struct ReservedPort {
     /// The port's address.
     pub address: SocketAddr,
     _socket: Option<TcpSocket>,
 }
 
-impl Reserved {
+impl ReservedPort {
     /// Reserves `port`, or any free one if it is 0.
     pub fn new(port: u16) -> Result<Self, Failure> {
         let failed =
             |error: io::Error| Failure::environment(format!("cannot use port {port}: {error}"));
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
         let address = listener.and_then(|listener| listener.local_addr()).map_err(failed)?;
-        Ok(Self { address, _socket: super::addresses::reserve(address.port()) })
+        Ok(Self { address, _socket: super::addresses::reserve_port(address.port()) })
     }
 }
 
@@ -98,14 +98,16 @@ pub fn supervise(
     page: PageArgs,
     listing: &str,
 ) -> Result<u8, Failure> {
-    stop::listen();
+    stop::install_handler();
     let (members, watch) = Members::start(profile, launches)?;
-    if let Some(code) = watch.until_open(READY_MAX) {
+    if let Some(code) = watch.wait_until_reachable(READY_MAX) {
         return Ok(code);
     }
     let (page, example) = (open_page(&members, profile, page)?, profile.clients.example);
-    say(&format!("{page}\n{listing}\nType what to do: {example}, status.\nPress Ctrl-C to stop."))?;
-    members.skip_news();
+    print_stdout(&format!(
+        "{page}\n{listing}\nType what to do: {example}, status.\nPress Ctrl-C to stop."
+    ))?;
+    members.discard_pending_events();
     read_commands(members);
-    Ok(watch.until_over())
+    Ok(watch.run_until_shutdown())
 }

@@ -17,7 +17,7 @@ pub(super) const COUNT: usize = 3;
 /// Starts the workers for the members that listen on `ports`.
 pub(super) fn start(system: &str, ports: &[Ports]) -> Result<Vec<Worker>, Failure> {
     let program = std::env::current_exe()?;
-    let members = ports.iter().map(|ports| format!("http://127.0.0.1:{}", ports.doors[0]));
+    let members = ports.iter().map(|ports| format!("http://127.0.0.1:{}", ports.client_ports[0]));
     let members = members.collect::<Vec<_>>().join(",");
     let start = |number| {
         let name = format!("worker-{number}");
@@ -28,12 +28,12 @@ pub(super) fn start(system: &str, ports: &[Ports]) -> Result<Vec<Worker>, Failur
 }
 
 /// Formats the list of workers for the terminal.
-pub(super) fn listed(workers: &[Worker]) -> String {
+pub(super) fn format_workers(workers: &[Worker]) -> String {
     if workers.is_empty() {
         return String::new();
     }
     let mut text = "\nThese workers process tasks as they arrive:\n\n".to_owned();
-    for (worker, process) in workers.iter().filter_map(|it| Some((it, it.process()?))) {
+    for (worker, process) in workers.iter().filter_map(|it| Some((it, it.pid()?))) {
         writeln!(text, "  {}  process {process}", worker.name())
             .expect("writing to a string cannot fail");
     }
@@ -41,7 +41,7 @@ pub(super) fn listed(workers: &[Worker]) -> String {
 }
 
 /// Processes tasks as worker `name`. With a parent process, exits when standard input closes.
-pub(super) fn work(
+pub(super) fn run_worker(
     system: &System,
     name: &str,
     members: &[String],

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use squall_view::rounded;
-use squall_workbench::Word;
+use squall_view::format_rounded;
+use squall_workbench::RunVerdict;
 
-use super::{Bench, Row, shown};
-use squall_terminal::out::{Paint, plain, shell_word};
+use super::{Bench, RunResult, display_value};
+use squall_terminal::out::{Painter, escape_for_display, shell_quote};
 
 /// Column headings, and the metric that each column shows.
 const COLUMNS: &[(&str, &str)] = &[
@@ -39,19 +39,19 @@ impl Bench {
     }
 
     /// Formats the table for the terminal.
-    pub(super) fn text(&self, files: &[PathBuf]) -> String {
-        let paint = Paint::stdout();
+    pub(super) fn to_text(&self, files: &[PathBuf]) -> String {
+        let paint = Painter::stdout();
         let mut text = format!("{}\n\n", paint.bold(&self.title()));
         let cells = self.cells();
-        let widths = widths(&cells);
+        let widths = column_widths(&cells);
         for (at, line) in cells.iter().enumerate() {
             text.push(' ');
             for (column, (cell, width)) in line.iter().zip(&widths).enumerate() {
-                let cell = self.padded(column, cell, *width);
+                let cell = self.pad_cell(column, cell, *width);
                 let is_verdict = column == self.varied.len();
                 let cell = match at.checked_sub(1) {
                     None => paint.faint(&cell),
-                    Some(row) if is_verdict => coloured(self.rows[row].word, &cell, paint),
+                    Some(row) if is_verdict => colorize(self.rows[row].verdict, &cell, paint),
                     Some(_) => cell,
                 };
                 text.push_str(&format!(" {cell} "));
@@ -60,8 +60,8 @@ impl Bench {
             text.push('\n');
         }
         text.push('\n');
-        text.push_str(&format!("  {}\n\n", self.remark()));
-        self.explain(paint, &mut text);
+        text.push_str(&format!("  {}\n\n", self.measurement_note()));
+        self.write_failures(paint, &mut text);
         for file in files {
             let kind =
                 if file.extension().is_some_and(|it| it == "md") { "table" } else { "plot " };
@@ -72,57 +72,67 @@ impl Bench {
     }
 
     /// Formats the table as Markdown.
-    pub(super) fn markdown(&self) -> String {
+    pub(super) fn to_markdown(&self) -> String {
         let mut text = format!("# {}\n\n", self.title());
         let mut lines: Vec<_> =
             self.cells().iter().map(|line| format!("| {} |\n", line.join(" | "))).collect();
-        let side = |column| if self.is_number(column) { "---:|" } else { "---|" };
+        let side = |column| if self.is_numeric_column(column) { "---:|" } else { "---|" };
         let sides: String = (0..self.cells()[0].len()).map(side).collect();
         lines.insert(1, format!("|{sides}\n"));
         text.push_str(&lines.concat());
-        text.push_str(&format!("\n{}\n\n```sh\n{}\n```\n", self.remark(), self.command));
+        text.push_str(&format!("\n{}\n\n```sh\n{}\n```\n", self.measurement_note(), self.command));
         text
     }
 
     /// Returns the header and one row per run, with the varied values, the verdict and every metric
     /// that at least one run reports.
     fn cells(&self) -> Vec<Vec<String>> {
-        let has = |figure| self.rows.iter().any(|row| row.figures.contains_key(figure));
+        let has = |figure| self.rows.iter().any(|row| row.metrics.contains_key(figure));
         let columns: Vec<_> = COLUMNS.iter().filter(|(_, figure)| has(figure)).collect();
         let flags = self.varied.iter().map(|it| it.flag.clone());
         let heads = columns.iter().map(|(head, _)| (*head).to_owned());
         let heads = flags.chain(["verdict".to_owned()]).chain(heads).collect();
-        let line = |row: &Row| {
-            let values = row.values.iter().map(|value| shown(value).into_owned());
+        let line = |row: &RunResult| {
+            let values = row.values.iter().map(|value| display_value(value).into_owned());
             let figures = columns.iter().map(|(_, figure)| {
-                row.millionths(figure).map_or_else(|| "–".to_owned(), |it| rounded(it / 1_000))
+                row.metric_millionths(figure)
+                    .map_or_else(|| "–".to_owned(), |it| format_rounded(it / 1_000))
             });
-            values.chain([row.word.as_str().to_owned()]).chain(figures).collect()
+            values.chain([row.verdict.as_str().to_owned()]).chain(figures).collect()
         };
         [heads].into_iter().chain(self.rows.iter().map(line)).collect()
     }
 
     /// Returns whether a column is numeric, and therefore right-aligned.
-    fn is_number(&self, column: usize) -> bool {
+    fn is_numeric_column(&self, column: usize) -> bool {
         match self.varied.get(column) {
             Some(it) => it.values.iter().all(|value| value.parse::<f64>().is_ok()),
             None => column > self.varied.len(),
         }
     }
 
-    fn padded(&self, column: usize, cell: &str, width: usize) -> String {
-        if self.is_number(column) { format!("{cell:>width$}") } else { format!("{cell:<width$}") }
+    fn pad_cell(&self, column: usize, cell: &str, width: usize) -> String {
+        if self.is_numeric_column(column) {
+            format!("{cell:>width$}")
+        } else {
+            format!("{cell:<width$}")
+        }
     }
 
     /// Appends the reason and the replay command for each run that did not pass.
-    fn explain(&self, paint: Paint, text: &mut String) {
-        let bad: Vec<_> = self.rows.iter().filter(|row| row.word != Word::Held).collect();
+    fn write_failures(&self, paint: Painter, text: &mut String) {
+        let bad: Vec<_> = self.rows.iter().filter(|row| row.verdict != RunVerdict::Held).collect();
         for row in bad.iter().take(EXPLAINED_MAX) {
-            let (name, why) = (self.named(&row.values), row.why.as_deref().unwrap_or_default());
-            let word = coloured(row.word, row.word.as_str(), paint);
-            let folder = row.folder.display().to_string();
-            text.push_str(&format!("  {word}  {}  {}\n", plain(&name), plain(why)));
-            text.push_str(&format!("      squall replay {}\n", shell_word(&folder)));
+            let (name, why) =
+                (self.format_combination(&row.values), row.reason.as_deref().unwrap_or_default());
+            let word = colorize(row.verdict, row.verdict.as_str(), paint);
+            let dir = row.dir.display().to_string();
+            text.push_str(&format!(
+                "  {word}  {}  {}\n",
+                escape_for_display(&name),
+                escape_for_display(why)
+            ));
+            text.push_str(&format!("      squall replay {}\n", shell_quote(&dir)));
         }
         if let Some(more) = bad.len().checked_sub(EXPLAINED_MAX).filter(|more| *more > 0) {
             text.push_str(&format!("  … and {more} more runs that did not pass\n"));
@@ -133,15 +143,15 @@ impl Bench {
     }
 }
 
-fn widths(cells: &[Vec<String>]) -> Vec<usize> {
+fn column_widths(cells: &[Vec<String>]) -> Vec<usize> {
     let width = |column: usize| cells.iter().map(|line| line[column].chars().count()).max();
     (0..cells[0].len()).map(|column| width(column).unwrap_or(0)).collect()
 }
 
-fn coloured(word: Word, text: &str, paint: Paint) -> String {
+fn colorize(word: RunVerdict, text: &str, paint: Painter) -> String {
     match word {
-        Word::Held => paint.good(text),
-        Word::Broken | Word::NodeError => paint.bad(text),
-        Word::Unknown | Word::NotExercised => paint.doubtful(text),
+        RunVerdict::Held => paint.success(text),
+        RunVerdict::Broken | RunVerdict::NodeError => paint.failure(text),
+        RunVerdict::Unknown | RunVerdict::NotExercised => paint.warning(text),
     }
 }

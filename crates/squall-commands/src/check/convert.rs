@@ -25,7 +25,9 @@ impl Dialect {
         let mut first: Value =
             serde_json::Deserializer::from_slice(begin).into_iter().next()?.ok()?;
         let is_named = first.get("f").is_some();
-        if function(&mut first).is_some_and(|it| it.is_u64() || it.is_boolean()) && !is_named {
+        if function_field_mut(&mut first).is_some_and(|it| it.is_u64() || it.is_boolean())
+            && !is_named
+        {
             return Some(Self::NumberedFunctions);
         }
         let input = &first["Input"];
@@ -43,8 +45,8 @@ impl Dialect {
             };
             for operation in operations {
                 let converted = match self {
-                    Self::NumberedFunctions => vec![name_function(operation, names)?],
-                    Self::Etcd => of_etcd(&operation)?,
+                    Self::NumberedFunctions => vec![resolve_function_name(operation, names)?],
+                    Self::Etcd => extract_etcd_operations(&operation)?,
                 };
                 lines.extend(converted.iter().flat_map(|it| format!("{it}\n").into_bytes()));
             }
@@ -54,24 +56,24 @@ impl Dialect {
 }
 
 /// Finds the field that holds an operation's function, at the top level or in its input.
-fn function(operation: &mut Value) -> Option<&mut Value> {
+fn function_field_mut(operation: &mut Value) -> Option<&mut Value> {
     let is_named =
         |name: &str, names: &[&str]| names.iter().any(|it| name.eq_ignore_ascii_case(it));
     operation.as_object_mut()?.iter_mut().find_map(|(name, value)| match name {
         _ if is_named(name, &["op", "operation", "optype", "op_type"]) => Some(value),
-        _ if is_named(name, &["input"]) => function(value),
+        _ if is_named(name, &["input"]) => function_field_mut(value),
         _ => None,
     })
 }
 
-fn name_function(mut operation: Value, names: &[String]) -> Result<Value, String> {
+fn resolve_function_name(mut operation: Value, names: &[String]) -> Result<Value, String> {
     if names.is_empty() {
         return Err(
             "the functions are numbers; name them in order from 0, as in --op-names get,put,append"
                 .to_owned(),
         );
     }
-    if let Some(function) = function(&mut operation)
+    if let Some(function) = function_field_mut(&mut operation)
         && let Some(code) = function.as_u64().or(function.as_bool().map(u64::from))
     {
         let name = usize::try_from(code).ok().and_then(|code| names.get(code));
@@ -82,7 +84,7 @@ fn name_function(mut operation: Value, names: &[String]) -> Result<Value, String
 }
 
 /// Extracts the single-key operations from one etcd request.
-fn of_etcd(operation: &Value) -> Result<Vec<Value>, String> {
+fn extract_etcd_operations(operation: &Value) -> Result<Vec<Value>, String> {
     let (input, output) = (&operation["Input"], &operation["Output"]);
     let is_set =
         |value: &Value| !(value.is_null() || *value == "" || *value == 0 || *value == false);

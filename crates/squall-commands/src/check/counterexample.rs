@@ -2,20 +2,25 @@
 
 use std::fs::{self};
 
-use squall_check::checkers::{Checker, Reading};
+use squall_check::checkers::{CheckSettings, Checker};
 use squall_check::isolation::Registers;
 use squall_check::linear::FailedCas;
 use squall_check::{Outcome, Verdict};
 use squall_history::{History, Value, jsonl};
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{remark, shell_word};
+use squall_terminal::out::{print_stderr, shell_quote};
 
-use super::flags::{FAILED_CASES, NIL_READS, THIN_AIRS, name_of};
+use super::flags::{FAILED_CASES, NIL_READS, THIN_AIRS, flag_value_name};
 
 /// Returns the header settings that make a counterexample use the same options as the full history.
 /// `check` holds the settings from the full history's header.
-pub(super) fn told(checker: &Checker, reading: &Reading, is_keyed: bool, check: &Value) -> Value {
+pub(super) fn header_settings(
+    checker: &Checker,
+    reading: &CheckSettings,
+    is_keyed: bool,
+    check: &Value,
+) -> Value {
     let word = |word: Option<&'static str>| word.map_or(Value::Nil, Value::str);
     let models: Vec<_> = reading.models().iter().map(|model| model.friendly()).collect();
     let mut told = vec![("model", Value::str(checker.name))];
@@ -30,14 +35,14 @@ pub(super) fn told(checker: &Checker, reading: &Reading, is_keyed: bool, check: 
         let Registers { linearizable_keys, sequential_keys, .. } = reading.registers;
         told.push(("linearizable_keys", linearizable_keys.into()));
         told.push(("sequential_keys", sequential_keys.into()));
-        told.push(("thin_air", word(name_of(THIN_AIRS, reading.registers.thin_air))));
+        told.push(("thin_air", word(flag_value_name(THIN_AIRS, reading.registers.thin_air))));
         let orders = reading.registers.version_order.iter();
         let orders = orders.map(|(key, values)| (key.clone(), Value::list(values.iter().cloned())));
         told.push(("version_order", pairs(&orders.collect::<Vec<_>>())));
     } else {
-        told.push(("nil_read", word(name_of(NIL_READS, reading.nil_read))));
+        told.push(("nil_read", word(flag_value_name(NIL_READS, reading.nil_read))));
         let failed_cas = match reading.failed_cas {
-            FailedCas::Observe => word(name_of(FAILED_CASES, reading.failed_cas)),
+            FailedCas::Observe => word(flag_value_name(FAILED_CASES, reading.failed_cas)),
             // Unless `drop` was requested explicitly, the errors of failed operations still count.
             FailedCas::Drop => check.get("failed_cas").cloned().unwrap_or_default(),
         };
@@ -62,11 +67,11 @@ pub(super) fn write_core(
             Verdict::Broken => "no subset of at most 64 operations shows the same anomaly",
             _ => "no violation was found",
         };
-        remark(&format!("squall: {} was not written: {why}", shell_word(to)));
+        print_stderr(&format!("squall: {} was not written: {why}", shell_quote(to)));
         return Ok(());
     };
-    let cannot = |error| Failure::cannot_create(format!("{}: {error}", shell_word(to)));
-    let mut part = core.of(history);
+    let cannot = |error| Failure::cannot_create(format!("{}: {error}", shell_quote(to)));
+    let mut part = core.extract_from(history);
     part.header.check = told;
     fs::write(to, jsonl::write(&part)).map_err(cannot)
 }

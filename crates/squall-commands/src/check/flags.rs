@@ -10,36 +10,37 @@ use squall_history::Value;
 
 use crate::cli::CheckArgs;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::shell_word;
+use squall_terminal::out::shell_quote;
 
 /// The accepted values of a flag, by name.
-pub(super) type Rules<T> = &'static [(&'static str, T)];
+pub(super) type FlagValues<T> = &'static [(&'static str, T)];
 
-pub(super) const NIL_READS: Rules<NilRead> =
+pub(super) const NIL_READS: FlagValues<NilRead> =
     &[("any", NilRead::Any), ("initial", NilRead::Initial)];
-pub(super) const FAILED_CASES: Rules<FailedCas> =
+pub(super) const FAILED_CASES: FlagValues<FailedCas> =
     &[("drop", FailedCas::Drop), ("observe", FailedCas::Observe)];
-pub(super) const THIN_AIRS: Rules<ThinAir> =
+pub(super) const THIN_AIRS: FlagValues<ThinAir> =
     &[("broken", ThinAir::Broken), ("initial", ThinAir::Initial)];
 
 /// How the events of a history are ordered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Order {
+pub(super) enum EventOrder {
     Lines,
     Time,
 }
 
-pub(super) const ORDERS: Rules<Order> = &[("lines", Order::Lines), ("time", Order::Time)];
+pub(super) const ORDERS: FlagValues<EventOrder> =
+    &[("lines", EventOrder::Lines), ("time", EventOrder::Time)];
 
-pub(super) fn rule_named<T: Copy>(rules: Rules<T>, word: &str) -> Option<T> {
+pub(super) fn find_flag_value<T: Copy>(rules: FlagValues<T>, word: &str) -> Option<T> {
     rules.iter().find(|(name, _)| *name == word).map(|(_, rule)| *rule)
 }
 
-pub(super) fn name_of<T: PartialEq>(rules: Rules<T>, rule: T) -> Option<&'static str> {
+pub(super) fn flag_value_name<T: PartialEq>(rules: FlagValues<T>, rule: T) -> Option<&'static str> {
     rules.iter().find(|(_, known)| *known == rule).map(|(name, _)| *name)
 }
 
-pub(super) fn number(flag: &str, text: Option<&str>, usual: u64) -> Result<u64, Failure> {
+pub(super) fn parse_number(flag: &str, text: Option<&str>, usual: u64) -> Result<u64, Failure> {
     let Some(text) = text else { return Ok(usual) };
     let wrong = |error: ParseIntError| {
         let is_more = *error.kind() == IntErrorKind::PosOverflow;
@@ -49,74 +50,81 @@ pub(super) fn number(flag: &str, text: Option<&str>, usual: u64) -> Result<u64, 
     text.parse::<NonZeroU64>().map(NonZeroU64::get).map_err(wrong)
 }
 
-pub(super) fn rule<T: Copy>(
+pub(super) fn parse_flag_value<T: Copy>(
     flag: &str,
     word: Option<&str>,
-    known: Rules<T>,
+    known: FlagValues<T>,
 ) -> Result<Option<T>, Failure> {
     let Some(word) = word else { return Ok(None) };
     let names: Vec<_> = known.iter().map(|(name, _)| *name).collect();
     let wrong = || Failure::usage(format!("{flag} must be {}, got {word:?}", names.join(" or ")));
-    rule_named(known, word).map(Some).ok_or_else(wrong)
+    find_flag_value(known, word).map(Some).ok_or_else(wrong)
 }
 
 /// Parses a comma-separated list of consistency models.
-pub(crate) fn models(list: Option<&str>) -> Result<Vec<Model>, Failure> {
+pub(crate) fn parse_models(list: Option<&str>) -> Result<Vec<Model>, Failure> {
     let names: Vec<_> = Model::all().map(Model::friendly).collect();
     let words = list.into_iter().flat_map(|list| list.split(',')).map(str::trim);
     let model = |word: &str| {
-        let wrong =
-            || Failure::usage(squall_terminal::names::unknown("consistency model", word, &names));
-        Model::named(word).ok_or_else(wrong)
+        let wrong = || {
+            Failure::usage(squall_terminal::suggestions::unknown_name_message(
+                "consistency model",
+                word,
+                &names,
+            ))
+        };
+        Model::from_name(word).ok_or_else(wrong)
     };
     words.map(model).collect()
 }
 
 /// Returns the known facts and assumptions about the registers in transactions.
-pub(super) fn registers(args: &CheckArgs) -> Result<Registers, Failure> {
-    let thin_air = rule("--thin-air", args.thin_air.as_deref(), THIN_AIRS);
+pub(super) fn parse_register_options(args: &CheckArgs) -> Result<Registers, Failure> {
+    let thin_air = parse_flag_value("--thin-air", args.thin_air.as_deref(), THIN_AIRS);
     let mut known = Registers {
         sequential_keys: args.assume_sequential_keys,
         linearizable_keys: args.assume_linearizable_keys,
         thin_air: thin_air?.unwrap_or(ThinAir::Broken),
-        ..Registers::usual()
+        ..Registers::standard()
     };
     for text in &args.initial {
-        known.initial.extend(initial(text)?);
+        known.initial.extend(parse_initial_values(text)?);
     }
     if let Some(file) = &args.version_order {
-        let cannot = |error| Failure::no_input(format!("{}: {error}", shell_word(file)));
+        let cannot = |error| Failure::no_input(format!("{}: {error}", shell_quote(file)));
         let text = fs::read(file).map_err(cannot)?;
         let text = String::from_utf8_lossy(&text).into_owned();
-        known.version_order = datum(&text).as_ref().and_then(version_orders).ok_or_else(|| {
-            Failure::data(format!(
-                "{} does not have the form [[KEY, [VALUE, …]], …]",
-                shell_word(file)
-            ))
-        })?;
+        known.version_order =
+            parse_json_or_edn(&text).as_ref().and_then(parse_version_orders).ok_or_else(|| {
+                Failure::data(format!(
+                    "{} does not have the form [[KEY, [VALUE, …]], …]",
+                    shell_quote(file)
+                ))
+            })?;
     }
     Ok(known)
 }
 
 /// Parses an `--initial` value into key-value pairs. A nil key applies to every register.
-pub(super) fn initial(text: &str) -> Result<Vec<(Value, Value)>, Failure> {
+pub(super) fn parse_initial_values(text: &str) -> Result<Vec<(Value, Value)>, Failure> {
     let wrong = || Failure::usage(format!("--initial must be VALUE or KEY=VALUE, got {text:?}"));
     let of_all = Value::from_json(text).ok();
     let Some((key, value)) = text.split_once('=').filter(|_| of_all.is_none()) else {
-        let value = match of_all.or_else(|| datum(text)).ok_or_else(wrong)? {
+        let value = match of_all.or_else(|| parse_json_or_edn(text)).ok_or_else(wrong)? {
             Value::Symbol(word) => Value::Str(word),
             value => value,
         };
         return Ok(vec![(Value::Nil, value)]);
     };
-    let [keys, values] = [key, value].map(|text| datum(text).map(spellings).ok_or_else(wrong));
+    let [keys, values] =
+        [key, value].map(|text| parse_json_or_edn(text).map(expand_bare_word).ok_or_else(wrong));
     let values = values?;
     let pairs = |key: Value| values.iter().map(move |value| (key.clone(), value.clone()));
     Ok(keys?.into_iter().flat_map(pairs).collect())
 }
 
 /// Expands a bare word into a string, a keyword and a symbol, to match whichever the history uses.
-pub(super) fn spellings(value: Value) -> Vec<Value> {
+pub(super) fn expand_bare_word(value: Value) -> Vec<Value> {
     match &value {
         Value::Symbol(word) => vec![Value::str(&**word), Value::keyword(&**word), value],
         _ => vec![value],
@@ -124,12 +132,12 @@ pub(super) fn spellings(value: Value) -> Vec<Value> {
 }
 
 /// Parses a value as JSON, falling back to EDN.
-pub(super) fn datum(text: &str) -> Option<Value> {
+pub(super) fn parse_json_or_edn(text: &str) -> Option<Value> {
     Value::from_json(text).ok().or_else(|| Value::from_edn(text).ok())
 }
 
 /// Parses version orders of the form `[[KEY [VALUE …]] …]`.
-pub(super) fn version_orders(all: &Value) -> Option<Vec<(Value, Vec<Value>)>> {
+pub(super) fn parse_version_orders(all: &Value) -> Option<Vec<(Value, Vec<Value>)>> {
     let key = |pair: &Value| {
         let (key, values) = pair.as_pair()?;
         Some((key.clone(), values.as_list()?.to_vec()))

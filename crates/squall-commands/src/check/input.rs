@@ -6,32 +6,35 @@ use squall_history::formats::{self, FORMATS, Format};
 use squall_history::jsonl;
 
 use super::convert::{Dialect, ETCD_NOTE};
-use super::{Request, open};
+use super::{CheckRequest, open_input};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{remark, shell_word};
+use squall_terminal::out::{print_stderr, shell_quote};
 
 /// The model used to check a converted etcd report.
 const ETCD_MODEL: &str = "kv-delete";
 
-impl Request<'_> {
+impl CheckRequest<'_> {
     /// Returns the detected format if it differs from the requested one.
-    fn other_format(&self, begin: &[u8]) -> Option<&'static Format> {
+    fn detect_other_format(&self, begin: &[u8]) -> Option<&'static Format> {
         let asked = self.format?;
         formats::detect(begin).filter(|seen| seen.name != asked.name)
     }
 
     /// Reads a file and returns its format and history.
-    pub(super) fn history(&self, file: &str) -> Result<(&'static Format, jsonl::Read), Failure> {
-        let shown = shell_word(file);
+    pub(super) fn read_history(
+        &self,
+        file: &str,
+    ) -> Result<(&'static Format, jsonl::ParsedHistory), Failure> {
+        let shown = shell_quote(file);
         let cannot = |error| Failure::no_input(format!("{shown}: {error}"));
-        let mut input = open(file).map_err(cannot)?;
+        let mut input = open_input(file).map_err(cannot)?;
         let dialect = Dialect::detect(input.fill_buf().map_err(cannot)?);
         if let Some(dialect) = dialect {
             let mut text = Vec::new();
             input.read_to_end(&mut text).map_err(cannot)?;
             input = Box::new(Cursor::new(self.convert(dialect, &text, &shown)?));
         }
-        let other = self.other_format(input.fill_buf().map_err(cannot)?);
+        let other = self.detect_other_format(input.fill_buf().map_err(cannot)?);
         let advice = match other {
             Some(other) => {
                 format!("; it looks like {}, so try --format {}", other.title, other.name)
@@ -55,7 +58,7 @@ impl Request<'_> {
         input.read_to_end(&mut text).map_err(cannot)?;
         let known = || FORMATS.iter().map(|format| format.name).collect::<Vec<_>>().join(", ");
         let detect =
-            if self.skips_bad_lines { formats::detect_behind_bad_lines } else { formats::detect };
+            if self.skips_bad_lines { formats::detect_skipping_bad_lines } else { formats::detect };
         let format = self.format.or_else(|| detect(&text)).ok_or_else(|| {
             if text.starts_with(&[0x1f, 0x8b]) {
                 let read = format!("gzip -dc {shown} | squall check -");
@@ -65,7 +68,7 @@ impl Request<'_> {
                 let read = format.read_without_bad_lines(&text);
                 read.is_ok_and(|read| !read.history.events.is_empty())
             };
-            if let Some(format) = formats::detect_behind_bad_lines(&text).filter(has_events) {
+            if let Some(format) = formats::detect_skipping_bad_lines(&text).filter(has_events) {
                 return Failure::data(format!(
                     "{shown} does not begin with a history; use --skip-bad-lines to skip the \
                      first lines and read the rest as {}",
@@ -91,7 +94,7 @@ impl Request<'_> {
                 let why = "a report from etcd's robustness tests can only be checked with --model";
                 return Err(wrong(format!("{why} {ETCD_MODEL}")));
             }
-            remark(&format!("squall: {shown}: {ETCD_NOTE}"));
+            print_stderr(&format!("squall: {shown}: {ETCD_NOTE}"));
             let check = serde_json::json!({ "model": ETCD_MODEL });
             let header = format!("{{\"type\":\"history\",\"check\":{check}}}\n");
             lines.splice(..0, header.into_bytes());

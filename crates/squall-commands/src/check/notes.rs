@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use squall_check::checkers::{self, CHECKERS, Checker, Doubt, Guessed, OtherType, Reading};
-use squall_check::{Outcome, Verdict};
-use squall_history::{
-    Event, History, Kind, Problem, ProblemCode, Value, in_order_of_time, shorten,
+use squall_check::checkers::{
+    self, Ambiguity, CHECKERS, CheckSettings, Checker, InferredSettings, TypeMismatch,
 };
+use squall_check::{Outcome, Verdict};
+use squall_history::{Event, History, Kind, Problem, ProblemCode, Value, shorten, sorted_by_time};
 
-use squall_terminal::out::shell_word;
+use squall_terminal::out::shell_quote;
 
 /// Maximum number of field names to list in a note.
 const FIELDS_SHOWN: usize = 8;
@@ -61,7 +61,7 @@ const SYNONYMS: &[(&str, &str)] = &[
 
 /// Returns advice for a set of functions that no model supports: either the names to use instead,
 /// or the functions that are unknown to every model.
-pub(super) fn unknown_functions(functions: &[&str]) -> Option<String> {
+pub(super) fn unknown_functions_advice(functions: &[&str]) -> Option<String> {
     if functions.len() > 1 && functions.contains(&"") {
         return Some("an event has no function: its `f` field is missing or empty".to_owned());
     }
@@ -70,14 +70,14 @@ pub(super) fn unknown_functions(functions: &[&str]) -> Option<String> {
     };
     let known = |f: &str| SYNONYMS.iter().find(|(other, _)| *other == letters(f)).map(|it| it.1);
     let renamed: Vec<&str> = functions.iter().map(|f| known(f).unwrap_or(f)).collect();
-    let fits = |checker: &Checker| renamed.iter().all(|f| checker.knows(f));
+    let fits = |checker: &Checker| renamed.iter().all(|f| checker.supports_function(f));
     let names = functions.iter().filter_map(|f| Some(format!("{} for {f}", known(f)?)));
     let names = names.collect::<Vec<_>>().join(", ");
     if !names.is_empty() && CHECKERS.iter().any(fits) {
         let functions = functions.join(", ");
         return Some(format!("no model supports the functions {functions}; write {names}"));
     }
-    let is_strange = |f: &&&str| !CHECKERS.iter().any(|checker| checker.knows(f));
+    let is_strange = |f: &&&str| !CHECKERS.iter().any(|checker| checker.supports_function(f));
     let strange: Vec<_> = functions.iter().filter(is_strange).copied().collect();
     let some = !strange.is_empty() && strange.len() < functions.len();
     some.then(|| {
@@ -90,7 +90,7 @@ pub(super) fn unknown_functions(functions: &[&str]) -> Option<String> {
 }
 
 /// Returns an error message if a transaction is an object in an unknown format.
-pub(super) fn unread_transaction(history: &History) -> Option<String> {
+pub(super) fn unparsed_transaction_error(history: &History) -> Option<String> {
     let has_object = |value: &Value| match value {
         Value::Map(_) => true,
         value => matches!(value.as_list(), Some([Value::Map(_), ..])),
@@ -105,32 +105,32 @@ pub(super) fn unread_transaction(history: &History) -> Option<String> {
 }
 
 /// Returns the message that asks the user to resolve an ambiguity that prevents a verdict.
-pub(super) fn question(checker: &Checker, doubt: Doubt, shown: &str) -> String {
+pub(super) fn ambiguity_question(checker: &Checker, doubt: Ambiguity, shown: &str) -> String {
     match doubt {
-        Doubt::Keys => format!(
+        Ambiguity::Keys => format!(
             "{shown}: the verdict depends on whether two-element lists are key-value pairs; add \
              --independent if they are, or --no-independent if they are plain values"
         ),
-        Doubt::Names => format!(
+        Ambiguity::Names => format!(
             "{shown}: the verdict depends on whether the values of `acquire` name locks; add \
              --independent if they do, or --no-independent if there is only one lock and they \
              mean something else, such as clients"
         ),
-        Doubt::KeyTypes => format!(
+        Ambiguity::KeyTypes => format!(
             "{shown}: some keys are a number in one event and a string in another, such as 1 and \
              \"1\", and the verdict depends on whether they are the same; use one type for each \
              key"
         ),
-        Doubt::Answers => format!(
+        Ambiguity::Answers => format!(
             "{shown}: the verdict depends on whether some responses are [KEY VALUE] pairs or \
              plain lists; add a \"key\" field to every event to resolve this"
         ),
-        Doubt::Tokens => format!(
+        Ambiguity::Tokens => format!(
             "{shown}: the verdict depends on whether the responses 0 and 1 are fencing tokens; if \
              they are, add --model fenced; if 1 means that the lock was granted, use true and \
              false instead"
         ),
-        Doubt::Model(other) => format!(
+        Ambiguity::Model(other) => format!(
             "{shown} holds as {other} but is broken as {}, and the file does not specify its \
              model; choose one with --model",
             checker.name
@@ -166,26 +166,26 @@ pub(super) fn status_question(field: &str, value: &Value, shown: &str) -> String
 
 /// Returns a message about an ambiguity that the user must resolve before a violation can be
 /// trusted.
-pub(super) fn if_broken(
+pub(super) fn violation_ambiguity(
     checker: &Checker,
     history: &History,
-    reading: &Reading,
-    guessed: Guessed,
+    reading: &CheckSettings,
+    guessed: InferredSettings,
 ) -> Option<String> {
-    if checker.depends_on_moments(history, reading) {
+    if checker.depends_on_timestamp_ties(history, reading) {
         return Some(
             "the verdict depends on the order of events that have the same timestamp; log \
              timestamps with higher precision"
                 .to_owned(),
         );
     }
-    if let Some(field) = checker.lease(history, reading) {
+    if let Some(field) = checker.find_lease_field(history, reading) {
         return Some(format!(
             "the verdict depends on when a lock expired, because it was acquired for a limited \
              time (`{field}`); add a `release` by its client at the point of expiry"
         ));
     }
-    if let Some(f) = unknown_addition(history) {
+    if let Some(f) = find_unrecorded_add(history) {
         return Some(format!(
             "an `{f}` with an unknown outcome has no value, and the verdict may depend on it; \
              include the value in its invocation"
@@ -198,7 +198,7 @@ pub(super) fn if_broken(
                 .to_owned(),
         );
     }
-    let value = checker.value_of_missing(history, reading)?;
+    let value = checker.infer_missing_key_value(history, reading)?;
     Some(format!(
         "the verdict depends on whether {} means that a key is missing; if it does, replace it \
          with null; if not, record a write for the initial value of each key",
@@ -207,20 +207,20 @@ pub(super) fn if_broken(
 }
 
 /// Returns a note if a history passed but has contradictory responses that were not checked.
-pub(super) fn answers_note(
+pub(super) fn contradictory_responses_note(
     (name, mut history): (&str, History),
-    reading: &Reading,
+    reading: &CheckSettings,
     verdict: Verdict,
 ) -> Option<String> {
     let checker = checkers::find(name).filter(|_| verdict != Verdict::Broken)?;
-    history.index_by_place();
-    checker.respell_as(&mut history, reading.is_keyed);
+    history.reindex_by_position();
+    checker.normalize_with_keys(&mut history, reading.is_keyed);
     let told = if name == "set" {
         "the results of `add` and `remove` (whether the element was present) were not checked"
     } else {
         "the totals that `add` returned were not checked"
     };
-    let is_broken = checker.judge(&history, reading).verdict == Verdict::Broken;
+    let is_broken = checker.check_history(&history, reading).verdict == Verdict::Broken;
     is_broken.then(|| format!("{told}; if they are exact, the history is broken"))
 }
 
@@ -228,10 +228,10 @@ pub(super) fn answers_note(
 pub(super) fn order_note(
     checker: &Checker,
     history: &History,
-    reading: &Reading,
+    reading: &CheckSettings,
     by_lines: Verdict,
 ) -> Option<String> {
-    let by_time = checker.judge(&in_order_of_time(history)?, reading).verdict;
+    let by_time = checker.check_history(&sorted_by_time(history)?, reading).verdict;
     let differs = (by_lines == Verdict::Broken) != (by_time == Verdict::Broken);
     let what = if by_time == Verdict::Broken {
         "the history is broken"
@@ -244,12 +244,12 @@ pub(super) fn order_note(
 }
 
 /// Returns notes on how other interpretations of the history would change the verdict.
-pub(super) fn other_verdicts(
+pub(super) fn alternative_verdict_notes(
     checker: &Checker,
     history: &History,
-    reading: &Reading,
+    reading: &CheckSettings,
     outcome: &Outcome,
-    guessed: Guessed,
+    guessed: InferredSettings,
 ) -> Vec<String> {
     let keys = key_note(checker, history, reading, outcome);
     let is_guessed = guessed.model.then_some(());
@@ -261,10 +261,10 @@ pub(super) fn other_verdicts(
 fn stricter_note(
     checker: &Checker,
     history: &History,
-    reading: &Reading,
+    reading: &CheckSettings,
     outcome: &Outcome,
 ) -> Option<String> {
-    let stricter = checker.broken_if_stricter(history, reading, outcome.verdict)?;
+    let stricter = checker.find_stricter_rejecting_checker(history, reading, outcome.verdict)?;
     let Checker { name, promise, .. } = stricter;
     Some(format!(
         "the history is broken if the intended guarantee is {promise}; to check that, add --model \
@@ -276,14 +276,14 @@ fn stricter_note(
 fn key_note(
     checker: &Checker,
     history: &History,
-    reading: &Reading,
+    reading: &CheckSettings,
     outcome: &Outcome,
 ) -> Option<String> {
     if !matches!(outcome.verdict, Verdict::Held | Verdict::NotExercised) {
         return None;
     }
     let note = |outcome: &Outcome| Some(outcome.result.get("note")?.as_text()?.to_owned());
-    let other = checker.with_keys_of_one_type(history, reading)?;
+    let other = checker.check_with_unified_keys(history, reading)?;
     let what = match other.verdict {
         Verdict::Broken => "the history is broken".to_owned(),
         _ => note(&other).filter(|_| note(outcome).is_none())?,
@@ -296,10 +296,10 @@ fn key_note(
 
 /// Returns a note about ignored fields that may matter, because their values repeat or because no
 /// event has a `value` field.
-fn unread(history: &History) -> Option<String> {
+fn ignored_fields_note(history: &History) -> Option<String> {
     let clients = || history.events.iter().filter(|event| event.process.is_client());
     let mut fields: BTreeMap<&str, (usize, BTreeSet<&Value>)> = BTreeMap::new();
-    for (name, value) in clients().flat_map(super::ignored::fields) {
+    for (name, value) in clients().flat_map(super::ignored_fields::ignored_fields) {
         let (count, different) = fields.entry(name).or_default();
         *count += 1;
         if different.len() < VALUES_MAX {
@@ -317,19 +317,19 @@ fn unread(history: &History) -> Option<String> {
 }
 
 /// Returns problem E06 if a request is marked as successful but has an error.
-pub(super) fn success_with_error(history: &History) -> Option<Problem> {
-    let event = checkers::success_with_error(history)?;
-    let what = match checkers::error_of_success(event)? {
+pub(super) fn find_success_with_error(history: &History) -> Option<Problem> {
+    let event = checkers::find_success_with_error(history)?;
+    let what = match checkers::error_field(event)? {
         ("error", _) => "an `error`".to_owned(),
         (field, value) => format!("`{field}` {}", shorten(value.to_edn(), FIELD_CHARS_MAX)),
     };
     let hint = format!("this request has {what}, so it does not count as a success");
-    Some(Problem::of_event(ProblemCode::E06, event.index, &event.text(), &hint))
+    Some(Problem::for_event(ProblemCode::E06, event.index, &event.summary(), &hint))
 }
 
 /// Returns a note if requests that timed out, and so may have taken effect, were recorded as
 /// failed.
-fn timed_out(history: &History) -> Option<String> {
+fn timeout_note(history: &History) -> Option<String> {
     let is_time_out = |event: &&Event| {
         let error = event.error.as_ref().map(Value::to_edn).unwrap_or_default().to_lowercase();
         event.kind == Kind::Fail
@@ -346,10 +346,14 @@ fn timed_out(history: &History) -> Option<String> {
 }
 
 /// Returns one-sentence notes that help to interpret a verdict.
-pub(super) fn notes(history: &History, outcome: &Outcome, initial: Option<&Value>) -> Vec<String> {
+pub(super) fn verdict_notes(
+    history: &History,
+    outcome: &Outcome,
+    initial: Option<&Value>,
+) -> Vec<String> {
     let mut notes = Vec::new();
     notes.extend(outcome.result.get("note").and_then(Value::as_text).map(str::to_owned));
-    notes.extend(unread(history));
+    notes.extend(ignored_fields_note(history));
     if let Some(value) = initial {
         let (value, flag) = (value.to_edn(), initial_flag(value));
         notes.push(format!(
@@ -357,10 +361,10 @@ pub(super) fn notes(history: &History, outcome: &Outcome, initial: Option<&Value
         ));
     }
     if outcome.verdict == Verdict::Broken {
-        notes.extend(timed_out(history));
+        notes.extend(timeout_note(history));
     }
     if outcome.verdict == Verdict::Broken
-        && let Some(OtherType { written, read }) = OtherType::find(history, outcome)
+        && let Some(TypeMismatch { written, read }) = TypeMismatch::find(history, outcome)
     {
         let [written_type, read_type] = [&written, &read].map(type_name);
         let written = written.as_text().map_or_else(|| written.to_edn(), str::to_owned);
@@ -380,20 +384,20 @@ pub(super) fn type_name(value: &Value) -> &'static str {
 
 /// Returns the `--initial` flag for `value`, with a leading space.
 pub(super) fn initial_flag(value: &Value) -> String {
-    format!(" --initial {}", shell_word(&value.to_edn()))
+    format!(" --initial {}", shell_quote(&value.to_edn()))
 }
 
 /// Returns the checker for the history's workload, if it supports all the functions in the history.
-pub(super) fn of_workload(history: &History) -> Option<&'static Checker> {
+pub(super) fn workload_checker(history: &History) -> Option<&'static Checker> {
     let workload = history.header.workload.as_deref()?;
     let name = squall_workbench::workloads::descriptor(workload)?.checker?;
     let checker = checkers::find(name)?;
     let mut clients = history.events.iter().filter(|event| event.process.is_client());
-    clients.all(|event| checker.knows(&event.f)).then_some(checker)
+    clients.all(|event| checker.supports_function(&event.f)).then_some(checker)
 }
 
 /// Returns the function of an operation that may have added a value without recording it.
-fn unknown_addition(history: &History) -> Option<String> {
+fn find_unrecorded_add(history: &History) -> Option<String> {
     let operations = history.operations();
     let is_unknown = |op: &&squall_history::Operation<'_>| {
         matches!(op.f(), "add" | "enqueue" | "broadcast")
@@ -404,12 +408,13 @@ fn unknown_addition(history: &History) -> Option<String> {
 }
 
 /// Returns a note if no successful read shows whether `add` operates on a set or a counter.
-pub(super) fn set_or_counter(
+pub(super) fn set_or_counter_note(
     checker: &Checker,
     history: &History,
-    guessed: Guessed,
+    guessed: InferredSettings,
 ) -> Option<String> {
-    let is_guess = guessed.model && checker.knows("add") && checker.knows("read");
+    let is_guess =
+        guessed.model && checker.supports_function("add") && checker.supports_function("read");
     let has_read = || history.events.iter().any(|it| it.f == "read" && it.kind == Kind::Ok);
     (is_guess && !has_read()).then(|| {
         "no read succeeded, so this may be a set or a counter; choose with --model set-full or \
@@ -419,7 +424,7 @@ pub(super) fn set_or_counter(
 }
 
 /// Returns the node that each operation in the first anomaly was sent to, by invocation index.
-pub(super) fn nodes_of_proof(history: &History, outcome: &Outcome) -> BTreeMap<u64, String> {
+pub(super) fn anomaly_nodes(history: &History, outcome: &Outcome) -> BTreeMap<u64, String> {
     let Some(anomaly) = outcome.anomalies.first() else { return BTreeMap::new() };
     let node_at = |index: u64| {
         let at = history.events.binary_search_by_key(&index, |event| event.index).ok()?;

@@ -5,39 +5,43 @@ use serde_json::json;
 use squall_check::{ReasonCode, Remedy, Verdict, text};
 use squall_history::{Problem, ProblemCode, Value};
 
-use squall_terminal::out::{Paint, grouped, plain, shell_word};
+use squall_terminal::out::{Painter, escape_for_display, format_thousands, shell_quote};
 
 use super::notes::initial_flag;
-use super::{Checked, STDIN, counted, is_same_file};
+use super::{CheckedHistory, STDIN, is_same_file, pluralize};
 
-impl Checked {
+impl CheckedHistory {
     /// Returns the guarantee that was checked, with its consistency models if it has any.
-    pub(super) fn promise(&self) -> String {
+    pub(super) fn guarantee(&self) -> String {
         match self.models.as_slice() {
             [] => self.checker.promise.to_owned(),
             models => format!("{}: {}", self.checker.promise, models.join(", ")),
         }
     }
 
-    pub(super) fn show(&self, file: &str, paint: Paint, out: &mut String) {
+    pub(super) fn write_text(&self, file: &str, paint: Painter, out: &mut String) {
         let word = match self.outcome.verdict {
-            Verdict::Held => paint.good("✓ held"),
-            Verdict::Broken => paint.bad("✗ broken"),
-            Verdict::Unknown => paint.doubtful("? unknown"),
-            Verdict::NotExercised => paint.doubtful("? not exercised"),
+            Verdict::Held => paint.success("✓ held"),
+            Verdict::Broken => paint.failure("✗ broken"),
+            Verdict::Unknown => paint.warning("? unknown"),
+            Verdict::NotExercised => paint.warning("? not exercised"),
         };
         let (operations, [ok, fail, info]) = self.counts;
-        let n = |n: usize| grouped(n as u64);
+        let n = |n: usize| format_thousands(n as u64);
         let name = if file == STDIN { "standard input" } else { file };
-        out.push_str(&format!("{word}  {}  {}\n", paint.bold(&plain(name)), self.promise()));
-        let took = self.took.as_secs_f64();
+        out.push_str(&format!(
+            "{word}  {}  {}\n",
+            paint.bold(&escape_for_display(name)),
+            self.guarantee()
+        ));
+        let took = self.total_duration.as_secs_f64();
         let facts = format!(
             "{}, checked as {}{}: {} from {} ({} ok, {} failed, {} unknown), {took:.3} s",
             self.format.title,
             self.checker.name,
             if self.is_keyed { ", each key separately" } else { "" },
-            counted(operations, "operation"),
-            counted(self.processes_count, "client"),
+            pluralize(operations, "operation"),
+            pluralize(self.processes_count, "client"),
             n(ok),
             n(fail),
             n(info),
@@ -51,7 +55,7 @@ impl Checked {
             out.push_str(&format!("  {} {lines} {were} skipped\n", n(self.skipped_count)));
         }
         if let Some(reason) = &self.outcome.reason {
-            out.push_str(&format!("      {}\n", plain(&reason.text)));
+            out.push_str(&format!("      {}\n", escape_for_display(&reason.text)));
             let how = match reason.remedy() {
                 Some(Remedy::InitialNilReads) => {
                     "run longer; or, if null means that nothing has been written yet, add \
@@ -62,30 +66,32 @@ impl Checked {
             out.push_str(&format!("      to get a verdict: {how}\n"));
         }
         for problem in self.outcome.problems.iter().take(3) {
-            out.push_str(&format!("      {}\n", plain(&problem.to_string())));
+            out.push_str(&format!("      {}\n", escape_for_display(&problem.to_string())));
         }
-        let show = |tone, text: &str| crate::story::toned(paint, tone, text);
+        let show = |tone, text: &str| crate::violation_report::apply_tone(paint, tone, text);
         let anomalies = &self.outcome.anomalies;
-        for line in text::anomalies_at(anomalies, "the --json output", &show, &self.nodes) {
+        for line in
+            text::format_anomalies_with_nodes(anomalies, "the --json output", &show, &self.nodes)
+        {
             out.push_str(&format!("      {line}\n"));
         }
-        for line in text::models(&self.outcome) {
+        for line in text::format_models(&self.outcome) {
             out.push_str(&format!("      {line}\n"));
         }
         for note in &self.notes {
-            out.push_str(&format!("      {}\n", plain(note)));
+            out.push_str(&format!("      {}\n", escape_for_display(note)));
         }
-        self.next_commands(file, out);
+        self.write_next_commands(file, out);
         out.push('\n');
     }
 
     /// Appends suggested follow-up commands for a history that did not pass.
-    pub(super) fn next_commands(&self, file: &str, out: &mut String) {
+    pub(super) fn write_next_commands(&self, file: &str, out: &mut String) {
         if file == STDIN {
             return;
         }
         let found = &self.outcome.anomalies;
-        let again = |flags: &str| format!("squall check {}{flags}", shell_word(file));
+        let again = |flags: &str| format!("squall check {}{flags}", shell_quote(file));
         let same = again(&self.flags);
         let mut next = Vec::new();
         if let Some(value) = &self.initial {
@@ -134,13 +140,13 @@ impl Checked {
     }
 
     /// Returns the result as one JSON line, in the schema shared by all checkers.
-    pub(super) fn json(&self, file: &str) -> String {
+    pub(super) fn to_json_line(&self, file: &str) -> String {
         let value = self.outcome.to_value(self.checker.name).to_json();
         let mut line: serde_json::Value = serde_json::from_str(&value).unwrap_or_default();
         let (operations, [ok, fail, info]) = self.counts;
         line["file"] = file.into();
         line["format"] = self.format.name.into();
-        line["promise"] = self.promise().into();
+        line["promise"] = self.guarantee().into();
         for (name, told) in [("ruled_out", "not"), ("not_ruled_out", "not-ruled-out")] {
             if let Some(Value::Set(models) | Value::List(models)) = self.outcome.result.get(told) {
                 line[name] = models.iter().filter_map(Value::as_text).collect();
@@ -152,9 +158,10 @@ impl Checked {
         line["history"] = json!({ "ops": operations, "ok": ok, "fail": fail, "info": info,
                                   "processes": self.processes_count });
         line["problems"] = self.outcome.problems.iter().map(ToString::to_string).collect();
-        let ms = u64::try_from(self.took.as_millis()).unwrap_or(u64::MAX);
-        let check_ms = self.checking.as_micros() as f64 / 1_000.0;
-        line["stats"] = json!({ "ms": ms, "check_ms": check_ms, "peak_bytes": peak_bytes() });
+        let ms = u64::try_from(self.total_duration.as_millis()).unwrap_or(u64::MAX);
+        let check_ms = self.check_duration.as_micros() as f64 / 1_000.0;
+        line["stats"] =
+            json!({ "ms": ms, "check_ms": check_ms, "peak_bytes": peak_memory_bytes() });
         if !self.notes.is_empty() {
             line["note"] = self.notes.join("; ").into();
         }
@@ -186,7 +193,7 @@ impl Checked {
 }
 
 /// Returns the peak memory use of the whole process, including all files checked in parallel.
-fn peak_bytes() -> Option<i64> {
+fn peak_memory_bytes() -> Option<i64> {
     // Linux and the BSDs report kilobytes, while macOS reports bytes.
     let unit = if cfg!(target_os = "macos") { 1 } else { 1 << 10 };
     getrusage(UsageWho::RUSAGE_SELF).ok().map(|usage| usage.max_rss() * unit)

@@ -7,7 +7,7 @@ use clap::{Arg, Args, CommandFactory, Parser};
 use super::parse_error_line;
 use super::{Cli, TestArgs, Verb};
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -43,7 +43,7 @@ pub struct BenchArgs {
 
 /// A flag to vary, with its values as given on the command line.
 #[derive(Clone, Debug)]
-pub(crate) struct Varied {
+pub(crate) struct VariedFlag {
     pub(crate) flag: String,
     pub(crate) values: Vec<String>,
     /// Whether each value is itself a comma-separated list.
@@ -53,7 +53,7 @@ pub(crate) struct Varied {
 /// Flags that take a comma-separated list.
 const LISTS: &[&str] = &["consistency-models", "nemesis", "nodes"];
 
-impl Varied {
+impl VariedFlag {
     /// Parses `FLAG=A,B`.
     pub(crate) fn parse(text: &str) -> Result<Self, Failure> {
         let Some((name, values)) = text.split_once('=') else {
@@ -69,7 +69,7 @@ impl Varied {
         };
         let Some(flag) = flags.iter().find(is_meant).and_then(|arg| arg.get_long()) else {
             let known = flags.iter().filter(|arg| can_vary(arg)).filter_map(|arg| arg.get_long());
-            let text = unknown("--vary flag", name, &known.collect::<Vec<_>>());
+            let text = unknown_name_message("--vary flag", name, &known.collect::<Vec<_>>());
             return Err(Failure::usage(text));
         };
         let values = values.split(',').map(str::to_owned).collect();
@@ -86,11 +86,11 @@ fn can_vary(arg: &Arg) -> bool {
 }
 
 /// Returns the test arguments that result from adding the `chosen` values to the command line.
-pub(crate) fn with_values(
+pub(crate) fn test_args_with_values(
     typed: &[OsString],
-    chosen: &[(&Varied, &str)],
+    chosen: &[(&VariedFlag, &str)],
 ) -> Result<TestArgs, Failure> {
-    let flag = |(varied, value): &(&Varied, &str)| {
+    let flag = |(varied, value): &(&VariedFlag, &str)| {
         let value = if varied.is_list { value.replace('+', ",") } else { (*value).to_owned() };
         OsString::from(format!("--{}={value}", varied.flag))
     };

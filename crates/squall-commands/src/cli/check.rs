@@ -3,7 +3,7 @@
 use clap::Args;
 use squall_check::checkers::{CHECKERS, Checker};
 
-use squall_terminal::out::shell_word;
+use squall_terminal::out::shell_quote;
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -23,7 +23,7 @@ be read; otherwise 2 if any verdict is unknown or not exercised; 0 if all held. 
 usage error, and 73 means that the --core file cannot be created.";
 
 /// Returns the closing section of the long help: the list of models, followed by [`AFTER`].
-pub fn long_after() -> String {
+pub fn after_long_help() -> String {
     let mut text = "Models and the functions that they support:\n".to_owned();
     for checker in CHECKERS {
         let Checker { name, promise, calls, .. } = checker;
@@ -120,7 +120,7 @@ pub struct CheckArgs {
 impl CheckArgs {
     /// Returns the flags that affect the verdict, each with a leading space, using `nil_read` as
     /// the value of `--nil-read`. Search limits are not included.
-    pub(crate) fn flags(&self, nil_read: Option<&str>) -> String {
+    pub(crate) fn verdict_flags(&self, nil_read: Option<&str>) -> String {
         let nil_read = nil_read.map(str::to_owned);
         let with_value = [
             ("--model", &self.model),
@@ -145,9 +145,14 @@ impl CheckArgs {
             with_value.into_iter().filter_map(|(flag, word)| Some((flag, word.as_ref()?)));
         let initial = self.initial.iter().map(|pair| ("--initial", pair));
         let with_value =
-            with_value.chain(initial).map(|(flag, word)| format!(" {flag} {}", shell_word(word)));
+            with_value.chain(initial).map(|(flag, word)| format!(" {flag} {}", shell_quote(word)));
         let alone =
             alone.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| format!(" {flag}"));
         with_value.chain(alone).collect()
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::after_long_help as long_after;

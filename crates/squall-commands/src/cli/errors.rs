@@ -1,7 +1,7 @@
 //! One-line messages for invalid command lines.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 
 /// Flags that users may expect, each with the reason why it is not supported.
 const REFUSED: &[(&str, &str)] =
@@ -30,7 +30,7 @@ pub fn parse_error_line(error: &clap::Error, command: &clap::Command) -> String 
             let verbs = command.get_subcommands().filter(|verb| !verb.is_hide_set());
             let mut verbs: Vec<_> = verbs.map(clap::Command::get_name).collect();
             verbs.sort_unstable();
-            unknown("command", verb, &verbs)
+            unknown_name_message("command", verb, &verbs)
         }
         _ => {
             let text = error.to_string();

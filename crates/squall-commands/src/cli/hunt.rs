@@ -75,7 +75,7 @@ pub fn adapt(arg: Arg) -> Arg {
 pub struct HuntArgs {
     // This field comes first, because parsing the others removes their arguments from the matches.
     #[command(flatten)]
-    pub(crate) given: Given,
+    pub(crate) given: ExplicitArgs,
     /// How long to search, in seconds or with a unit, such as 10m [default: 60, or 180 with
     /// --cluster]. Shrinking a finding may take a quarter as long again, or at least 15 s (90 s).
     #[arg(long, value_name = "S", help_heading = "Search", conflicts_with_all = ["runs", "seeds"])]
@@ -90,15 +90,15 @@ pub struct HuntArgs {
 
 /// The ids of the arguments that are on the command line.
 #[derive(Debug)]
-pub(crate) struct Given(Vec<String>);
+pub(crate) struct ExplicitArgs(Vec<String>);
 
-impl Given {
-    pub(crate) fn has(&self, id: &str) -> bool {
+impl ExplicitArgs {
+    pub(crate) fn contains(&self, id: &str) -> bool {
         self.0.iter().any(|given| given == id)
     }
 }
 
-impl FromArgMatches for Given {
+impl FromArgMatches for ExplicitArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let is_given = |id: &&str| matches.value_source(id) == Some(ValueSource::CommandLine);
         Ok(Self(matches.ids().map(clap::Id::as_str).filter(is_given).map(str::to_owned).collect()))
@@ -109,7 +109,7 @@ impl FromArgMatches for Given {
     }
 }
 
-impl Args for Given {
+impl Args for ExplicitArgs {
     fn augment_args(command: Command) -> Command {
         command
     }

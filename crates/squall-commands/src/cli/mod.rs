@@ -21,7 +21,7 @@ use clap::{Parser, Subcommand};
 
 pub use self::analyze::AnalyzeArgs;
 pub use self::bench::BenchArgs;
-pub(crate) use self::bench::{Varied, with_values};
+pub(crate) use self::bench::{VariedFlag, test_args_with_values};
 pub use self::check::CheckArgs;
 pub use self::demo::DemoArgs;
 pub use self::doc::DocArgs;
@@ -68,7 +68,7 @@ pub enum Verb {
         before_help = play::EXAMPLES,
         after_help = play::AFTER,
         allow_negative_numbers = true,
-        mut_args = play::for_interactive
+        mut_args = play::adapt_for_interactive
     )]
     Play(Box<PlayArgs>),
 }

@@ -34,7 +34,7 @@ const SLOW: &str = "visible";
 
 /// Adapts a `squall test` flag for interactive use: hides it if it does not apply, or changes its
 /// default.
-pub(super) fn for_interactive(arg: Arg) -> Arg {
+pub(super) fn adapt_for_interactive(arg: Arg) -> Arg {
     let arg = bench::hide_multi_run(arg);
     let id = arg.get_id().as_str().to_owned();
     match INTERACTIVE_DEFAULTS.iter().find(|(name, ..)| *name == id) {
@@ -61,7 +61,7 @@ pub struct PlayArgs {
 impl PlayArgs {
     /// Returns the test arguments for virtual time and for real time. In real time, messages need a
     /// higher latency to be visible.
-    pub(crate) fn into_tests(self) -> (TestArgs, TestArgs) {
+    pub(crate) fn into_test_args(self) -> (TestArgs, TestArgs) {
         let with = |latency: &str| {
             let mut test = self.test.clone();
             if test.latency == SLOW {

@@ -278,14 +278,14 @@ pub struct TestArgs {
     pub(crate) node_cwd: Option<String>,
 
     #[command(flatten)]
-    pub(crate) upstream: UpstreamArgs,
+    pub(crate) upstream: IgnoredMaelstromArgs,
 }
 
 /// Maelstrom flags that have no effect here. They are accepted so that Maelstrom commands work
 /// unchanged.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Maelstrom flags that are accepted and ignored")]
-pub(crate) struct UpstreamArgs {
+pub(crate) struct IgnoredMaelstromArgs {
     /// Runs are always saved as JSON lines, in trace.jsonl.
     #[arg(long, hide_short_help = true)]
     pub(crate) logging_json: bool,
@@ -309,9 +309,9 @@ pub(crate) struct UpstreamArgs {
     no_ssh: bool,
 }
 
-impl UpstreamArgs {
+impl IgnoredMaelstromArgs {
     /// Returns warnings for the ignored flags that a user might expect to have an effect.
-    pub(crate) fn remarks(&self) -> Vec<&'static str> {
+    pub(crate) fn warnings(&self) -> Vec<&'static str> {
         let json =
             "--logging-json is ignored: the run is always saved as JSON lines in trace.jsonl";
         let running = "--leave-db-running is ignored: nodes are stopped at the end of the run; \

@@ -15,50 +15,50 @@ use squall_world::faults::FAULTS;
 
 use crate::cli::DocArgs;
 use squall_terminal::exit::Failure;
-use squall_terminal::names::is_typo;
-use squall_terminal::names::unknown;
-use squall_terminal::out::say;
+use squall_terminal::out::print_stdout;
+use squall_terminal::suggestions::is_typo;
+use squall_terminal::suggestions::unknown_name_message;
 
 /// A topic's name, and the function that renders it.
 type Topic = (&'static str, fn() -> String);
 
 /// Topics that can be printed by name, in addition to the individual workloads.
 const TOPICS: &[Topic] = &[
-    ("workloads", workloads),
-    ("protocol", protocol),
-    ("errors", errors),
-    ("services", services),
-    ("faults", faults),
+    ("workloads", render_workloads),
+    ("protocol", render_protocol),
+    ("errors", render_errors),
+    ("services", render_services),
+    ("faults", render_faults),
 ];
 
 /// Prints the requested topic, or writes the full reference to a directory.
 pub fn run(args: &DocArgs) -> Result<u8, Failure> {
-    let folder = &args.folder;
-    let name = folder.to_string_lossy();
+    let dir = &args.folder;
+    let name = dir.to_string_lossy();
     if let Some(workload) = workloads::find(&name) {
-        return say(section(workload).trim()).map(|()| 0);
+        return print_stdout(render_workload_section(workload).trim()).map(|()| 0);
     }
     if let Some((_, topic)) = TOPICS.iter().find(|(known, _)| *known == name) {
-        return say(topic().trim()).map(|()| 0);
+        return print_stdout(topic().trim()).map(|()| 0);
     }
     let known = TOPICS.iter().map(|(name, _)| *name).chain(WORKLOADS.iter().map(|it| it.name));
     let known: Vec<_> = known.collect();
-    if !folder.exists() && is_typo(&name, &known) {
-        let topic = unknown("topic", &name, &known);
+    if !dir.exists() && is_typo(&name, &known) {
+        let topic = unknown_name_message("topic", &name, &known);
         return Err(Failure::usage(format!(
             "{topic}; to write to a new directory, run: squall doc ./{name}"
         )));
     }
-    write(folder)
+    write_reference(dir)
 }
 
 /// Writes both pages. Existing files are never overwritten.
-fn write(folder: &Path) -> Result<u8, Failure> {
+fn write_reference(dir: &Path) -> Result<u8, Failure> {
     let failed = |path: &Path, error: io::Error| {
         Failure::cannot_create(format!("cannot create {}: {error}", path.display()))
     };
-    let pages = [("workloads.md", workloads()), ("protocol.md", protocol())];
-    let pages = pages.map(|(name, text)| (folder.join(name), text));
+    let pages = [("workloads.md", render_workloads()), ("protocol.md", render_protocol())];
+    let pages = pages.map(|(name, text)| (dir.join(name), text));
     for (path, text) in &pages {
         let is_other = match fs::read(path) {
             Ok(old) => old != text.as_bytes(),
@@ -75,19 +75,19 @@ fn write(folder: &Path) -> Result<u8, Failure> {
             )));
         }
     }
-    fs::create_dir_all(folder).map_err(|error| failed(folder, error))?;
+    fs::create_dir_all(dir).map_err(|error| failed(dir, error))?;
     for (path, text) in &pages {
         match File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes())) {
             Err(error) if error.kind() != ErrorKind::AlreadyExists => {
                 return Err(failed(path, error));
             }
-            _ => say(&path.display().to_string())?,
+            _ => print_stdout(&path.display().to_string())?,
         }
     }
     Ok(0)
 }
 
-fn workloads() -> String {
+fn render_workloads() -> String {
     let mut out =
         "# Workloads\n\nThis page lists the requests, responses and guarantees of each `squall \
          test -w NAME` workload.\n[protocol.md](protocol.md) describes the message format.\n\n| \
@@ -97,12 +97,12 @@ fn workloads() -> String {
         writeln!(out, "| [{name}](#{name}) | {help} |").ok();
     }
     for workload in WORKLOADS {
-        out.push_str(&section(workload));
+        out.push_str(&render_workload_section(workload));
     }
     out
 }
 
-fn section(workload: &Workload) -> String {
+fn render_workload_section(workload: &Workload) -> String {
     let Workload { name, promise, rpcs, options, .. } = workload;
     let mut out =
         format!("\n## {name}\n\nGuarantee: {promise}.\n\n| request | response |\n|---|---|\n");
@@ -111,7 +111,7 @@ fn section(workload: &Workload) -> String {
         writeln!(out, "| `{request}` | `{answer}` |").ok();
     }
     out.push_str("\nBuilt-in nodes (`--impl`):\n\n");
-    for node in nodes::of_workload(name) {
+    for node in nodes::for_workload(name) {
         writeln!(out, "- `{}`: {}", node.name, node.help).ok();
     }
     if !options.is_empty() {
@@ -121,11 +121,11 @@ fn section(workload: &Workload) -> String {
     out
 }
 
-fn protocol() -> String {
-    [include_str!("protocol.md"), &errors(), &services(), &faults()].join("\n")
+fn render_protocol() -> String {
+    [include_str!("protocol.md"), &render_errors(), &render_services(), &render_faults()].join("\n")
 }
 
-fn errors() -> String {
+fn render_errors() -> String {
     let mut out = "## Errors\n\n| code | name | the request |\n|---:|---|---|\n".to_owned();
     for (code, name) in ERRORS {
         let is_definite = Refusal { code: *code, text: String::new() }.is_definite();
@@ -139,7 +139,7 @@ fn errors() -> String {
     out
 }
 
-fn services() -> String {
+fn render_services() -> String {
     let mut out = "## Services\n\nEvery node can send requests to these services. They are never \
          partitioned from the nodes.\n\n"
         .to_owned();
@@ -149,7 +149,7 @@ fn services() -> String {
     out
 }
 
-fn faults() -> String {
+fn render_faults() -> String {
     let mut out =
         "## Faults\n\n`--nemesis` can inject these faults into the nodes and their network.\n\n"
             .to_owned();

@@ -6,40 +6,52 @@ use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
 
-use super::{CheckResult, State};
-use crate::test::node_without_typescript;
+use super::{CheckResult, CheckStatus};
+use crate::test::outdated_nodejs_version;
 
 /// A language, with the commands that print its version and where to get it.
 struct Language {
     name: &'static str,
     /// Version commands to try, in order.
-    commands: &'static [&'static [&'static str]],
-    get: &'static str,
+    version_commands: &'static [&'static [&'static str]],
+    install_hint: &'static str,
 }
 
 const LANGUAGES: &[Language] = &[
     Language {
         name: "python",
-        commands: &[&["python3", "--version"], &["python", "--version"]],
-        get: "https://www.python.org/downloads",
+        version_commands: &[&["python3", "--version"], &["python", "--version"]],
+        install_hint: "https://www.python.org/downloads",
     },
     Language {
         name: "javascript",
-        commands: &[&["node", "--version"], &["deno", "--version"], &["bun", "--version"]],
-        get: "https://nodejs.org",
+        version_commands: &[&["node", "--version"], &["deno", "--version"], &["bun", "--version"]],
+        install_hint: "https://nodejs.org",
     },
-    Language { name: "go", commands: &[&["go", "version"]], get: "https://go.dev/dl" },
-    Language { name: "rust", commands: &[&["rustc", "--version"]], get: "https://rustup.rs" },
-    Language { name: "java", commands: &[&["java", "-version"]], get: "https://adoptium.net" },
+    Language {
+        name: "go",
+        version_commands: &[&["go", "version"]],
+        install_hint: "https://go.dev/dl",
+    },
+    Language {
+        name: "rust",
+        version_commands: &[&["rustc", "--version"]],
+        install_hint: "https://rustup.rs",
+    },
+    Language {
+        name: "java",
+        version_commands: &[&["java", "-version"]],
+        install_hint: "https://adoptium.net",
+    },
     Language {
         name: "c++",
-        commands: &[&["c++", "--version"], &["clang++", "--version"]],
-        get: "apt install g++, or clang",
+        version_commands: &[&["c++", "--version"], &["clang++", "--version"]],
+        install_hint: "apt install g++, or clang",
     },
     Language {
         name: "ruby",
-        commands: &[&["ruby", "--version"]],
-        get: "https://www.ruby-lang.org/en/downloads",
+        version_commands: &[&["ruby", "--version"]],
+        install_hint: "https://www.ruby-lang.org/en/downloads",
     },
 ];
 
@@ -47,43 +59,50 @@ const LANGUAGES: &[Language] = &[
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Probes all languages in parallel.
-pub(super) fn find() -> Vec<CheckResult> {
+pub(super) fn check_languages() -> Vec<CheckResult> {
     thread::scope(|scope| {
         let asked: Vec<_> =
-            LANGUAGES.iter().map(|language| scope.spawn(|| language.find())).collect();
+            LANGUAGES.iter().map(|language| scope.spawn(|| language.check())).collect();
         let mut all: Vec<_> = asked.into_iter().filter_map(|asked| asked.join().ok()).collect();
-        all.extend([typescript(), venv(), docker()]);
+        all.extend([check_typescript(), check_venv(), check_docker()]);
         all
     })
 }
 
-fn typescript() -> CheckResult {
+fn check_typescript() -> CheckResult {
     let name = "typescript";
-    if version(&["node", "--version"]).is_none() || version(&["npm", "--version"]).is_none() {
+    if query_version(&["node", "--version"]).is_none()
+        || query_version(&["npm", "--version"]).is_none()
+    {
         let text = "Node.js and npm are not both installed";
-        return CheckResult::not(State::Without, name, text, "to install them: https://nodejs.org");
+        return CheckResult::problem(
+            CheckStatus::Without,
+            name,
+            text,
+            "to install them: https://nodejs.org",
+        );
     }
-    match node_without_typescript() {
+    match outdated_nodejs_version() {
         Some(old) => CheckResult::ok(name, format!("squall learn compiles it for Node {old}")),
         None => CheckResult::ok(name, "Node runs it directly"),
     }
 }
 
 /// Checks that Python can create a virtual environment with pip, which Debian packages separately.
-fn venv() -> CheckResult {
-    match version(&["python3", "-m", "ensurepip", "--version"]) {
+fn check_venv() -> CheckResult {
+    match query_version(&["python3", "-m", "ensurepip", "--version"]) {
         Some(pip) => CheckResult::ok("venv", format!("sessions can install libraries with {pip}")),
         None => {
             let text = "sessions in Python cannot install their libraries";
             let help = "on Debian and Ubuntu: sudo apt install python3-venv";
-            CheckResult::not(State::Without, "venv", text, help)
+            CheckResult::problem(CheckStatus::Without, "venv", text, help)
         }
     }
 }
 
-fn docker() -> CheckResult {
-    let without = |text, help| CheckResult::not(State::Without, "docker", text, help);
-    if version(&["docker", "--version"]).is_none() {
+fn check_docker() -> CheckResult {
+    let without = |text, help| CheckResult::problem(CheckStatus::Without, "docker", text, help);
+    if query_version(&["docker", "--version"]).is_none() {
         return without("not installed", "to install it: https://docs.docker.com/get-docker");
     }
     match squall_servers::docker_version() {
@@ -96,13 +115,13 @@ fn docker() -> CheckResult {
 }
 
 impl Language {
-    fn find(&self) -> CheckResult {
-        match self.commands.iter().find_map(|command| version(command)) {
+    fn check(&self) -> CheckResult {
+        match self.version_commands.iter().find_map(|command| query_version(command)) {
             Some(version) => CheckResult::ok(self.name, version),
             None => {
                 let text = "not installed: nodes in this language cannot run here";
-                let help = format!("to install it: {}", self.get);
-                CheckResult::not(State::Without, self.name, text, &help)
+                let help = format!("to install it: {}", self.install_hint);
+                CheckResult::problem(CheckStatus::Without, self.name, text, &help)
             }
         }
     }
@@ -110,7 +129,7 @@ impl Language {
 
 /// Returns the first line of a version command's output, or `None` if the command is missing, fails
 /// or times out.
-pub(crate) fn version(command: &[&str]) -> Option<String> {
+pub(crate) fn query_version(command: &[&str]) -> Option<String> {
     let (program, args) = command.split_first()?;
     let mut child = Command::new(program)
         .args(args)

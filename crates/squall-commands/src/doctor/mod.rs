@@ -12,17 +12,17 @@ use squall_servers::{Backend, Unavailable};
 
 use crate::cli::{DoctorArgs, SERVE_PORT};
 use squall_terminal::exit::{ENVIRONMENT, Failure};
-use squall_terminal::out::{Paint, is_interactive, plain, say};
+use squall_terminal::out::{Painter, escape_for_display, is_interactive, print_stdout};
 
 mod languages;
 
-pub(crate) use self::languages::version;
+pub(crate) use self::languages::query_version;
 
 /// The result of one check.
 #[derive(Clone, Debug)]
 struct CheckResult {
     name: &'static str,
-    state: State,
+    state: CheckStatus,
     /// Description of the result.
     text: String,
     /// Suggested fix, if any.
@@ -30,7 +30,7 @@ struct CheckResult {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum CheckStatus {
     Ok,
     /// An optional feature is unavailable.
     Without,
@@ -40,39 +40,53 @@ enum State {
 
 impl CheckResult {
     fn ok(name: &'static str, text: impl Into<String>) -> Self {
-        Self { name, state: State::Ok, text: text.into(), help: None }
+        Self { name, state: CheckStatus::Ok, text: text.into(), help: None }
     }
 
-    fn not(state: State, name: &'static str, text: impl Into<String>, help: &str) -> Self {
+    fn problem(
+        state: CheckStatus,
+        name: &'static str,
+        text: impl Into<String>,
+        help: &str,
+    ) -> Self {
         Self { name, state, text: text.into(), help: Some(help.to_owned()) }
     }
 }
 
 /// Runs all checks and prints the results.
 pub fn run(args: &DoctorArgs) -> Result<u8, Failure> {
-    let mut all =
-        vec![store(Path::new(&args.store)), check_data_dirs(), open_files(), proc(), port()];
-    all.extend([terminal(), letters()]);
-    all.extend(languages::find());
-    all.extend(backends());
-    let is_able = all.iter().all(|found| found.state != State::Missing);
+    let mut all = vec![
+        check_run_dir(Path::new(&args.store)),
+        check_data_dirs(),
+        check_open_file_limit(),
+        check_procfs(),
+        check_port(),
+    ];
+    all.extend([check_terminal(), check_locale()]);
+    all.extend(languages::check_languages());
+    all.extend(check_backends());
+    let is_able = all.iter().all(|found| found.state != CheckStatus::Missing);
     let exit = if is_able { 0 } else { ENVIRONMENT };
-    say(&if args.json { json_lines(&all, exit) } else { text(&all, is_able) })?;
+    print_stdout(&if args.json {
+        format_json_lines(&all, exit)
+    } else {
+        format_text(&all, is_able)
+    })?;
     Ok(exit)
 }
 
-fn text(all: &[CheckResult], is_able: bool) -> String {
-    let paint = Paint::stdout();
+fn format_text(all: &[CheckResult], is_able: bool) -> String {
+    let paint = Painter::stdout();
     let mut text = String::new();
     for CheckResult { name, state, text: what, help } in all {
         let mark = match state {
-            State::Ok => paint.good("✓ ok     "),
-            State::Without => paint.doubtful("– absent "),
-            State::Missing => paint.bad("✗ missing"),
+            CheckStatus::Ok => paint.success("✓ ok     "),
+            CheckStatus::Without => paint.warning("– absent "),
+            CheckStatus::Missing => paint.failure("✗ missing"),
         };
-        text.push_str(&format!("  {mark}  {name:<12} {}\n", plain(what)));
+        text.push_str(&format!("  {mark}  {name:<12} {}\n", escape_for_display(what)));
         if let Some(help) = help {
-            text.push_str(&format!("{:26}{}\n", "", paint.faint(&plain(help))));
+            text.push_str(&format!("{:26}{}\n", "", paint.faint(&escape_for_display(help))));
         }
     }
     let last = if is_able {
@@ -83,13 +97,13 @@ fn text(all: &[CheckResult], is_able: bool) -> String {
     format!("{text}\n{last}\n")
 }
 
-fn json_lines(all: &[CheckResult], exit: u8) -> String {
+fn format_json_lines(all: &[CheckResult], exit: u8) -> String {
     let line = |found: &CheckResult| {
         let CheckResult { name, state, text, help } = found;
         let state = match state {
-            State::Ok => "ok",
-            State::Without => "without",
-            State::Missing => "missing",
+            CheckStatus::Ok => "ok",
+            CheckStatus::Without => "without",
+            CheckStatus::Missing => "missing",
         };
         json!({ "v": 1, "type": "found", "name": name, "state": state, "text": text, "help": help })
     };
@@ -99,16 +113,16 @@ fn json_lines(all: &[CheckResult], exit: u8) -> String {
 }
 
 /// Checks that runs can be saved. The directory need not exist yet, and is not created.
-fn store(folder: &Path) -> CheckResult {
-    let absolute = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
+fn check_run_dir(dir: &Path) -> CheckResult {
+    let absolute = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
     let nearest = absolute.ancestors().find(|path| path.exists()).unwrap_or(&absolute);
-    let shown = folder.display();
-    match write_in(nearest) {
+    let shown = dir.display();
+    match check_writable(nearest) {
         Ok(()) => CheckResult::ok("store", format!("runs can be saved in {shown}")),
         Err(error) => {
             let text = format!("runs cannot be saved in {shown}: {}: {error}", nearest.display());
-            CheckResult::not(
-                State::Missing,
+            CheckResult::problem(
+                CheckStatus::Missing,
                 "store",
                 text,
                 "choose a different directory with --store DIR",
@@ -119,20 +133,25 @@ fn store(folder: &Path) -> CheckResult {
 
 /// Checks that temporary data directories can be created for node processes.
 fn check_data_dirs() -> CheckResult {
-    let folder = env::temp_dir();
-    match write_in(&folder) {
+    let dir = env::temp_dir();
+    match check_writable(&dir) {
         Ok(()) => {
-            CheckResult::ok("homes", format!("nodes can store their files in {}", folder.display()))
+            CheckResult::ok("homes", format!("nodes can store their files in {}", dir.display()))
         }
         Err(error) => {
-            let text = format!("nodes cannot store their files in {}: {error}", folder.display());
-            CheckResult::not(State::Missing, "homes", text, "set TMPDIR to a writable directory")
+            let text = format!("nodes cannot store their files in {}: {error}", dir.display());
+            CheckResult::problem(
+                CheckStatus::Missing,
+                "homes",
+                text,
+                "set TMPDIR to a writable directory",
+            )
         }
     }
 }
 
-fn write_in(folder: &Path) -> std::io::Result<()> {
-    let file: PathBuf = folder.join(format!(".squall-doctor-{}", std::process::id()));
+fn check_writable(dir: &Path) -> std::io::Result<()> {
+    let file: PathBuf = dir.join(format!(".squall-doctor-{}", std::process::id()));
     File::create_new(&file)?;
     fs::remove_file(file)
 }
@@ -141,20 +160,20 @@ fn write_in(folder: &Path) -> std::io::Result<()> {
 const OPEN_FILES_MIN: u64 = 1_024;
 
 #[cfg(unix)]
-fn open_files() -> CheckResult {
+fn check_open_file_limit() -> CheckResult {
     use nix::sys::resource::{Resource, getrlimit};
     let name = "open files";
     match getrlimit(Resource::RLIMIT_NOFILE) {
         Ok((soft, _)) if soft >= OPEN_FILES_MIN => CheckResult::ok(
             name,
-            format!("at most {} at a time", squall_terminal::out::grouped(soft)),
+            format!("at most {} at a time", squall_terminal::out::format_thousands(soft)),
         ),
         Ok((soft, _)) => {
             let text = format!("at most {soft} at a time, which is too few for large clusters");
-            CheckResult::not(State::Without, name, text, "ulimit -n 4096")
+            CheckResult::problem(CheckStatus::Without, name, text, "ulimit -n 4096")
         }
-        Err(error) => CheckResult::not(
-            State::Without,
+        Err(error) => CheckResult::problem(
+            CheckStatus::Without,
             name,
             format!("cannot read the limit: {error}"),
             "ulimit -n",
@@ -163,17 +182,17 @@ fn open_files() -> CheckResult {
 }
 
 #[cfg(not(unix))]
-fn open_files() -> CheckResult {
+fn check_open_file_limit() -> CheckResult {
     CheckResult::ok("open files", "no known limit")
 }
 
-fn proc() -> CheckResult {
+fn check_procfs() -> CheckResult {
     if Path::new("/proc/self/stat").is_file() {
         return CheckResult::ok("/proc", "all processes started by nodes can be tracked");
     }
     let text = "processes that leave their node's process group will not be stopped";
-    CheckResult::not(
-        State::Without,
+    CheckResult::problem(
+        CheckStatus::Without,
         "/proc",
         text,
         "use Linux, or avoid starting daemons from nodes",
@@ -181,9 +200,9 @@ fn proc() -> CheckResult {
 }
 
 /// Checks the back ends of `squall test --cluster`.
-fn backends() -> Vec<CheckResult> {
+fn check_backends() -> Vec<CheckResult> {
     let namespaces = Backend::Namespaces.check();
-    let power = namespaces.clone().and_then(|()| Backend::Namespaces.check_power());
+    let power = namespaces.clone().and_then(|()| Backend::Namespaces.check_power_loss());
     let checks = [
         (Backend::Namespaces.name(), namespaces, "--cluster can run any server"),
         ("power", power, "--cluster can discard unsynced writes"),
@@ -192,23 +211,28 @@ fn backends() -> Vec<CheckResult> {
     ];
     let result = |(name, check, text): (_, Result<(), Unavailable>, &str)| match check {
         Ok(()) => CheckResult::ok(name, text),
-        Err(it) => CheckResult::not(State::Without, name, it.why, it.remedy),
+        Err(it) => CheckResult::problem(CheckStatus::Without, name, it.why, it.remedy),
     };
     checks.into_iter().map(result).collect()
 }
 
-fn port() -> CheckResult {
+fn check_port() -> CheckResult {
     let free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
     match (free(SERVE_PORT), free(0)) {
         (Ok(_), _) => CheckResult::ok("port", format!("{SERVE_PORT} is free for squall serve")),
         (Err(error), Ok(_)) => {
             let text = format!("{SERVE_PORT} cannot be used: {error}");
-            CheckResult::not(State::Without, "port", text, "squall serve -p 0 uses any free port")
+            CheckResult::problem(
+                CheckStatus::Without,
+                "port",
+                text,
+                "squall serve -p 0 uses any free port",
+            )
         }
         (Err(error), Err(_)) => {
             let text = format!("this machine cannot listen on 127.0.0.1: {error}");
-            CheckResult::not(
-                State::Missing,
+            CheckResult::problem(
+                CheckStatus::Missing,
                 "port",
                 text,
                 "check the loopback interface: ip address show lo",
@@ -217,7 +241,7 @@ fn port() -> CheckResult {
     }
 }
 
-fn terminal() -> CheckResult {
+fn check_terminal() -> CheckResult {
     let name = "terminal";
     if is_interactive(&std::io::stdout()) {
         return CheckResult::ok(name, "colors and a progress line are shown");
@@ -227,11 +251,11 @@ fn terminal() -> CheckResult {
     } else {
         ("plain text: the output is not a terminal", "run squall in a terminal to enable colors")
     };
-    CheckResult::not(State::Without, name, text, help)
+    CheckResult::problem(CheckStatus::Without, name, text, help)
 }
 
 /// Checks that the locale can display the symbols used in diagrams and verdicts.
-fn letters() -> CheckResult {
+fn check_locale() -> CheckResult {
     let set = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().filter_map(|name| env::var(name).ok());
     let locale = set.into_iter().find(|value| !value.is_empty()).unwrap_or_default();
     let is_utf8 = locale.to_ascii_lowercase().replace('-', "").contains("utf8");
@@ -239,5 +263,5 @@ fn letters() -> CheckResult {
         return CheckResult::ok("letters", format!("✓ ✗ → can be displayed ({locale})"));
     }
     let text = "the locale is not UTF-8, so ✓ ✗ → may not display correctly";
-    CheckResult::not(State::Without, "letters", text, "export LANG=C.UTF-8")
+    CheckResult::problem(CheckStatus::Without, "letters", text, "export LANG=C.UTF-8")
 }

@@ -12,11 +12,11 @@ use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 use squall_view::Sequence;
 use squall_workbench::hunt::{Hunt, HuntFinding, fault_counts};
-use squall_workbench::{Judged, Kept, Store, Word};
+use squall_workbench::{CheckedRun, RunVerdict, SavedRunDir, Store};
 use squall_world::Plan;
 
 use super::request::HuntRequest;
-use crate::test::{perform, stamp};
+use crate::test::{execute_plan, run_dir_name};
 
 /// The file that marks a saved run as a finding.
 const FILE: &str = "finding.json";
@@ -42,15 +42,15 @@ pub(super) enum Origin {
 
 /// The size of a failing run.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub(super) struct Size {
+pub(super) struct RunSize {
     /// The number of client operations before the final requests.
     pub(super) operations: u64,
     /// The number of faults of each kind.
     pub(super) faults: BTreeMap<String, u64>,
 }
 
-impl Size {
-    pub(super) fn of(plan: &Plan, judged: &Judged) -> Self {
+impl RunSize {
+    pub(super) fn from_run(plan: &Plan, judged: &CheckedRun) -> Self {
         let requests =
             judged.history.events.iter().filter(|it| it.process.is_client() && !it.is_final);
         let operations = requests.filter(|it| it.kind == Kind::Invoke).count() as u64;
@@ -60,55 +60,55 @@ impl Size {
 
 /// How often a finding on real servers occurred when its plan was run again.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub(super) struct Repeats {
+pub(super) struct RepeatStats {
     pub(super) tried: u64,
     pub(super) failed: u64,
 }
 
 /// The contents of [`FILE`].
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub(crate) struct Description {
-    /// See [`HuntRequest::subject`].
+pub(crate) struct FindingMetadata {
+    /// See [`HuntRequest::describe_subject`].
     subject: String,
     pub(super) origin: Origin,
     /// The size before shrinking, if the finding was shrunk.
-    pub(super) original: Option<Size>,
-    pub(super) size: Size,
+    pub(super) original: Option<RunSize>,
+    pub(super) size: RunSize,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) repeats: Option<Repeats>,
+    pub(super) repeats: Option<RepeatStats>,
     pub(crate) sequence: Sequence,
 }
 
 /// A finding and its saved run.
 pub(super) struct SavedFinding {
-    pub(super) folder: PathBuf,
+    pub(super) dir: PathBuf,
     pub(super) plan: Arc<Plan>,
-    pub(super) judged: Judged,
-    pub(super) description: Description,
+    pub(super) checked: CheckedRun,
+    pub(super) metadata: FindingMetadata,
 }
 
-impl Description {
+impl FindingMetadata {
     /// Reads the description of the run in `folder`, if that is a finding.
-    pub(crate) fn read(folder: &Path) -> Option<Self> {
-        serde_json::from_slice(&fs::read(folder.join(FILE)).ok()?).ok()
+    pub(crate) fn read(dir: &Path) -> Option<Self> {
+        serde_json::from_slice(&fs::read(dir.join(FILE)).ok()?).ok()
     }
 }
 
 /// Runs a plan and saves it.
-pub(super) fn perform_plan(
+pub(super) fn run_and_save(
     request: &HuntRequest,
     mut plan: Arc<Plan>,
-) -> Result<(Kept, Judged), Failure> {
-    perform_and_update(request, &mut plan)
+) -> Result<(SavedRunDir, CheckedRun), Failure> {
+    run_and_update_plan(request, &mut plan)
 }
 
-/// Like [`perform_plan`], but records in the plan what a run on real servers has determined.
-pub(super) fn perform_and_update(
+/// Like [`run_and_save`], but records in the plan what a run on real servers has determined.
+pub(super) fn run_and_update_plan(
     request: &HuntRequest,
     plan: &mut Arc<Plan>,
-) -> Result<(Kept, Judged), Failure> {
-    let kept = Store::new(&request.test.store).begin(&plan.workload, &stamp())?;
-    let performed = perform(plan, &kept, request.test.loud);
+) -> Result<(SavedRunDir, CheckedRun), Failure> {
+    let kept = Store::new(&request.test.store).create_run(&plan.workload, &run_dir_name())?;
+    let performed = execute_plan(plan, &kept, request.test.log_options);
     let (judged, _) = performed.inspect_err(|_| kept.abandon())?;
     Ok((kept, judged))
 }
@@ -126,30 +126,30 @@ pub(super) fn save(
     let smallest = shrunk.as_ref().map(|it| Arc::new(it.plan.clone()));
     let plans = smallest.iter().cycle().take(ATTEMPTS_MAX).chain([finding.plan(); ATTEMPTS_MAX]);
     // An interruption must not lose the finding, or cut its run short.
-    let (kept, plan, judged) = stop::deferred(|| perform_until_failure(request, plans))?;
+    let (kept, plan, judged) = stop::with_stop_deferred(|| run_until_failure(request, plans))?;
     let shrunk = shrunk.filter(|it| it.plan == *plan);
-    let original = shrunk.map(|it| Size {
+    let original = shrunk.map(|it| RunSize {
         operations: it.original_operations,
         faults: fault_counts(finding.plan()),
     });
     if original.is_some() {
-        write(&kept.path.join(ORIGINAL_FILE), &finding.plan().text())?;
+        write_file(&kept.path.join(ORIGINAL_FILE), &finding.plan().to_json())?;
     }
-    describe(request, (kept.path, plan, judged), origin, original)
+    record_finding(request, (kept.path, plan, judged), origin, original)
 }
 
 /// Runs plans until one fails, and keeps only the last run. For a deterministic node, the first
 /// plan always fails.
-fn perform_until_failure<'p>(
+fn run_until_failure<'p>(
     request: &HuntRequest,
     plans: impl Iterator<Item = &'p Arc<Plan>>,
-) -> Result<(Kept, Arc<Plan>, Judged), Failure> {
-    let mut last: Option<(Kept, Arc<Plan>, Judged)> = None;
+) -> Result<(SavedRunDir, Arc<Plan>, CheckedRun), Failure> {
+    let mut last: Option<(SavedRunDir, Arc<Plan>, CheckedRun)> = None;
     for plan in plans {
-        let (kept, judged) = perform_plan(request, Arc::clone(plan))?;
-        let has_failed = matches!(judged.word, Word::Broken | Word::NodeError);
+        let (kept, judged) = run_and_save(request, Arc::clone(plan))?;
+        let has_failed = matches!(judged.word, RunVerdict::Broken | RunVerdict::NodeError);
         last.replace((kept, Arc::clone(plan), judged)).iter().for_each(|it| it.0.abandon());
-        if has_failed || stop::is_asked() {
+        if has_failed || stop::is_requested() {
             break;
         }
     }
@@ -157,65 +157,65 @@ fn perform_until_failure<'p>(
 }
 
 /// Marks a failing run as a finding.
-pub(super) fn describe(
+pub(super) fn record_finding(
     request: &HuntRequest,
-    run: (PathBuf, Arc<Plan>, Judged),
+    run: (PathBuf, Arc<Plan>, CheckedRun),
     origin: Origin,
-    original: Option<Size>,
+    original: Option<RunSize>,
 ) -> Result<SavedFinding, Failure> {
-    describe_repeated(request, run, origin, (original, None))
+    record_repeated_finding(request, run, origin, (original, None))
 }
 
-pub(super) fn describe_repeated(
+pub(super) fn record_repeated_finding(
     request: &HuntRequest,
-    (folder, plan, judged): (PathBuf, Arc<Plan>, Judged),
+    (dir, plan, checked): (PathBuf, Arc<Plan>, CheckedRun),
     origin: Origin,
-    (original, repeats): (Option<Size>, Option<Repeats>),
+    (original, repeats): (Option<RunSize>, Option<RepeatStats>),
 ) -> Result<SavedFinding, Failure> {
-    let trace = BufReader::new(File::open(folder.join("trace.jsonl"))?);
-    let description = Description {
-        subject: request.subject(),
+    let trace = BufReader::new(File::open(dir.join("trace.jsonl"))?);
+    let metadata = FindingMetadata {
+        subject: request.describe_subject(),
         origin,
         original,
-        size: Size::of(&plan, &judged),
+        size: RunSize::from_run(&plan, &checked),
         repeats,
-        sequence: sequence(trace, &judged),
+        sequence: summarize_trace(trace, &checked),
     };
-    write(&folder.join(FILE), &format!("{:#}\n", serde_json::json!(description)))?;
-    Ok(SavedFinding { folder, plan, judged, description })
+    write_file(&dir.join(FILE), &format!("{:#}\n", serde_json::json!(metadata)))?;
+    Ok(SavedFinding { dir, plan, checked, metadata })
 }
 
 /// Summarizes a trace up to the completion of the last operation in the first anomaly.
-fn sequence(trace: impl BufRead, judged: &Judged) -> Sequence {
+fn summarize_trace(trace: impl BufRead, judged: &CheckedRun) -> Sequence {
     let anomaly = judged.promises.iter().find_map(|(_, outcome)| outcome.anomalies.first());
     let operations = anomaly.iter().flat_map(|anomaly| &anomaly.ops);
     let proof: Vec<u64> = operations.flat_map(|op| [op.invoke, op.index]).collect();
     let last = judged.history.events.iter().find(|it| Some(&it.index) == proof.iter().max());
     let has_assertion = judged.findings.iter().any(|(finding, _)| finding.code == "always");
-    Sequence::of(trace, last.filter(|_| !has_assertion).map(|event| event.time), &proof)
+    Sequence::from_trace(trace, last.filter(|_| !has_assertion).map(|event| event.time), &proof)
 }
 
-fn write(path: &Path, text: &str) -> Result<(), Failure> {
+fn write_file(path: &Path, text: &str) -> Result<(), Failure> {
     fs::write(path, text)
         .map_err(|error| Failure::input_output(format!("cannot write {}: {error}", path.display())))
 }
 
 /// Returns the directories and plans of the latest findings about the same subject, newest first.
-pub(super) fn saved(request: &HuntRequest) -> Vec<(String, Plan)> {
+pub(super) fn list_saved_findings(request: &HuntRequest) -> Vec<(String, Plan)> {
     let parent = request.test.store.join(request.test.settings.workload.name);
     let entries = fs::read_dir(parent).into_iter().flatten().flatten();
     let entries = entries.filter(|entry| entry.file_type().is_ok_and(|it| it.is_dir()));
-    let mut folders: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-    folders.sort();
-    let (subject, mut found) = (request.subject(), Vec::<(String, Plan)>::new());
-    for folder in folders.iter().rev() {
+    let mut dirs: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
+    dirs.sort();
+    let (subject, mut found) = (request.describe_subject(), Vec::<(String, Plan)>::new());
+    for dir in dirs.iter().rev() {
         if found.len() < SAVED_MAX
-            && Description::read(folder).is_some_and(|it| it.subject == subject)
-            && let Ok(plan) = crate::replay::read(&folder.join("plan.json"))
+            && FindingMetadata::read(dir).is_some_and(|it| it.subject == subject)
+            && let Ok(plan) = crate::replay::read_plan(&dir.join("plan.json"))
             && plan.clock == squall_world::ClockKind::Virtual
             && found.iter().all(|(_, known)| *known != plan)
         {
-            found.push((folder.display().to_string(), plan));
+            found.push((dir.display().to_string(), plan));
         }
     }
     found

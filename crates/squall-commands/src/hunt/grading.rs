@@ -7,9 +7,9 @@ use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 
 use super::request::HuntRequest;
-use super::{in_virtual_time, report};
+use super::{report, search_in_virtual_time};
 use crate::cli::hunt::{HuntArgs, adapt};
-use crate::test::{Decisive, Purpose, Timing};
+use crate::test::{ClockChoice, DecidingRun, RunPurpose};
 
 /// The verdict does not depend on shrinking, so a learner need not wait long for it.
 const SHRINK_TIME: Duration = Duration::from_secs(6);
@@ -26,28 +26,29 @@ struct Command {
 ///
 /// # Errors
 /// If the words are invalid, or the program cannot be run.
-pub fn find_violation(words: &[String]) -> Result<Option<Decisive>, Failure> {
+pub fn find_violation(words: &[String]) -> Result<Option<DecidingRun>, Failure> {
     let command = Command::try_parse_from(["hunt".to_owned()].iter().chain(words))
         .map_err(|error| Failure::usage(format!("{}: {error}", words.join(" "))))?;
-    let mut request = HuntRequest::of(&command.args)?;
+    let mut request = HuntRequest::from_args(&command.args)?;
     (request.shrink_time, request.shows_progress) = (Some(SHRINK_TIME), false);
-    stop::listen();
-    let mut timing = Timing::of(&command.args.test.clock, &request.test, Purpose::Hunt)?;
+    stop::install_handler();
+    let mut timing =
+        ClockChoice::select(&command.args.test.clock, &request.test, RunPurpose::Hunt)?;
     while timing.is_virtual() {
-        let hunt = request.hunt(&timing)?;
-        let searched = match hunt.own_time() {
+        let hunt = request.build_hunt(&timing)?;
+        let searched = match hunt.real_time_reason() {
             Some(why) => Err(why.to_owned()),
-            None => in_virtual_time(&mut request, &hunt, timing.has_shims)?,
+            None => search_in_virtual_time(&mut request, &hunt, timing.has_shims)?,
         };
         match searched {
             Ok(outcome) => {
                 return Ok(outcome.finding.map(|found| {
                     let mut events = String::new();
-                    report::sequence(&found.description.sequence, &mut events);
-                    Decisive::found(found.plan, found.judged, found.folder, events)
+                    report::write_sequence(&found.metadata.sequence, &mut events);
+                    DecidingRun::from_finding(found.plan, found.checked, found.dir, events)
                 }));
             }
-            Err(why) => timing = timing.next(&request.test.settings, why)?.unwrap_or_default(),
+            Err(why) => timing = timing.fallback(&request.test.settings, why)?.unwrap_or_default(),
         }
     }
     Ok(None)

@@ -14,21 +14,23 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{Status, grouped, plain, remark, say};
+use squall_terminal::out::{
+    StatusLine, escape_for_display, format_thousands, print_stderr, print_stdout,
+};
 use squall_terminal::stop;
 use squall_workbench::Store;
-use squall_workbench::hunt::{Doubt, Hunt, HuntFinding, HuntRun, Limits};
+use squall_workbench::hunt::{DismissalReason, Hunt, HuntFinding, HuntRun, Limits};
 use squall_world::Plan;
 
-pub(crate) use self::finding::Description;
+pub(crate) use self::finding::FindingMetadata;
 use self::finding::Origin;
 pub use self::grading::find_violation;
-use self::report::{Outcome, Scope};
+use self::report::{HuntOutcome, HuntScope};
 use self::request::HuntRequest;
 pub(crate) use self::shard::{FILE as SHARD_FILE, merge};
-use self::tally::Tally;
+use self::tally::HuntTally;
 use crate::cli::hunt::HuntArgs;
-use crate::test::{Junit, Purpose, Timing, stamp};
+use crate::test::{ClockChoice, JunitReport, RunPurpose, run_dir_name};
 
 /// The interval between updates of the progress line.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
@@ -40,57 +42,59 @@ const STRESS_AFTER: Duration = Duration::from_secs(20);
 pub fn run(args: &HuntArgs) -> Result<u8, Failure> {
     match hunt(args) {
         // The program was still being built, so there is nothing to report.
-        Err(_) if stop::is_asked() => Ok(INTERRUPTED),
+        Err(_) if stop::is_requested() => Ok(INTERRUPTED),
         result => result,
     }
 }
 
 fn hunt(args: &HuntArgs) -> Result<u8, Failure> {
-    let mut request = HuntRequest::of(args)?;
-    let junit = request.test.junit.as_deref().map(Junit::create).transpose()?;
+    let mut request = HuntRequest::from_args(args)?;
+    let junit = request.test.junit.as_deref().map(JunitReport::create).transpose()?;
     // A run directory that cannot be created would lose the finding.
-    Store::new(&request.test.store).begin(request.test.settings.workload.name, &stamp())?.abandon();
-    request.test.remark_on_nearby_node();
-    stop::listen();
+    Store::new(&request.test.store)
+        .create_run(request.test.settings.workload.name, &run_dir_name())?
+        .abandon();
+    request.test.warn_about_nearby_node();
+    stop::install_handler();
     if let Some(cluster) = &request.test.cluster {
         let outcome = servers::search(&request, cluster)?;
-        return outcome.print(request.test.is_json, junit, Some(request.begun.elapsed()));
+        return outcome.print(request.test.is_json, junit, Some(request.started_at.elapsed()));
     }
-    let mut timing = Timing::of(&args.test.clock, &request.test, Purpose::Hunt)?;
+    let mut timing = ClockChoice::select(&args.test.clock, &request.test, RunPurpose::Hunt)?;
     // The budget is for the search, not for compiling.
-    request.begun = Instant::now();
-    let mut hunt = request.hunt(&timing)?;
-    request.remark_on_faults(&hunt);
+    request.started_at = Instant::now();
+    let mut hunt = request.build_hunt(&timing)?;
+    request.warn_about_skipped_faults(&hunt);
     if request.test.is_json {
-        say(&report::start(&Scope::of(&request, &hunt)))?;
+        print_stdout(&report::json_start_line(&HuntScope::from_hunt(&request, &hunt)))?;
     }
     let outcome = loop {
-        let searched = match hunt.own_time() {
+        let searched = match hunt.real_time_reason() {
             _ if !hunt.is_virtual() => {
-                let why = timing.why.as_deref().unwrap_or("--clock wall");
-                break real_time::search(&request, request.hunt(&timing)?, why)?;
+                let why = timing.real_time_reason.as_deref().unwrap_or("--clock wall");
+                break real_time::search(&request, request.build_hunt(&timing)?, why)?;
             }
             Some(why) => Err(why.to_owned()),
-            None => in_virtual_time(&mut request, &hunt, timing.has_shims)?,
+            None => search_in_virtual_time(&mut request, &hunt, timing.has_shims)?,
         };
         match searched {
             Ok(outcome) => break outcome,
-            Err(why) => timing = timing.next(&request.test.settings, why)?.unwrap_or_default(),
+            Err(why) => timing = timing.fallback(&request.test.settings, why)?.unwrap_or_default(),
         }
-        hunt = request.hunt(&timing)?;
+        hunt = request.build_hunt(&timing)?;
     };
-    if let Some(shard) = request.shard.filter(|_| !stop::is_asked()) {
+    if let Some(shard) = request.shard.filter(|_| !stop::is_requested()) {
         shard::save(&request, shard, &hunt, &outcome)?;
     }
-    outcome.print(request.test.is_json, junit, Some(request.begun.elapsed()))
+    outcome.print(request.test.is_json, junit, Some(request.started_at.elapsed()))
 }
 
 /// Searches in virtual time. Returns the reason instead if a program turns out to need real time.
-fn in_virtual_time(
+fn search_in_virtual_time(
     request: &mut HuntRequest,
     hunt: &Hunt,
     has_shims: bool,
-) -> Result<Result<Outcome, String>, Failure> {
+) -> Result<Result<HuntOutcome, String>, Failure> {
     if !hunt.is_deterministic() {
         let advice = match has_shims {
             true => "the program may depend on a file, or on the addresses of its objects",
@@ -99,19 +103,19 @@ fn in_virtual_time(
                  hash table"
             }
         };
-        remark(&format!(
+        print_stderr(&format!(
             "squall: two runs of one plan differed, so findings may not replay exactly; {advice}"
         ));
     }
-    let mut outcome = Outcome::new(Scope::of(request, hunt));
-    let found = saved_finding(request, hunt, &mut Status::new())?;
-    let mut search = Search { next: request.runs.start, found, ..Search::default() };
+    let mut outcome = HuntOutcome::new(HuntScope::from_hunt(request, hunt));
+    let found = recheck_saved_findings(request, hunt, &mut StatusLine::new())?;
+    let mut search = Search { next_run: request.runs.start, found, ..Search::default() };
     if let Some(budget) = request.budget.filter(|_| has_shims) {
-        let pause = request.begun + STRESS_AFTER.min(budget / 3);
+        let pause = request.started_at + STRESS_AFTER.min(budget / 3);
         search.continue_until(Some(pause), request, hunt, &mut outcome.tally)?;
-        if !search.is_over() {
-            let (begun, plan) = (Instant::now(), stress::prepare(hunt));
-            request.begun += begun.elapsed();
+        if !search.is_finished() {
+            let (begun, plan) = (Instant::now(), stress::prepare_plan(hunt));
+            request.started_at += begun.elapsed();
             stress::run(request, plan, &mut outcome)?;
         }
     }
@@ -119,15 +123,15 @@ fn in_virtual_time(
         return Ok(Ok(outcome));
     }
     search.continue_until(request.deadline(), request, hunt, &mut outcome.tally)?;
-    if let Some(why) = search.own_time {
+    if let Some(why) = search.real_clock_reason {
         return Ok(Err(why));
     }
     if let Some((finding, origin)) = search.found {
-        let mut status = Status::new();
+        let mut status = StatusLine::new();
         status.set("found a violation; shrinking it");
         outcome.finding = Some(finding::save(request, hunt, &finding, origin)?);
     } else if let Some(plan) = search.first_exception.filter(|_| request.shard.is_none()) {
-        outcome.exception_run = Some(finding::perform_plan(request, plan)?.0.path);
+        outcome.exception_run = Some(finding::run_and_save(request, plan)?.0.path);
     }
     Ok(Ok(outcome))
 }
@@ -136,15 +140,15 @@ fn in_virtual_time(
 #[derive(Default)]
 struct Search {
     /// The number of the next run.
-    next: u64,
+    next_run: u64,
     found: Option<(HuntFinding, Origin)>,
-    own_time: Option<String>,
+    real_clock_reason: Option<String>,
     first_exception: Option<Arc<Plan>>,
 }
 
 impl Search {
-    fn is_over(&self) -> bool {
-        self.found.is_some() || self.own_time.is_some() || stop::is_asked()
+    fn is_finished(&self) -> bool {
+        self.found.is_some() || self.real_clock_reason.is_some() || stop::is_requested()
     }
 
     fn continue_until(
@@ -152,22 +156,22 @@ impl Search {
         deadline: Option<Instant>,
         request: &HuntRequest,
         hunt: &Hunt,
-        tally: &mut Tally,
+        tally: &mut HuntTally,
     ) -> Result<(), Failure> {
-        if self.is_over() {
+        if self.is_finished() {
             return Ok(());
         }
         let mut progress = request.shows_progress.then(|| Progress::new(request));
-        let limits = Limits::new(self.next..request.runs.end, deadline, request.test.jobs);
+        let limits = Limits::new(self.next_run..request.runs.end, deadline, request.test.jobs);
         Ok(hunt.search(&limits, stop::flag(), |run: HuntRun| {
-            self.next = run.number + 1;
+            self.next_run = run.number + 1;
             tally.add(&run);
             progress.iter_mut().for_each(|progress| progress.show(tally));
             if !run.exceptions.is_empty() {
                 self.first_exception.get_or_insert(run.plan);
             }
-            if let Some(Doubt::OwnTime(why)) = run.doubt {
-                self.own_time = Some(why);
+            if let Some(DismissalReason::OwnTime(why)) = run.doubt {
+                self.real_clock_reason = Some(why);
             }
             self.found = self.found.take().or(run.finding.map(|it| (it, Origin::Run(run.number))));
         })?)
@@ -175,25 +179,25 @@ impl Search {
 }
 
 /// Returns the most recent finding of an earlier hunt that still fails, if any.
-fn saved_finding(
+fn recheck_saved_findings(
     request: &HuntRequest,
     hunt: &Hunt,
-    status: &mut Status,
+    status: &mut StatusLine,
 ) -> Result<Option<(HuntFinding, Origin)>, Failure> {
     let saved: Vec<(String, Plan)> =
-        if request.budget.is_some() { finding::saved(request) } else { Vec::new() };
+        if request.budget.is_some() { finding::list_saved_findings(request) } else { Vec::new() };
     let count = saved.len();
-    for (folder, plan) in saved.into_iter().take_while(|_| !stop::is_asked()) {
-        status.set(&format!("trying the saved finding {}", plain(&folder)));
+    for (dir, plan) in saved.into_iter().take_while(|_| !stop::is_requested()) {
+        status.set(&format!("trying the saved finding {}", escape_for_display(&dir)));
         if let Some(finding) = hunt.retry(plan)? {
-            return Ok(Some((finding, Origin::Saved(folder))));
+            return Ok(Some((finding, Origin::Saved(dir))));
         }
     }
     status.clear();
     match count {
         0 => {}
-        1 => remark("squall: the saved finding does not fail now; searching for others"),
-        _ => remark(&format!(
+        1 => print_stderr("squall: the saved finding does not fail now; searching for others"),
+        _ => print_stderr(&format!(
             "squall: none of {count} saved findings fails now; searching for others"
         )),
     }
@@ -203,30 +207,31 @@ fn saved_finding(
 /// The progress line on the terminal.
 struct Progress<'r> {
     request: &'r HuntRequest,
-    status: Status,
+    status: StatusLine,
     shown_at: Instant,
 }
 
 impl<'r> Progress<'r> {
     fn new(request: &'r HuntRequest) -> Self {
-        Self { request, status: Status::new(), shown_at: request.begun }
+        Self { request, status: StatusLine::new(), shown_at: request.started_at }
     }
 
-    fn show(&mut self, tally: &Tally) {
+    fn show(&mut self, tally: &HuntTally) {
         if self.shown_at.elapsed() < PROGRESS_INTERVAL {
             return;
         }
         self.shown_at = Instant::now();
-        let (runs, seconds) = (grouped(tally.runs), self.request.begun.elapsed().as_secs());
+        let (runs, seconds) =
+            (format_thousands(tally.runs), self.request.started_at.elapsed().as_secs());
         let extent = match self.request.budget {
             Some(budget) => format!("{seconds} of {} s: {runs} runs", budget.as_secs()),
             None => {
-                let all = grouped(self.request.runs.end - self.request.runs.start);
+                let all = format_thousands(self.request.runs.end - self.request.runs.start);
                 format!("{seconds} s: {runs} of {all} runs")
             }
         };
         let (operations, faults) =
-            (grouped(tally.operations), grouped(tally.faults.values().sum()));
+            (format_thousands(tally.operations), format_thousands(tally.faults.values().sum()));
         self.status.set(&format!("{extent}, {operations} operations, {faults} faults"));
     }
 }

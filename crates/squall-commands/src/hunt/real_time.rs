@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{plain, remark};
+use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_terminal::stop;
 use squall_workbench::hunt::{Hunt, HuntRun};
-use squall_workbench::{Kept, Word};
-use squall_world::RecordedWhat;
+use squall_workbench::{RunVerdict, SavedRunDir};
+use squall_world::RecordKind;
 
 use super::finding::{self, Origin};
-use super::report::{Outcome, Scope};
+use super::report::{HuntOutcome, HuntScope};
 use super::request::HuntRequest;
 use crate::test::trial_run;
 
@@ -19,25 +19,29 @@ use crate::test::trial_run;
 const FAULTLESS_RUNS_MAX: u64 = 3;
 
 /// Runs varied plans until one fails or the next would exceed the budget. The last run is kept.
-pub(super) fn search(request: &HuntRequest, mut hunt: Hunt, why: &str) -> Result<Outcome, Failure> {
+pub(super) fn search(
+    request: &HuntRequest,
+    mut hunt: Hunt,
+    why: &str,
+) -> Result<HuntOutcome, Failure> {
     let (trial, stores_data) = trial_run(&Arc::new(hunt.calibration_plan()))?;
     if stores_data {
         hunt.expect_stored_data();
     }
     // A program that fails to start has no clock either way, and its first run shows why.
-    if trial.history.iter().any(|record| matches!(record.what, RecordedWhat::Op(_))) {
+    if trial.history.iter().any(|record| matches!(record.what, RecordKind::Op(_))) {
         request.check_real_time(why)?;
-        remark(&format!(
+        print_stderr(&format!(
             "squall: using real time: {}. A hunt then makes only a few runs per minute, with \
              faults at random times, and cannot shrink a finding or replay it exactly",
-            plain(why)
+            escape_for_display(why)
         ));
     }
-    let mut outcome = Outcome::new(Scope::of(request, &hunt));
-    let mut previous: Option<Kept> = None;
+    let mut outcome = HuntOutcome::new(HuntScope::from_hunt(request, &hunt));
+    let mut previous: Option<SavedRunDir> = None;
     // There may be time for only one run, so skip the first, which has no faults.
     let numbers = request.runs.clone().skip(usize::from(!hunt.faults().is_empty()));
-    for number in numbers.take_while(|_| !stop::is_asked()) {
+    for number in numbers.take_while(|_| !stop::is_requested()) {
         let plan = Arc::new(hunt.ordinary_plan(number));
         let end = Instant::now() + Duration::from_millis(plan.phases.main_ms);
         let needs_faults = outcome.tally.faults.is_empty() && !hunt.faults().is_empty();
@@ -47,13 +51,14 @@ pub(super) fn search(request: &HuntRequest, mut hunt: Hunt, why: &str) -> Result
         {
             break;
         }
-        let (kept, judged) = finding::perform_plan(request, Arc::clone(&plan))?;
-        previous.take().iter().for_each(Kept::abandon);
-        let run = HuntRun::of(number, &plan, &judged);
+        let (kept, judged) = finding::run_and_save(request, Arc::clone(&plan))?;
+        previous.take().iter().for_each(SavedRunDir::abandon);
+        let run = HuntRun::from_checked(number, &plan, &judged);
         outcome.tally.add(&run);
-        if matches!(judged.word, Word::Broken | Word::NodeError) {
+        if matches!(judged.word, RunVerdict::Broken | RunVerdict::NodeError) {
             let run = (kept.path, plan, judged);
-            outcome.finding = Some(finding::describe(request, run, Origin::Run(number), None)?);
+            outcome.finding =
+                Some(finding::record_finding(request, run, Origin::Run(number), None)?);
             break;
         } else if !run.exceptions.is_empty() && outcome.exception_run.is_none() {
             outcome.exception_run = Some(kept.path);

@@ -6,27 +6,30 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use squall_history::wrapped;
+use squall_history::wrap_text;
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{COLUMNS, Paint, grouped, paragraph, plain, say, shell_word};
+use squall_terminal::out::{
+    COLUMNS, Painter, escape_for_display, format_thousands, print_stdout, shell_quote,
+    write_paragraph,
+};
 use squall_terminal::stop;
 use squall_view::{Sequence, StepKind};
 use squall_workbench::hunt::Hunt;
-use squall_workbench::{Word, has_program};
+use squall_workbench::{RunVerdict, has_program};
 use squall_world::{ClockKind, Plan};
 
-use super::finding::{Origin, Repeats, SavedFinding, Size};
+use super::finding::{Origin, RepeatStats, RunSize, SavedFinding};
 use super::request::HuntRequest;
-use super::tally::Tally;
-use crate::test::report::{self, MARGIN, Shown};
-use crate::test::{Case, Junit, Shard};
+use super::tally::HuntTally;
+use crate::test::report::{self, MARGIN, ReportData};
+use crate::test::{JunitReport, Shard, TestCase};
 
 /// Minimum width of the text in a sequence, however long the names of the nodes are.
 const TEXT_COLUMNS_MIN: usize = 30;
 
 /// The subject and the extent of a hunt.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub(super) struct Scope {
+pub(super) struct HuntScope {
     pub(super) workload: String,
     /// The nodes' implementation and the clock.
     pub(super) subject: String,
@@ -40,18 +43,18 @@ pub(super) struct Scope {
     pub(super) shard: Option<Shard>,
 }
 
-impl Scope {
-    pub(super) fn of(request: &HuntRequest, hunt: &Hunt) -> Self {
+impl HuntScope {
+    pub(super) fn from_hunt(request: &HuntRequest, hunt: &Hunt) -> Self {
         let faults: Vec<_> = hunt.faults().iter().map(|fault| fault.name.to_owned()).collect();
         Self {
             has_program: request.test.settings.has_program(),
-            lacks_restarts: !hunt.stores_data() && !request.has_own_faults(),
-            ..Self::of_servers(request, &hunt.calibration_plan(), &faults)
+            lacks_restarts: !hunt.stores_data() && !request.has_explicit_faults(),
+            ..Self::for_servers(request, &hunt.calibration_plan(), &faults)
         }
     }
 
-    pub(super) fn of_servers(request: &HuntRequest, plan: &Plan, faults: &[String]) -> Self {
-        let cluster = report::cluster(plan);
+    pub(super) fn for_servers(request: &HuntRequest, plan: &Plan, faults: &[String]) -> Self {
+        let cluster = report::describe_cluster(plan);
         Self {
             workload: request.test.settings.workload.name.to_owned(),
             subject: cluster.split_once(", ").map_or(&*cluster, |(_, rest)| rest).to_owned(),
@@ -66,9 +69,9 @@ impl Scope {
 }
 
 /// The result of a hunt.
-pub(super) struct Outcome {
-    pub(super) scope: Scope,
-    pub(super) tally: Tally,
+pub(super) struct HuntOutcome {
+    pub(super) scope: HuntScope,
+    pub(super) tally: HuntTally,
     pub(super) finding: Option<SavedFinding>,
     /// A saved run in which a handler raised an exception.
     pub(super) exception_run: Option<PathBuf>,
@@ -79,7 +82,7 @@ pub(super) struct Outcome {
 }
 
 /// Returns the first line of `--json` output.
-pub(super) fn start(scope: &Scope) -> String {
+pub(super) fn json_start_line(scope: &HuntScope) -> String {
     json!({
         "v": 1, "type": "start", "squall": env!("CARGO_PKG_VERSION"), "verb": "hunt",
         "workload": scope.workload, "seed": format!("0x{:x}", scope.seed), "faults": scope.faults,
@@ -87,11 +90,11 @@ pub(super) fn start(scope: &Scope) -> String {
     .to_string()
 }
 
-impl Outcome {
-    pub(super) fn new(scope: Scope) -> Self {
+impl HuntOutcome {
+    pub(super) fn new(scope: HuntScope) -> Self {
         Self {
             scope,
-            tally: Tally::default(),
+            tally: HuntTally::default(),
             finding: None,
             exception_run: None,
             undecided: Vec::new(),
@@ -99,15 +102,17 @@ impl Outcome {
         }
     }
 
-    fn word(&self) -> Word {
-        match self.finding.as_ref().map(|finding| finding.judged.word) {
-            Some(word @ (Word::Broken | Word::NodeError)) => word,
-            Some(_) => Word::Unknown,
-            None if stop::is_asked() || self.tally.not_reproduced > 0 => Word::Unknown,
-            None if !self.undecided.is_empty() => Word::Unknown,
-            None if self.tally.unserved().next().is_some() => Word::NotExercised,
-            None if self.tally.verdicts.contains_key(Word::Held.as_str()) => Word::Held,
-            None => Word::NotExercised,
+    fn verdict(&self) -> RunVerdict {
+        match self.finding.as_ref().map(|finding| finding.checked.word) {
+            Some(word @ (RunVerdict::Broken | RunVerdict::NodeError)) => word,
+            Some(_) => RunVerdict::Unknown,
+            None if stop::is_requested() || self.tally.not_reproduced > 0 => RunVerdict::Unknown,
+            None if !self.undecided.is_empty() => RunVerdict::Unknown,
+            None if self.tally.always_failing_functions().next().is_some() => {
+                RunVerdict::NotExercised
+            }
+            None if self.tally.verdicts.contains_key(RunVerdict::Held.as_str()) => RunVerdict::Held,
+            None => RunVerdict::NotExercised,
         }
     }
 
@@ -115,32 +120,46 @@ impl Outcome {
     pub(super) fn print(
         &self,
         is_json: bool,
-        junit: Option<Junit>,
+        junit: Option<JunitReport>,
         took: Option<Duration>,
     ) -> Result<u8, Failure> {
-        let word = self.word();
+        let verdict = self.verdict();
         if let Some(mut junit) = junit {
-            let why = self.finding.as_ref().and_then(|finding| finding.judged.why());
-            let again =
-                self.finding.as_ref().map(|it| format!("squall replay {}", word_of(&it.folder)));
+            let reason =
+                self.finding.as_ref().and_then(|finding| finding.checked.explain_verdict());
+            let again = self
+                .finding
+                .as_ref()
+                .map(|it| format!("squall replay {}", shell_quote_path(&it.dir)));
             let (seed, seconds) = (self.scope.seed, took.map(|took| took.as_secs_f64()));
-            junit.add(Case { seed, word, why, again: again.unwrap_or_default(), seconds });
-            junit.write(&self.scope.workload, word)?;
+            junit.add(TestCase {
+                seed,
+                verdict,
+                reason,
+                repro_instructions: again.unwrap_or_default(),
+                seconds,
+            });
+            junit.write(&self.scope.workload, verdict)?;
         }
-        let exit = if stop::is_asked() { INTERRUPTED } else { word.exit() };
-        say(&if is_json { self.json(word, exit) } else { self.text(word, took) }).map(|()| exit)
+        let exit = if stop::is_requested() { INTERRUPTED } else { verdict.exit_code() };
+        print_stdout(&if is_json {
+            self.to_json(verdict, exit)
+        } else {
+            self.to_text(verdict, took)
+        })
+        .map(|()| exit)
     }
 
-    fn json(&self, word: Word, exit: u8) -> String {
+    fn to_json(&self, word: RunVerdict, exit: u8) -> String {
         let (scope, tally) = (&self.scope, &self.tally);
-        let counterexample = |SavedFinding { folder, judged, description, .. }: &SavedFinding| {
+        let counterexample = |SavedFinding { dir, checked, metadata, .. }: &SavedFinding| {
             let line = json!({
                 "v": 1, "type": "counterexample", "seed": format!("0x{:x}", scope.seed),
-                "verdict": judged.word.as_str(), "why": judged.why(), "run": folder,
-                "hash": format!("{:016x}", judged.hash), "origin": description.origin,
-                "operations": description.size.operations, "faults": description.size.faults,
-                "original": description.original, "sequence": description.sequence,
-                "repeats": description.repeats,
+                "verdict": checked.word.as_str(), "why": checked.explain_verdict(), "run": dir,
+                "hash": format!("{:016x}", checked.hash), "origin": metadata.origin,
+                "operations": metadata.size.operations, "faults": metadata.size.faults,
+                "original": metadata.original, "sequence": metadata.sequence,
+                "repeats": metadata.repeats,
             });
             format!("{line}\n")
         };
@@ -152,82 +171,90 @@ impl Outcome {
             "workload": scope.workload, "seed": format!("0x{:x}", scope.seed),
             "schedules": schedules, "reactive": tally.reactive_runs, "node_counts": tally.sizes,
             "operations": tally.operations, "faults": tally.faults, "goals": tally.goals,
-            "warnings": tally.warnings.json(), "slow_recoveries": tally.slow_recoveries,
+            "warnings": tally.warnings.to_json(), "slow_recoveries": tally.slow_recoveries,
             "not_reproduced": tally.not_reproduced, "undecided": self.undecided,
             "real_time": self.stress,
-            "unserved": BTreeMap::from_iter(tally.unserved()),
-            "runs": Vec::from_iter(self.finding.iter().map(|finding| &finding.folder)),
+            "unserved": BTreeMap::from_iter(tally.always_failing_functions()),
+            "runs": Vec::from_iter(self.finding.iter().map(|finding| &finding.dir)),
         });
         format!("{}{verdict}", self.finding.as_ref().map(counterexample).unwrap_or_default())
     }
 
-    fn text(&self, word: Word, took: Option<Duration>) -> String {
-        let (paint, scope) = (Paint::stdout(), &self.scope);
+    fn to_text(&self, word: RunVerdict, took: Option<Duration>) -> String {
+        let (paint, scope) = (Painter::stdout(), &self.scope);
         let mark = match word {
-            Word::Held => paint.good("✓ no violation found"),
-            _ => report::mark(word, paint),
+            RunVerdict::Held => paint.success("✓ no violation found"),
+            _ => report::verdict_label(word, paint),
         };
-        let subject =
-            self.finding.as_ref().map_or(scope.subject.clone(), |it| report::cluster(&it.plan));
+        let subject = self
+            .finding
+            .as_ref()
+            .map_or(scope.subject.clone(), |it| report::describe_cluster(&it.plan));
         let shard = scope.shard.map(|shard| format!("  shard {shard}")).unwrap_or_default();
         let (workload, seed) =
             (paint.bold(&scope.workload), paint.bold(&format!("seed 0x{:x}", scope.seed)));
-        let mut out = format!("{mark}  {workload}  {}  {seed}{shard}\n\n", plain(&subject));
+        let mut out =
+            format!("{mark}  {workload}  {}  {seed}{shard}\n\n", escape_for_display(&subject));
         if let Some(finding) = &self.finding {
-            explain(finding, &mut out);
+            write_finding(finding, &mut out);
         }
-        self.tried(took, &mut out);
-        self.doubts(&mut out);
+        self.write_search_stats(took, &mut out);
+        self.write_warnings(&mut out);
         out.push('\n');
         match &self.finding {
-            Some(finding) => next_steps(finding, &mut out),
+            Some(finding) => write_next_steps(finding, &mut out),
             None if scope.shard.is_some() => {
-                row("to combine", "squall merge DIR... (each shard's --store)", &mut out);
+                write_row("to combine", "squall merge DIR... (each shard's --store)", &mut out);
                 out.push('\n');
             }
             None => {}
         }
         match word {
-            Word::Held => out.push_str("This is not a proof: a longer hunt may still find a bug."),
-            Word::Broken | Word::NodeError => out.push_str(word.closing()),
-            _ if stop::is_asked() => out.push_str("The hunt was interrupted."),
-            Word::Unknown if !self.undecided.is_empty() => {
+            RunVerdict::Held => {
+                out.push_str("This is not a proof: a longer hunt may still find a bug.");
+            }
+            RunVerdict::Broken | RunVerdict::NodeError => out.push_str(word.closing_line()),
+            _ if stop::is_requested() => out.push_str("The hunt was interrupted."),
+            RunVerdict::Unknown if !self.undecided.is_empty() => {
                 out.push_str("Some runs had no verdict, so they may hide lost data.");
             }
-            Word::Unknown => out.push_str("A violation was seen, but could not be reproduced."),
-            Word::NotExercised if self.tally.unserved().next().is_some() => {
+            RunVerdict::Unknown => {
+                out.push_str("A violation was seen, but could not be reproduced.");
+            }
+            RunVerdict::NotExercised if self.tally.always_failing_functions().next().is_some() => {
                 out.push_str("Some requests never succeeded, so the guarantee was not tested.");
             }
-            Word::NotExercised => out
+            RunVerdict::NotExercised => out
                 .push_str("No run gave a verdict. Hunt for longer, or use squall test to see why."),
         }
         out
     }
 
     /// Appends the rows on the extent of the search.
-    fn tried(&self, took: Option<Duration>, out: &mut String) {
+    fn write_search_stats(&self, took: Option<Duration>, out: &mut String) {
         let tally = &self.tally;
         let Some((least, most)) = tally.sizes.first().zip(tally.sizes.last()) else { return };
         let sizes = if least == most {
-            plural(*least as u64, "node")
+            pluralize(*least as u64, "node")
         } else {
             format!("{least} to {most} nodes")
         };
         let took = took.map(|it| format!(" in {:.1} s", it.as_secs_f64())).unwrap_or_default();
-        let (runs, operations) = (plural(tally.runs, "run"), plural(tally.operations, "operation"));
-        row("tried", &format!("{runs} on {sizes}, with {operations}{took}"), out);
+        let (runs, operations) =
+            (pluralize(tally.runs, "run"), pluralize(tally.operations, "operation"));
+        write_row("tried", &format!("{runs} on {sizes}, with {operations}{took}"), out);
         if tally.reactive_runs > 0 && self.finding.is_none() {
-            let reactive = grouped(tally.reactive_runs);
-            row("", &format!("in {reactive} of them, the faults reacted to messages"), out);
+            let reactive = format_thousands(tally.reactive_runs);
+            write_row("", &format!("in {reactive} of them, the faults reacted to messages"), out);
         }
-        self.stress.iter().for_each(|stress| row("", &format!("and {stress}"), out));
+        self.stress.iter().for_each(|stress| write_row("", &format!("and {stress}"), out));
         if self.finding.is_some() {
             return;
         }
-        row("verdicts", &counts(&tally.verdicts), out);
-        row("faults", &counts(&tally.faults), out);
+        write_row("verdicts", &format_counts(&tally.verdicts), out);
+        write_row("faults", &format_counts(&tally.faults), out);
         if self.scope.lacks_restarts {
-            row(
+            write_row(
                 "",
                 "no restarts, because the node stores nothing in SQUALL_DATA; to \
                  force them, list kill in --nemesis",
@@ -237,33 +264,33 @@ impl Outcome {
     }
 
     /// Appends the warnings, and the `sometimes` assertions that never held.
-    fn doubts(&self, out: &mut String) {
+    fn write_warnings(&self, out: &mut String) {
         let tally = &self.tally;
         // The goals of built-in nodes include features that a workload never uses.
         let is_listed = self.scope.has_program && self.finding.is_none();
         for (name, _) in tally.goals.iter().filter(|(_, runs)| is_listed && **runs == 0) {
-            row("never true", &format!("sometimes {}", plain(name)), out);
+            write_row("never true", &format!("sometimes {}", escape_for_display(name)), out);
         }
-        for (f, error) in tally.unserved().filter(|_| self.finding.is_none()) {
-            row(
+        for (f, error) in tally.always_failing_functions().filter(|_| self.finding.is_none()) {
+            write_row(
                 "untested",
-                &plain(&format!("every {f} request failed, the first with {error}")),
+                &escape_for_display(&format!("every {f} request failed, the first with {error}")),
                 out,
             );
         }
-        for line in tally.warnings.lines("run") {
-            row("warning", &line, out);
+        for line in tally.warnings.to_lines("run") {
+            write_row("warning", &line, out);
         }
-        if let Some(folder) = &self.exception_run {
-            command_row("", &format!("see {}/node-logs/", word_of(folder)), out);
+        if let Some(dir) = &self.exception_run {
+            write_command_row("", &format!("see {}/node-logs/", shell_quote_path(dir)), out);
         }
-        for (folder, why) in &self.undecided {
-            row("unknown", &plain(why), out);
-            command_row("", &word_of(folder), out);
+        for (dir, why) in &self.undecided {
+            write_row("unknown", &escape_for_display(why), out);
+            write_command_row("", &shell_quote_path(dir), out);
         }
         if tally.slow_recoveries > 0 {
-            let runs = plural(tally.slow_recoveries, "run");
-            row(
+            let runs = pluralize(tally.slow_recoveries, "run");
+            write_row(
                 "warning",
                 &format!(
                     "in {runs}, recovery took more than 10 s; to report that as a violation, \
@@ -273,8 +300,8 @@ impl Outcome {
             );
         }
         if tally.not_reproduced > 0 {
-            let runs = plural(tally.not_reproduced, "run");
-            row(
+            let runs = pluralize(tally.not_reproduced, "run");
+            write_row(
                 "warning",
                 &format!(
                     "{runs} failed, but passed when repeated: the node is not deterministic; \
@@ -287,61 +314,65 @@ impl Outcome {
 }
 
 /// Appends the violation, the events that led to it, and the faults that it needs.
-fn explain(SavedFinding { folder, plan, judged, description }: &SavedFinding, out: &mut String) {
-    out.push_str(&report::violation(&Shown::of(plan, judged, "hunt")));
-    sequence(&description.sequence, out);
-    let Size { operations, faults } = &description.size;
-    let is_shrunk =
-        description.original.is_some() || matches!(description.origin, Origin::Saved(_));
+fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, out: &mut String) {
+    out.push_str(&report::format_violation(&ReportData::new(plan, checked, "hunt")));
+    write_sequence(&metadata.sequence, out);
+    let RunSize { operations, faults } = &metadata.size;
+    let is_shrunk = metadata.original.is_some() || matches!(metadata.origin, Origin::Saved(_));
     let name = if is_shrunk { "needs" } else { "had" };
-    let faults = if faults.is_empty() { "no faults".to_owned() } else { counts(faults) };
-    let has_final = judged.history.events.iter().any(|event| event.is_final);
+    let faults = if faults.is_empty() { "no faults".to_owned() } else { format_counts(faults) };
+    let has_final = checked.history.events.iter().any(|event| event.is_final);
     let last = if has_final { " and the final requests" } else { "" };
     // Operations on real servers are not shrunk.
-    let requests = format!("; {}{last}", plural(*operations, "operation"));
-    row(name, &format!("{faults}{}", if plan.has_servers() { "" } else { &requests }), out);
-    if let Some(original) = description.original.as_ref().filter(|_| plan.has_servers()) {
-        if original.faults != description.size.faults {
-            row("", &format!("shrunk from {}", counts(&original.faults)), out);
+    let requests = format!("; {}{last}", pluralize(*operations, "operation"));
+    write_row(name, &format!("{faults}{}", if plan.has_servers() { "" } else { &requests }), out);
+    if let Some(original) = metadata.original.as_ref().filter(|_| plan.has_servers()) {
+        if original.faults != metadata.size.faults {
+            write_row("", &format!("shrunk from {}", format_counts(&original.faults)), out);
         }
-    } else if let Some(Size { operations, faults }) = &description.original {
+    } else if let Some(RunSize { operations, faults }) = &metadata.original {
         let (faults, operations) =
-            (plural(faults.values().sum(), "fault"), plural(*operations, "operation"));
-        row("", &format!("shrunk from {faults} and {operations}"), out);
+            (pluralize(faults.values().sum(), "fault"), pluralize(*operations, "operation"));
+        write_row("", &format!("shrunk from {faults} and {operations}"), out);
     }
-    if let Some(Repeats { tried, failed }) = description.repeats.filter(|it| it.tried > 0) {
-        row("reproduces", &format!("in {failed} of {}", plural(tried, "repeat")), out);
+    if let Some(RepeatStats { tried, failed }) = metadata.repeats.filter(|it| it.tried > 0) {
+        write_row("reproduces", &format!("in {failed} of {}", pluralize(tried, "repeat")), out);
     }
-    let shown = Shown { folder: Some(folder), ..Shown::of(plan, judged, "hunt") };
-    crate::servers::report::errors(&shown).iter().for_each(|(name, it)| command_row(name, it, out));
-    if let Origin::Saved(folder) = &description.origin {
-        row("tried", "an earlier finding, which still fails:", out);
-        command_row("", &plain(folder), out);
+    let shown = ReportData { dir: Some(dir), ..ReportData::new(plan, checked, "hunt") };
+    crate::servers::report::errors(&shown)
+        .iter()
+        .for_each(|(name, it)| write_command_row(name, it, out));
+    if let Origin::Saved(dir) = &metadata.origin {
+        write_row("tried", "an earlier finding, which still fails:", out);
+        write_command_row("", &escape_for_display(dir), out);
     }
 }
 
-pub(super) fn sequence(sequence: &Sequence, out: &mut String) {
-    let paint = Paint::stdout();
+pub(super) fn write_sequence(sequence: &Sequence, out: &mut String) {
+    let paint = Painter::stdout();
     let width = sequence.steps.iter().map(|step| step.actors.chars().count()).max().unwrap_or(0);
     out.push_str(&format!("  {}\n", paint.bold("What happened")));
     for step in &sequence.steps {
         let time = format!("{:>4}.{:03}", step.t / 1_000_000, step.t / 1_000 % 1_000);
         let label = if step.kind == StepKind::Log { "log: " } else { "" };
-        let text = plain(&format!("{label}{}", step.text)).into_owned();
+        let text = escape_for_display(&format!("{label}{}", step.text)).into_owned();
         let room = COLUMNS.saturating_sub(time.len() + width + 6).max(TEXT_COLUMNS_MIN);
         // The end of a log line matters as much as its start.
         let lines = match (step.kind, text.char_indices().nth(room)) {
             (_, None) => vec![text],
-            (StepKind::Log | StepKind::Finding, _) => wrapped(&text, room, "  "),
+            (StepKind::Log | StepKind::Finding, _) => wrap_text(&text, room, "  "),
             _ => vec![text.chars().take(room - 1).chain(['…']).collect()],
         };
         for (index, line) in lines.iter().enumerate() {
-            let (time, actors) =
-                if index == 0 { (&*time, plain(&step.actors)) } else { ("", "".into()) };
+            let (time, actors) = if index == 0 {
+                (&*time, escape_for_display(&step.actors))
+            } else {
+                ("", "".into())
+            };
             let line = format!("{actors:<width$}  {line}");
             let line = match step.kind {
-                StepKind::Finding => paint.bad(&line),
-                StepKind::Fault => paint.doubtful(&line),
+                StepKind::Finding => paint.failure(&line),
+                StepKind::Fault => paint.warning(&line),
                 StepKind::Client => paint.bold(&line),
                 StepKind::Lost => paint.faint(&line),
                 _ => line,
@@ -353,58 +384,60 @@ pub(super) fn sequence(sequence: &Sequence, out: &mut String) {
     let mut note =
         format!("Times are in seconds{}.", if has_lost { "; ↛ marks a lost message" } else { "" });
     if sequence.omitted > 0 {
-        note.push_str(&format!(" Not shown: {}.", plural(sequence.omitted as u64, "event")));
+        note.push_str(&format!(" Not shown: {}.", pluralize(sequence.omitted as u64, "event")));
     }
-    paragraph(4, &note, out);
+    write_paragraph(4, &note, out);
     out.push('\n');
 }
 
-fn next_steps(SavedFinding { folder, plan, judged, .. }: &SavedFinding, out: &mut String) {
-    let folder = word_of(folder);
-    command_row("saved in", &folder, out);
-    command_row("watch", &format!("squall view {folder}"), out);
-    command_row("again", &format!("squall replay {folder}"), out);
+fn write_next_steps(SavedFinding { dir, plan, checked, .. }: &SavedFinding, out: &mut String) {
+    let dir = shell_quote_path(dir);
+    write_command_row("saved in", &dir, out);
+    write_command_row("watch", &format!("squall view {dir}"), out);
+    write_command_row("again", &format!("squall replay {dir}"), out);
     if plan.has_servers() {
-        command_row("logs", &format!("{folder}/node-logs/"), out);
+        write_command_row("logs", &format!("{dir}/node-logs/"), out);
     } else if has_program(plan) {
         // The first operation of a counterexample is usually the one whose effect was lost.
-        let anomaly = judged.promises.iter().find_map(|(_, outcome)| outcome.anomalies.first());
+        let anomaly = checked.promises.iter().find_map(|(_, outcome)| outcome.anomalies.first());
         let first = anomaly.and_then(|it| it.ops.iter().map(|op| op.invoke).min());
-        let first = judged.history.events.iter().find(|event| Some(event.index) == first);
-        let failed = judged.findings.first().map(|(finding, _)| finding.node.as_str());
+        let first = checked.history.events.iter().find(|event| Some(event.index) == first);
+        let failed = checked.findings.first().map(|(finding, _)| finding.node.as_str());
         let node = failed.or_else(|| first?.node.as_deref());
-        let node = shell_word(node.unwrap_or(&plan.nodes[0]));
-        command_row("debug", &format!("squall replay {folder} --node {node}"), out);
+        let node = shell_quote(node.unwrap_or(&plan.nodes[0]));
+        write_command_row("debug", &format!("squall replay {dir} --node {node}"), out);
         if plan.clock == ClockKind::Virtual {
-            row("next", "fix the node and hunt again, which tries this finding first", out);
+            write_row("next", "fix the node and hunt again, which tries this finding first", out);
         }
     }
     out.push('\n');
 }
 
-fn word_of(folder: &Path) -> String {
-    shell_word(&folder.to_string_lossy()).into_owned()
+fn shell_quote_path(dir: &Path) -> String {
+    shell_quote(&dir.to_string_lossy()).into_owned()
 }
 
-fn plural(count: u64, noun: &str) -> String {
-    format!("{} {noun}{}", grouped(count), if count == 1 { "" } else { "s" })
+fn pluralize(count: u64, noun: &str) -> String {
+    format!("{} {noun}{}", format_thousands(count), if count == 1 { "" } else { "s" })
 }
 
 /// Formats counts by name. A no-break space keeps each count with its name.
-pub(super) fn counts(counts: &BTreeMap<String, u64>) -> String {
-    let part = |(name, count): (&String, &u64)| format!("{}\u{a0}{}", plain(name), grouped(*count));
+pub(super) fn format_counts(counts: &BTreeMap<String, u64>) -> String {
+    let part = |(name, count): (&String, &u64)| {
+        format!("{}\u{a0}{}", escape_for_display(name), format_thousands(*count))
+    };
     let text = counts.iter().map(part).collect::<Vec<_>>().join(", ");
     if text.is_empty() { "none".to_owned() } else { text }
 }
 
 /// Appends a row whose text is wrapped.
-fn row(name: &str, text: &str, out: &mut String) {
-    for (index, line) in wrapped(text, COLUMNS - MARGIN, "").iter().enumerate() {
-        command_row(if index == 0 { name } else { "" }, &line.replace('\u{a0}', " "), out);
+fn write_row(name: &str, text: &str, out: &mut String) {
+    for (index, line) in wrap_text(text, COLUMNS - MARGIN, "").iter().enumerate() {
+        write_command_row(if index == 0 { name } else { "" }, &line.replace('\u{a0}', " "), out);
     }
 }
 
 /// Appends a row that stays on one line, so that it can be copied.
-fn command_row(name: &str, text: &str, out: &mut String) {
-    out.push_str(&format!("  {} {text}\n", Paint::stdout().faint(&format!("{name:<10}"))));
+fn write_command_row(name: &str, text: &str, out: &mut String) {
+    out.push_str(&format!("  {} {text}\n", Painter::stdout().faint(&format!("{name:<10}"))));
 }

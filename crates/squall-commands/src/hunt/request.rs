@@ -4,12 +4,14 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{plain, remark};
-use squall_workbench::hunt::{Fixed, Hunt};
+use squall_terminal::out::{escape_for_display, print_stderr};
+use squall_workbench::hunt::{FixedSettings, Hunt};
 
 use crate::cli::TestArgs;
 use crate::cli::hunt::{HuntArgs, REFUSED};
-use crate::test::{Request, Shard, Timing, random_seed, seconds, whole};
+use crate::test::{
+    ClockChoice, Shard, TestRequest, parse_integer, parse_seconds_as_ms, random_seed,
+};
 
 const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
 const DEFAULT_SERVER_BUDGET: Duration = Duration::from_secs(180);
@@ -22,8 +24,8 @@ const RUNS_MAX: u64 = 1 << 48;
 /// A parsed and validated hunt command.
 pub(super) struct HuntRequest {
     /// The settings that a hunt shares with `squall test`.
-    pub(super) test: Request,
-    fixed: Fixed,
+    pub(super) test: TestRequest,
+    fixed: FixedSettings,
     pub(super) seed: u64,
     /// The run numbers of the whole hunt, and those of this shard.
     pub(super) all_runs: Range<u64>,
@@ -31,15 +33,15 @@ pub(super) struct HuntRequest {
     pub(super) shard: Option<Shard>,
     /// `None` if the number of runs is given, which makes the hunt deterministic.
     pub(super) budget: Option<Duration>,
-    pub(super) begun: Instant,
+    pub(super) started_at: Instant,
     pub(super) shows_progress: bool,
     /// How long a finding may be shrunk, or `None` for as long as that takes.
     pub(super) shrink_time: Option<Duration>,
 }
 
 impl HuntRequest {
-    pub(super) fn of(args: &HuntArgs) -> Result<Self, Failure> {
-        let given = |id: &str| args.given.has(id);
+    pub(super) fn from_args(args: &HuntArgs) -> Result<Self, Failure> {
+        let given = |id: &str| args.given.contains(id);
         if let Some((_, flag)) = REFUSED.iter().find(|(id, _)| given(id)) {
             return Err(Failure::usage(format!(
                 "{flag} applies to squall test, not to squall hunt"
@@ -49,7 +51,8 @@ impl HuntRequest {
                 "name a workload, as in squall hunt lin-kv --bin ./node.py",
             ));
         }
-        let runs = args.runs.as_deref().map(|it| whole("--runs", it, 1..RUNS_MAX)).transpose()?;
+        let runs =
+            args.runs.as_deref().map(|it| parse_integer("--runs", it, 1..RUNS_MAX)).transpose()?;
         let seeds = runs.map(|runs| format!("0..{runs}")).or_else(|| args.test.seeds.clone());
         if seeds.is_none() && args.test.shard.is_some() {
             return Err(Failure::usage("--shard needs --runs N, so that the shards can be merged"));
@@ -62,15 +65,21 @@ impl HuntRequest {
         }
         let default_budget = if given("cluster") { DEFAULT_SERVER_BUDGET } else { DEFAULT_BUDGET };
         let nil_read = args.test.nil_read.clone().or_else(|| Some("initial".to_owned()));
-        let test = Request::of(&TestArgs { seeds, nil_read, is_hunt: true, ..args.test.clone() })?;
-        let budget = args.budget.as_deref().map(|it| seconds("--budget", it, 1)).transpose()?;
+        let test = TestRequest::from_args(&TestArgs {
+            seeds,
+            nil_read,
+            is_hunt: true,
+            ..args.test.clone()
+        })?;
+        let budget =
+            args.budget.as_deref().map(|it| parse_seconds_as_ms("--budget", it, 1)).transpose()?;
         let all_runs = test.seeds.clone().unwrap_or(0..RUNS_MAX);
         if all_runs.end > RUNS_MAX {
             return Err(Failure::usage(format!(
                 "--seeds: the limit for run numbers is {RUNS_MAX}"
             )));
         }
-        let mut fixed = Fixed::default();
+        let mut fixed = FixedSettings::default();
         // Twins and programs for single nodes refer to the nodes by name.
         fixed.nodes =
             ["node_count", "node", "nodes", "nodes_file", "byzantine"].into_iter().any(given)
@@ -93,12 +102,12 @@ impl HuntRequest {
             all_runs,
             shard: test.shard,
             budget,
-            begun: Instant::now(),
+            started_at: Instant::now(),
             test,
         })
     }
 
-    pub(super) fn hunt(&self, timing: &Timing) -> Result<Hunt, Failure> {
+    pub(super) fn build_hunt(&self, timing: &ClockChoice) -> Result<Hunt, Failure> {
         Ok(Hunt::new(timing.apply(&self.test.settings), self.fixed, timing.clock, self.seed)?)
     }
 
@@ -109,28 +118,28 @@ impl HuntRequest {
             None => Err(Failure::usage(format!(
                 "--runs and --seeds need virtual time, but this --bin runs in real time: {}; use \
                  --budget instead",
-                plain(why)
+                escape_for_display(why)
             ))),
         }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.budget.and_then(|budget| self.begun.checked_add(budget))
+        self.budget.and_then(|budget| self.started_at.checked_add(budget))
     }
 
     /// Returns whether the user has chosen the kinds of fault.
-    pub(super) const fn has_own_faults(&self) -> bool {
+    pub(super) const fn has_explicit_faults(&self) -> bool {
         self.fixed.faults
     }
 
     /// Warns about requested faults that the hunt will not inject.
-    pub(super) fn remark_on_faults(&self, hunt: &Hunt) {
+    pub(super) fn warn_about_skipped_faults(&self, hunt: &Hunt) {
         let asked = self.test.settings.faults.iter().map(|fault| fault.name);
         let excluded: Vec<_> =
             asked.filter(|name| hunt.faults().iter().all(|it| it.name != *name)).collect();
         if !excluded.is_empty() {
             let (workload, excluded) = (self.test.settings.workload.name, excluded.join(", "));
-            remark(&format!(
+            print_stderr(&format!(
                 "squall: {workload} promises nothing under these faults, so they are left out: \
                  {excluded}"
             ));
@@ -138,7 +147,7 @@ impl HuntRequest {
     }
 
     /// Describes what is being tested. Saved findings apply only to the same subject.
-    pub(super) fn subject(&self) -> String {
+    pub(super) fn describe_subject(&self) -> String {
         let settings = &self.test.settings;
         let node = match &settings.node {
             squall_workbench::NodeChoice::Embedded(node) => node.name.to_owned(),

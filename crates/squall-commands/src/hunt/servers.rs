@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{remark, say};
+use squall_terminal::out::{print_stderr, print_stdout};
 use squall_terminal::stop;
 use squall_workbench::hunt::{HuntRun, fault_counts};
-use squall_workbench::{Judged, Kept, Word, mix};
+use squall_workbench::{CheckedRun, RunVerdict, SavedRunDir, mix};
 use squall_world::Plan;
 
-use super::finding::{self, Origin, Repeats, SavedFinding, Size};
-use super::report::{self, Outcome, Scope};
+use super::finding::{self, Origin, RepeatStats, RunSize, SavedFinding};
+use super::report::{self, HuntOutcome, HuntScope};
 use super::request::HuntRequest;
 use crate::servers::Cluster;
 
@@ -22,53 +22,62 @@ const SHRINK_TIME_MIN: Duration = Duration::from_secs(90);
 const REPEATS: u64 = 3;
 
 /// A saved run.
-struct Run {
-    kept: Kept,
+struct ServerRun {
+    saved: SavedRunDir,
     plan: Arc<Plan>,
-    judged: Judged,
+    checked: CheckedRun,
 }
 
-impl Run {
+impl ServerRun {
     /// Runs a plan. Returns `None` if the user interrupts it while the servers are starting.
-    fn of(request: &HuntRequest, plan: Plan) -> Result<Option<Self>, Failure> {
+    fn execute(request: &HuntRequest, plan: Plan) -> Result<Option<Self>, Failure> {
         let mut plan = Arc::new(plan);
-        match finding::perform_and_update(request, &mut plan) {
-            Ok((kept, judged)) => Ok(Some(Self { kept, plan, judged })),
-            Err(_) if stop::is_asked() => Ok(None),
+        match finding::run_and_update_plan(request, &mut plan) {
+            Ok((saved, checked)) => Ok(Some(Self { saved, plan, checked })),
+            Err(_) if stop::is_requested() => Ok(None),
             Err(failure) => Err(failure),
         }
     }
 
     /// Shows the run on a line of its own, since there are only a few per minute.
-    fn show(&self, purpose: &str) {
-        let faults = report::counts(&fault_counts(&self.plan)).replace('\u{a0}', " ");
-        remark(&format!("squall: {purpose}, faults: {faults}: {}", self.judged.word.as_str()));
+    fn print_progress(&self, purpose: &str) {
+        let faults = report::format_counts(&fault_counts(&self.plan)).replace('\u{a0}', " ");
+        print_stderr(&format!(
+            "squall: {purpose}, faults: {faults}: {}",
+            self.checked.word.as_str()
+        ));
     }
 }
 
 /// Tries schedules until one fails or the next would exceed the budget.
-pub(super) fn search(request: &HuntRequest, cluster: &Cluster) -> Result<Outcome, Failure> {
-    let plan =
-        |run| cluster.vary(request.test.plan(mix(request.seed.wrapping_add(run)) >> 32), run);
-    let mut outcome = Outcome::new(Scope::of_servers(request, &plan(0), &cluster.faults));
+pub(super) fn search(request: &HuntRequest, cluster: &Cluster) -> Result<HuntOutcome, Failure> {
+    let plan = |run| {
+        cluster.vary_schedule(
+            request.test.generate_plan(mix(request.seed.wrapping_add(run)) >> 32),
+            run,
+        )
+    };
+    let mut outcome = HuntOutcome::new(HuntScope::for_servers(request, &plan(0), &cluster.faults));
     if request.test.is_json {
-        say(&report::start(&outcome.scope))?;
+        print_stdout(&report::json_start_line(&outcome.scope))?;
     }
-    let mut previous: Option<Kept> = None;
-    for number in request.runs.clone().take_while(|_| !stop::is_asked()) {
+    let mut previous: Option<SavedRunDir> = None;
+    for number in request.runs.clone().take_while(|_| !stop::is_requested()) {
         let begun = Instant::now();
-        let Some(run) = Run::of(request, plan(number))? else { break };
-        run.show(&format!("run {}", number + 1));
-        outcome.tally.add(&HuntRun::of(number, &run.plan, &run.judged));
-        if matches!(run.judged.word, Word::Broken | Word::NodeError) {
-            previous.iter().for_each(Kept::abandon);
-            outcome.finding = Some(investigate(request, run, number)?);
+        let Some(run) = ServerRun::execute(request, plan(number))? else { break };
+        run.print_progress(&format!("run {}", number + 1));
+        outcome.tally.add(&HuntRun::from_checked(number, &run.plan, &run.checked));
+        if matches!(run.checked.word, RunVerdict::Broken | RunVerdict::NodeError) {
+            previous.iter().for_each(SavedRunDir::abandon);
+            outcome.finding = Some(shrink_and_repeat(request, run, number)?);
             break;
-        } else if run.judged.word == Word::Unknown && !stop::is_asked() {
+        } else if run.checked.word == RunVerdict::Unknown && !stop::is_requested() {
             // Such a run may hide lost data, so it is kept.
-            outcome.undecided.push((run.kept.path, run.judged.why().unwrap_or_default()));
+            outcome
+                .undecided
+                .push((run.saved.path, run.checked.explain_verdict().unwrap_or_default()));
         } else {
-            previous.replace(run.kept).iter().for_each(Kept::abandon);
+            previous.replace(run.saved).iter().for_each(SavedRunDir::abandon);
         }
         if request.deadline().is_some_and(|deadline| Instant::now() + begun.elapsed() > deadline) {
             break;
@@ -78,35 +87,39 @@ pub(super) fn search(request: &HuntRequest, cluster: &Cluster) -> Result<Outcome
 }
 
 /// Shrinks and repeats a failing run, and keeps its smallest version.
-fn investigate(request: &HuntRequest, mut best: Run, number: u64) -> Result<SavedFinding, Failure> {
-    let original = Size::of(&best.plan, &best.judged);
+fn shrink_and_repeat(
+    request: &HuntRequest,
+    mut best: ServerRun,
+    number: u64,
+) -> Result<SavedFinding, Failure> {
+    let original = RunSize::from_run(&best.plan, &best.checked);
     if request.test.shrinks {
         shrink(request, &mut best);
     }
-    let mut repeats = Repeats { tried: 0, failed: 0 };
-    while repeats.tried < REPEATS && !stop::is_asked() {
-        let Ok(Some(run)) = Run::of(request, Plan::clone(&best.plan)) else { break };
-        run.kept.abandon();
-        if !stop::is_asked() {
+    let mut repeats = RepeatStats { tried: 0, failed: 0 };
+    while repeats.tried < REPEATS && !stop::is_requested() {
+        let Ok(Some(run)) = ServerRun::execute(request, Plan::clone(&best.plan)) else { break };
+        run.saved.abandon();
+        if !stop::is_requested() {
             repeats.tried += 1;
-            repeats.failed += u64::from(run.judged.word == best.judged.word);
-            run.show(&format!("repeat {} of {REPEATS}", repeats.tried));
+            repeats.failed += u64::from(run.checked.word == best.checked.word);
+            run.print_progress(&format!("repeat {} of {REPEATS}", repeats.tried));
         }
     }
-    best.kept.link()?;
+    best.saved.mark_latest()?;
     let (run, original) =
-        ((best.kept.path, best.plan, best.judged), request.test.shrinks.then_some(original));
-    finding::describe_repeated(request, run, Origin::Run(number), (original, Some(repeats)))
+        ((best.saved.path, best.plan, best.checked), request.test.shrinks.then_some(original));
+    finding::record_repeated_finding(request, run, Origin::Run(number), (original, Some(repeats)))
 }
 
 /// Removes all faults, then halves of them and so on, whenever the run still fails without them.
-fn shrink(request: &HuntRequest, best: &mut Run) {
+fn shrink(request: &HuntRequest, best: &mut ServerRun) {
     let limit = SHRINK_TIME_MIN.max(request.budget.unwrap_or_default() / 4);
     let (begun, mut size) = (Instant::now(), best.plan.events.len());
     let mut needs_faults = false;
     while size > 0 {
         let mut end = best.plan.events.len();
-        while end > 0 && begun.elapsed() < limit && !stop::is_asked() {
+        while end > 0 && begun.elapsed() < limit && !stop::is_requested() {
             let (mut plan, start) = (Plan::clone(&best.plan), end.saturating_sub(size));
             plan.events.drain(start..end);
             end = start;
@@ -114,12 +127,12 @@ fn shrink(request: &HuntRequest, best: &mut Run) {
                 continue;
             }
             // A cluster that fails to start once must not lose the finding.
-            let Ok(Some(mut run)) = Run::of(request, plan) else { continue };
-            run.show("shrinking");
-            if run.judged.word == best.judged.word && !stop::is_asked() {
+            let Ok(Some(mut run)) = ServerRun::execute(request, plan) else { continue };
+            run.print_progress("shrinking");
+            if run.checked.word == best.checked.word && !stop::is_requested() {
                 std::mem::swap(best, &mut run);
             }
-            run.kept.abandon();
+            run.saved.abandon();
         }
         size = if size == 1 { 0 } else { size.div_ceil(2) };
     }

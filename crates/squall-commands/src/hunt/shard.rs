@@ -11,16 +11,18 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{plain, say};
+use squall_terminal::out::{escape_for_display, print_stdout};
 use squall_workbench::hunt::Hunt;
-use squall_workbench::{Store, judge_kept, workloads};
+use squall_workbench::{Store, check_saved_run, workloads};
 
-use super::finding::{Description, SavedFinding};
-use super::report::{self, Outcome, Scope};
+use super::finding::{FindingMetadata, SavedFinding};
+use super::report::{self, HuntOutcome, HuntScope};
 use super::request::HuntRequest;
-use super::tally::Tally;
+use super::tally::HuntTally;
 use crate::cli::MergeArgs;
-use crate::test::{CommandLine, Junit, Shard, check_complete, copy, program_checksums, stamp};
+use crate::test::{
+    CommandLine, JunitReport, Shard, check_complete, copy_dir, program_checksums, run_dir_name,
+};
 
 pub(crate) const FILE: &str = "hunt-shard.json";
 /// The version of the file's format.
@@ -30,16 +32,16 @@ const FORMAT: u64 = 1;
 struct ShardFile {
     v: u64,
     shard: Shard,
-    identity: Identity,
-    scope: Scope,
-    tally: Tally,
+    identity: HuntIdentity,
+    scope: HuntScope,
+    tally: HuntTally,
     /// The name of the finding's directory, which is a sibling of this file's.
     finding: Option<PathBuf>,
 }
 
 /// Everything that must be equal in the shards of one hunt.
 #[derive(Deserialize, PartialEq, Eq, Serialize)]
-struct Identity {
+struct HuntIdentity {
     squall: String,
     command: Option<CommandLine>,
     runs: Range<u64>,
@@ -54,15 +56,16 @@ pub(super) fn save(
     request: &HuntRequest,
     shard: Shard,
     hunt: &Hunt,
-    outcome: &Outcome,
+    outcome: &HuntOutcome,
 ) -> Result<(), Failure> {
-    let name = |finding: &SavedFinding| finding.folder.file_name().unwrap_or_default().into();
+    let name = |finding: &SavedFinding| finding.dir.file_name().unwrap_or_default().into();
     let file = ShardFile {
         v: FORMAT,
         shard,
-        identity: Identity {
+        identity: HuntIdentity {
             squall: env!("CARGO_PKG_VERSION").to_owned(),
-            command: CommandLine::of_verb("hunt").map(CommandLine::without_local_flags),
+            command: CommandLine::current_for_subcommand("hunt")
+                .map(CommandLine::without_local_flags),
             runs: request.all_runs.clone(),
             programs: program_checksums(&request.test.settings),
             probe: hunt.calibration_hash(),
@@ -71,7 +74,8 @@ pub(super) fn save(
         tally: outcome.tally.clone(),
         finding: outcome.finding.as_ref().map(name),
     };
-    let kept = Store::new(&request.test.store).begin(&outcome.scope.workload, &stamp())?;
+    let kept =
+        Store::new(&request.test.store).create_run(&outcome.scope.workload, &run_dir_name())?;
     let (path, partial) = (kept.path.join(FILE), kept.path.join("hunt-shard.partial"));
     fs::write(&partial, format!("{}\n", serde_json::json!(file)))
         .and_then(|()| fs::rename(&partial, &path))
@@ -80,36 +84,36 @@ pub(super) fn save(
 
 /// Merges the shards in these files, prints the report, and returns the hunt's exit code.
 pub(crate) fn merge(args: &MergeArgs, paths: &[PathBuf]) -> Result<u8, Failure> {
-    let shards = arrange(paths)?;
-    let junit = args.junit.as_deref().map(Junit::create).transpose()?;
+    let shards = validate_and_sort(paths)?;
+    let junit = args.junit.as_deref().map(JunitReport::create).transpose()?;
     let (_, first) = &shards[0];
     let runs = &first.identity.runs;
     let asked = Some(runs.end.saturating_sub(runs.start));
-    let mut outcome = Outcome::new(Scope { shard: None, asked, ..first.scope.clone() });
+    let mut outcome = HuntOutcome::new(HuntScope { shard: None, asked, ..first.scope.clone() });
     for (path, shard) in shards {
         outcome.tally.merge(shard.tally);
         if let Some(name) = shard.finding {
             let own = fs::canonicalize(&path)?;
             let siblings = own.ancestors().nth(2).unwrap_or(&own);
-            let folder = siblings.join(name.file_name().unwrap_or_default());
-            outcome.finding = Some(collect(&folder, &outcome.scope.workload, &args.store)?);
+            let dir = siblings.join(name.file_name().unwrap_or_default());
+            outcome.finding = Some(import_finding(&dir, &outcome.scope.workload, &args.store)?);
             break;
         }
     }
     if args.json {
-        say(&report::start(&outcome.scope))?;
+        print_stdout(&report::json_start_line(&outcome.scope))?;
     }
     outcome.print(args.json, junit, None)
 }
 
 /// Checks that the files are exactly the shards of one hunt, and returns them in order.
-fn arrange(paths: &[PathBuf]) -> Result<Vec<(PathBuf, ShardFile)>, Failure> {
+fn validate_and_sort(paths: &[PathBuf]) -> Result<Vec<(PathBuf, ShardFile)>, Failure> {
     let mut shards: BTreeMap<u64, (PathBuf, ShardFile)> = BTreeMap::new();
     for path in paths {
-        let file = read(path)?;
+        let file = read_shard(path)?;
         let both = |other: &Path| format!("{} and {}", other.display(), path.display());
         if let Some((other, first)) = shards.values().next()
-            && let Some(why) = mismatch(first, &file)
+            && let Some(why) = describe_mismatch(first, &file)
         {
             return Err(Failure::data(format!("{} are from different hunts: {why}", both(other))));
         }
@@ -126,7 +130,7 @@ fn arrange(paths: &[PathBuf]) -> Result<Vec<(PathBuf, ShardFile)>, Failure> {
     Ok(shards.into_values().collect())
 }
 
-fn read(path: &Path) -> Result<ShardFile, Failure> {
+fn read_shard(path: &Path) -> Result<ShardFile, Failure> {
     let shown = path.display();
     let damaged =
         |why: String| Failure::data(format!("{shown}: {why}; copy or run this shard again"));
@@ -145,8 +149,9 @@ fn read(path: &Path) -> Result<ShardFile, Failure> {
 }
 
 /// Describes the first difference between the hunts of two shards.
-fn mismatch(a: &ShardFile, b: &ShardFile) -> Option<String> {
-    let line = |it: &Identity| it.command.as_ref().map(CommandLine::line).unwrap_or_default();
+fn describe_mismatch(a: &ShardFile, b: &ShardFile) -> Option<String> {
+    let line =
+        |it: &HuntIdentity| it.command.as_ref().map(CommandLine::to_line).unwrap_or_default();
     let (one, other) = (&a.identity, &b.identity);
     let why = if a.shard.count != b.shard.count {
         format!("they are shards {} and {}", a.shard, b.shard)
@@ -159,20 +164,20 @@ fn mismatch(a: &ShardFile, b: &ShardFile) -> Option<String> {
     } else {
         return None;
     };
-    Some(plain(&why).into_owned())
+    Some(escape_for_display(&why).into_owned())
 }
 
 /// Copies a shard's finding into the store, as if it had been found here.
-fn collect(folder: &Path, workload: &str, store: &Path) -> Result<SavedFinding, Failure> {
+fn import_finding(dir: &Path, workload: &str, store: &Path) -> Result<SavedFinding, Failure> {
     let unreadable = |why: String| {
-        Failure::no_input(format!("cannot read the finding in {}: {why}", folder.display()))
+        Failure::no_input(format!("cannot read the finding in {}: {why}", dir.display()))
     };
-    let description = Description::read(folder)
+    let metadata = FindingMetadata::read(dir)
         .ok_or_else(|| unreadable("finding.json is missing or damaged".to_owned()))?;
-    let plan = Arc::new(crate::replay::read(&folder.join("plan.json"))?);
-    let judged = judge_kept(&plan, folder).map_err(|error| unreadable(error.to_string()))?;
-    let kept = Store::new(store).begin(workload, &stamp())?;
-    copy(folder, &kept.path).inspect_err(|_| kept.abandon())?;
-    kept.link()?;
-    Ok(SavedFinding { folder: kept.path, plan, judged, description })
+    let plan = Arc::new(crate::replay::read_plan(&dir.join("plan.json"))?);
+    let checked = check_saved_run(&plan, dir).map_err(|error| unreadable(error.to_string()))?;
+    let kept = Store::new(store).create_run(workload, &run_dir_name())?;
+    copy_dir(dir, &kept.path).inspect_err(|_| kept.abandon())?;
+    kept.mark_latest()?;
+    Ok(SavedFinding { dir: kept.path, plan, checked, metadata })
 }

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
-use squall_workbench::Word;
+use squall_workbench::RunVerdict;
 use squall_workbench::hunt::Hunt;
 use squall_workbench::shim;
 use squall_world::Plan;
 
 use super::finding::{self, Origin};
-use super::report::Outcome;
+use super::report::HuntOutcome;
 use super::request::HuntRequest;
 use crate::test::Programs;
 
@@ -19,9 +19,9 @@ use crate::test::Programs;
 const SHORT_RECOVERY_MS: u64 = 2_000;
 
 /// Builds Go source with the race detector where that is possible, and returns the run's plan.
-pub(super) fn prepare(hunt: &Hunt) -> Plan {
+pub(super) fn prepare_plan(hunt: &Hunt) -> Plan {
     let mut plan = hunt.stress_plan();
-    if Programs::of_plan(&plan).build_with_race_detector() {
+    if Programs::from_plan(&plan).build_with_race_detector() {
         plan.knobs.insert(shim::RACE_KNOB.to_owned(), true.into());
     }
     plan
@@ -31,24 +31,25 @@ pub(super) fn prepare(hunt: &Hunt) -> Plan {
 pub(super) fn run(
     request: &HuntRequest,
     mut plan: Plan,
-    outcome: &mut Outcome,
+    outcome: &mut HuntOutcome,
 ) -> Result<(), Failure> {
     let usual_ms = plan.phases.recovery_ms;
     for recovery_ms in [SHORT_RECOVERY_MS.min(usual_ms), usual_ms] {
-        if stop::is_asked() {
+        if stop::is_requested() {
             break;
         }
         plan.phases.recovery_ms = recovery_ms;
         let plan = Arc::new(plan.clone());
-        let (kept, judged) = finding::perform_plan(request, Arc::clone(&plan))?;
+        let (kept, judged) = finding::run_and_save(request, Arc::clone(&plan))?;
         outcome.stress = Some(describe(&plan));
         let may_be_slow =
             recovery_ms < usual_ms && judged.history.events.iter().any(|it| it.is_final);
         match judged.word {
-            Word::Broken if may_be_slow => kept.abandon(),
-            Word::Broken | Word::NodeError => {
+            RunVerdict::Broken if may_be_slow => kept.abandon(),
+            RunVerdict::Broken | RunVerdict::NodeError => {
                 let run = (kept.path, plan, judged);
-                outcome.finding = Some(finding::describe(request, run, Origin::RealTime, None)?);
+                outcome.finding =
+                    Some(finding::record_finding(request, run, Origin::RealTime, None)?);
                 break;
             }
             _ => {
@@ -61,7 +62,7 @@ pub(super) fn run(
 }
 
 fn describe(plan: &Plan) -> String {
-    let is_go = Programs::of_plan(plan).has_go_source();
+    let is_go = Programs::from_plan(plan).has_go_source();
     let detector = match (plan.knobs.contains_key(shim::RACE_KNOB), is_go) {
         (true, _) => ", with Go's race detector",
         (false, true) => ", without Go's race detector, which needs a C compiler",

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use squall_workbench::hunt::{Doubt, HuntRun, Outcomes};
+use squall_workbench::hunt::{DismissalReason, HuntRun, Outcomes};
 
 use crate::test::Warnings;
 
@@ -11,7 +11,7 @@ use crate::test::Warnings;
 const FAILURES_MIN: u64 = 10;
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-pub(super) struct Tally {
+pub(super) struct HuntTally {
     pub(super) runs: u64,
     pub(super) reactive_runs: u64,
     /// The number of runs with each verdict.
@@ -30,7 +30,7 @@ pub(super) struct Tally {
     pub(super) not_reproduced: u64,
 }
 
-impl Tally {
+impl HuntTally {
     pub(super) fn add(&mut self, run: &HuntRun) {
         let mut warnings = Warnings::default();
         warnings.add(run.number, &run.exceptions);
@@ -45,14 +45,14 @@ impl Tally {
             goals: goals.collect(),
             functions: run.functions.clone(),
             warnings,
-            slow_recoveries: (run.doubt == Some(Doubt::SlowRecovery)).into(),
-            not_reproduced: (run.doubt == Some(Doubt::NotReproduced)).into(),
+            slow_recoveries: (run.doubt == Some(DismissalReason::SlowRecovery)).into(),
+            not_reproduced: (run.doubt == Some(DismissalReason::NotReproduced)).into(),
         });
     }
 
     /// Returns the functions that failed whenever they were called, each with its first error. A
     /// node that refuses all writes violates nothing, but has not been tested.
-    pub(super) fn unserved(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(super) fn always_failing_functions(&self) -> impl Iterator<Item = (&str, &str)> {
         let unserved =
             self.functions.iter().filter(|(_, it)| it.served == 0 && it.failed >= FAILURES_MIN);
         unserved.map(|(f, outcomes)| (f.as_str(), outcomes.error.as_deref().unwrap_or("")))

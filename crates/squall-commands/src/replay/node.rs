@@ -15,9 +15,9 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
-use squall_terminal::out::{Paint, plain, remark, say, shell_word};
-use squall_workbench::{Word, process_spec};
+use squall_terminal::out::{Painter, escape_for_display, print_stderr, print_stdout, shell_quote};
+use squall_terminal::suggestions::unknown_name_message;
+use squall_workbench::{RunVerdict, process_spec};
 use squall_world::{ClockKind, Plan, ProcessSpec};
 
 use crate::test::INPUTS_FOLDER;
@@ -27,7 +27,7 @@ const BREAKPOINT_MODULE: &str = include_str!("squall_breakpoint.py");
 
 /// The line that begins an incarnation in a recording.
 #[derive(Deserialize)]
-struct Start {
+struct StartLine {
     start: BTreeMap<String, String>,
 }
 
@@ -47,69 +47,72 @@ struct Incarnation {
     turns: Receiver<u64>,
     lines_sent: u64,
     /// The lines that arrived before `init`, or `None` once that has been sent.
-    early: Option<Vec<String>>,
+    lines_before_init: Option<Vec<String>>,
 }
 
 /// Replays the input of `node`, and returns the exit code.
-pub(super) fn run(plan: &Plan, folder: Option<&Path>, node: &str) -> Result<u8, Failure> {
+pub(super) fn run(plan: &Plan, dir: Option<&Path>, node: &str) -> Result<u8, Failure> {
     let scratch = tempfile::TempDir::with_prefix("squall-replay-")?;
-    let spec = program_of(plan, node, scratch.path())?;
-    let input = recording(folder, node)?;
+    let spec = node_process_spec(plan, node, scratch.path())?;
+    let input = open_recording(dir, node)?;
     fs::create_dir(scratch.path().join(node))?;
     fs::write(scratch.path().join("squall_breakpoint.py"), BREAKPOINT_MODULE)?;
     if plan.events.iter().any(|event| event.what == "torn-write") {
-        remark("squall: torn writes are not repeated, so the node may behave differently");
+        print_stderr("squall: torn writes are not repeated, so the node may behave differently");
     }
     let mut current: Option<Incarnation> = None;
     for line in input.lines() {
         let line = line?;
-        if let Ok(Start { start }) = serde_json::from_str(&line) {
+        if let Ok(StartLine { start }) = serde_json::from_str(&line) {
             let verb =
                 if current.take().is_some() { "is killed, and starts again" } else { "starts" };
-            say(&Paint::stdout().doubtful(&format!("{node} {verb}")))?;
-            let mut command = command(&spec, scratch.path())?;
+            print_stdout(&Painter::stdout().warning(&format!("{node} {verb}")))?;
+            let mut command = build_command(&spec, scratch.path())?;
             current = Some(Incarnation::start(command.envs(start))?);
         } else if let Some(incarnation) = &mut current
             && !incarnation.send(line, plan.clock)?
         {
             let status = incarnation.child.wait()?;
-            say(&format!("{node} exited: {status}"))?;
-            return Ok(if status.success() { 0 } else { Word::NodeError.exit() });
+            print_stdout(&format!("{node} exited: {status}"))?;
+            return Ok(if status.success() { 0 } else { RunVerdict::NodeError.exit_code() });
         }
     }
     if let Some(incarnation) = current.as_mut().filter(|_| plan.clock == ClockKind::Wall) {
         drop(incarnation.child.stdin.take());
         incarnation.await_turn();
     }
-    say(&Paint::stdout().doubtful(&format!("end of the input of {node}"))).map(|()| 0)
+    print_stdout(&Painter::stdout().warning(&format!("end of the input of {node}"))).map(|()| 0)
 }
 
-fn program_of(plan: &Plan, node: &str, scratch: &Path) -> Result<ProcessSpec, Failure> {
+fn node_process_spec(plan: &Plan, node: &str, scratch: &Path) -> Result<ProcessSpec, Failure> {
     if !plan.nodes.iter().any(|known| known == node) {
         let known: Vec<_> = plan.nodes.iter().map(String::as_str).collect();
-        return Err(Failure::usage(format!("--node: {}", unknown("node", node, &known))));
+        return Err(Failure::usage(format!(
+            "--node: {}",
+            unknown_name_message("node", node, &known)
+        )));
     }
     process_spec(plan, node, scratch)?.ok_or_else(|| {
         Failure::usage(format!("--node needs a program, but {node} was not run with --bin"))
     })
 }
 
-fn recording(folder: Option<&Path>, node: &str) -> Result<BufReader<File>, Failure> {
-    let Some(folder) = folder else {
+fn open_recording(dir: Option<&Path>, node: &str) -> Result<BufReader<File>, Failure> {
+    let Some(dir) = dir else {
         return Err(Failure::usage("--node needs a saved run; first replay the plan without it"));
     };
-    let path = folder.join(INPUTS_FOLDER).join(format!("{node}.jsonl"));
+    let path = dir.join(INPUTS_FOLDER).join(format!("{node}.jsonl"));
     File::open(&path).map(BufReader::new).map_err(|error| {
-        let plan = folder.join("plan.json");
+        let plan = dir.join("plan.json");
         Failure::no_input(format!(
             "cannot read {}: {error}; to record the input, copy {} elsewhere and replay the copy",
             path.display(),
-            shell_word(&plan.to_string_lossy())
+            shell_quote(&plan.to_string_lossy())
         ))
     })
 }
 
-fn command(spec: &ProcessSpec, scratch: &Path) -> io::Result<Command> {
+fn build_command(spec: &ProcessSpec, scratch: &Path) -> io::Result<Command> {
     let own = spec.env.iter().find(|(name, _)| name == "PYTHONPATH").map(|(_, it)| it.clone());
     let others = own.or_else(|| std::env::var_os("PYTHONPATH"));
     let modules = others.iter().flat_map(std::env::split_paths).chain([scratch.to_owned()]);
@@ -142,19 +145,21 @@ impl Incarnation {
         let output = BufReader::new(child.stdout.take().expect("stdout is piped"));
         let (sender, turns) = channel();
         thread::spawn(move || print_output(output, &sender));
-        Ok(Self { child, turns, lines_sent: 0, early: Some(Vec::new()) })
+        Ok(Self { child, turns, lines_sent: 0, lines_before_init: Some(Vec::new()) })
     }
 
     /// Sends a line, and in virtual time waits for the end of the turn. Returns whether the program
     /// is still running.
     fn send(&mut self, line: String, clock: ClockKind) -> Result<bool, Failure> {
         let body = serde_json::from_str::<Value>(&line).unwrap_or_default();
-        if let Some(early) = self.early.as_mut().filter(|_| body["body"]["type"] != "init") {
+        if let Some(early) =
+            self.lines_before_init.as_mut().filter(|_| body["body"]["type"] != "init")
+        {
             early.push(line);
             return Ok(true);
         }
         let mut batch = String::new();
-        for line in [line].into_iter().chain(self.early.take().unwrap_or_default()) {
+        for line in [line].into_iter().chain(self.lines_before_init.take().unwrap_or_default()) {
             print_message(&line, true)?;
             self.lines_sent += 1;
             batch.extend([&line, "\n"]);
@@ -192,14 +197,14 @@ impl Drop for Incarnation {
 
 /// Prints a line that the program receives or sends.
 fn print_message(line: &str, is_input: bool) -> Result<(), Failure> {
-    let paint = Paint::stdout();
+    let paint = Painter::stdout();
     let Ok(Envelope { src, dest, body, now }) = serde_json::from_str(line) else {
-        return say(&format!("{:10}{}", "", plain(line)));
+        return print_stdout(&format!("{:10}{}", "", escape_for_display(line)));
     };
     let time = now.map(|ms| format!("{}.{:03}", ms / 1_000, ms % 1_000)).unwrap_or_default();
-    let text = plain(&format!("{time:>8}  {src} → {dest}  {body}")).into_owned();
+    let text = escape_for_display(&format!("{time:>8}  {src} → {dest}  {body}")).into_owned();
     let is_timer = [&src, &dest].contains(&&"timer".to_owned());
-    say(&match (is_timer, is_input) {
+    print_stdout(&match (is_timer, is_input) {
         (true, _) => paint.faint(&text),
         (false, true) => paint.bold(&text),
         (false, false) => text,

@@ -26,7 +26,7 @@ pub(super) fn relocate(plan: &mut Plan, file: &Path, is_of_run: bool) -> Vec<Pat
     });
     for value in values {
         let old = value.as_str().map(Path::new).filter(|path| path.is_absolute());
-        let new = old.and_then(|old| counterpart(old, &home, is_of_run));
+        let new = old.and_then(|old| find_relocated_path(old, &home, is_of_run));
         if let Some(new) =
             new.filter(|new| new.canonicalize().ok() != old.and_then(|old| old.canonicalize().ok()))
         {
@@ -38,9 +38,9 @@ pub(super) fn relocate(plan: &mut Plan, file: &Path, is_of_run: bool) -> Vec<Pat
 }
 
 /// Finds the file that corresponds to `old` in the checkout that contains `home`.
-fn counterpart(old: &Path, home: &Path, is_of_run: bool) -> Option<PathBuf> {
-    let root = repository(home);
-    if let (Some(root), Some(old_root)) = (root, repository(old)) {
+fn find_relocated_path(old: &Path, home: &Path, is_of_run: bool) -> Option<PathBuf> {
+    let root = repository_root(home);
+    if let (Some(root), Some(old_root)) = (root, repository_root(old)) {
         return Some(root.join(old.strip_prefix(old_root).ok()?)).filter(|new| new.exists());
     }
     if is_of_run && old.exists() {
@@ -48,21 +48,20 @@ fn counterpart(old: &Path, home: &Path, is_of_run: bool) -> Option<PathBuf> {
     }
     // Unless both paths are in repositories, use the nearest ancestor directory in which a suffix
     // of the old path exists.
-    let folders =
-        home.ancestors().take_while(|folder| root.is_none_or(|root| folder.starts_with(root)));
+    let dirs = home.ancestors().take_while(|dir| root.is_none_or(|root| dir.starts_with(root)));
     let mut prefixes: Vec<_> = old.ancestors().skip(1).collect();
     prefixes.reverse();
     let ends: Vec<_> = prefixes.iter().filter_map(|prefix| old.strip_prefix(prefix).ok()).collect();
-    folders.flat_map(|folder| ends.iter().map(|end| folder.join(end))).find(|new| new.exists())
+    dirs.flat_map(|dir| ends.iter().map(|end| dir.join(end))).find(|new| new.exists())
 }
 
 /// Returns whether a program and the plan in `file` are in different Git checkouts.
-pub(super) fn is_foreign(program: &str, file: &Path) -> bool {
-    let root = |path: &Path| Some(repository(&path.canonicalize().ok()?)?.to_owned());
+pub(super) fn is_in_other_checkout(program: &str, file: &Path) -> bool {
+    let root = |path: &Path| Some(repository_root(&path.canonicalize().ok()?)?.to_owned());
     root(Path::new(program)).zip(root(file)).is_some_and(|(theirs, ours)| theirs != ours)
 }
 
 /// Returns the root of the Git checkout that contains `path`.
-fn repository(path: &Path) -> Option<&Path> {
-    path.ancestors().find(|folder| folder.join(".git").exists())
+fn repository_root(path: &Path) -> Option<&Path> {
+    path.ancestors().find(|dir| dir.join(".git").exists())
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{plain, remark};
+use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_workbench::shim;
 use squall_world::{ClockKind, Plan, Probe};
 
@@ -15,19 +15,23 @@ use crate::test::Programs;
 const DEPTH_MAX: usize = 6;
 
 /// Prepares a plan in virtual time for its programs, which may have been replaced.
-pub(super) fn adapt(plan: &mut Plan, is_replaced: bool) -> Result<(), Failure> {
-    let programs = Programs::of_plan(plan);
+pub(super) fn configure_shims(plan: &mut Plan, is_replaced: bool) -> Result<(), Failure> {
+    let programs = Programs::from_plan(plan);
     if plan.clock != ClockKind::Virtual || (!is_replaced && !programs.has_go_source()) {
         return Ok(());
     }
-    let needs_shims = matches!(programs.first_without_turns(false)?, Some((_, Probe::NoTurns)));
+    let needs_shims =
+        matches!(programs.find_without_turn_protocol(false)?, Some((_, Probe::NoTurns)));
     if !needs_shims && !plan.knobs.contains_key(shim::KNOB) {
         return Ok(());
     }
-    match programs.obstacle_to_shims()? {
+    match programs.shim_incompatibility()? {
         None => drop(plan.knobs.insert(shim::KNOB.to_owned(), true.into())),
         Some(why) => {
-            remark(&format!("squall: this plan now runs in real time: {}", plain(&why)));
+            print_stderr(&format!(
+                "squall: this plan now runs in real time: {}",
+                escape_for_display(&why)
+            ));
             plan.clock = ClockKind::Wall;
         }
     }
@@ -36,11 +40,11 @@ pub(super) fn adapt(plan: &mut Plan, is_replaced: bool) -> Result<(), Failure> {
 
 /// Gives shims to programs that have turned out to use their own clocks. Returns `false` if they
 /// have them already, or cannot have any.
-pub(super) fn add(plan: &mut Plan) -> Result<bool, Failure> {
-    let programs = Programs::of_plan(plan);
+pub(super) fn add_shims(plan: &mut Plan) -> Result<bool, Failure> {
+    let programs = Programs::from_plan(plan);
     let is_possible = !plan.knobs.contains_key(shim::KNOB)
         && programs.may_load_shims()
-        && programs.obstacle_to_shims()?.is_none();
+        && programs.shim_incompatibility()?.is_none();
     plan.knobs.extend(is_possible.then(|| (shim::KNOB.to_owned(), true.into())));
     Ok(is_possible)
 }
@@ -48,16 +52,16 @@ pub(super) fn add(plan: &mut Plan) -> Result<bool, Failure> {
 /// Returns whether a file in the Go module of `source` was modified after `time`.
 pub(super) fn has_newer_go_file(source: &Path, time: SystemTime) -> bool {
     let package = source.parent().filter(|_| source.is_file()).unwrap_or(source);
-    let module = package.ancestors().find(|folder| folder.join("go.mod").is_file());
-    has_newer(module.unwrap_or(package), time, DEPTH_MAX)
+    let module = package.ancestors().find(|dir| dir.join("go.mod").is_file());
+    has_newer_file(module.unwrap_or(package), time, DEPTH_MAX)
 }
 
-fn has_newer(folder: &Path, time: SystemTime, depth: usize) -> bool {
-    fs::read_dir(folder).into_iter().flatten().flatten().any(|entry| {
+fn has_newer_file(dir: &Path, time: SystemTime, depth: usize) -> bool {
+    fs::read_dir(dir).into_iter().flatten().flatten().any(|entry| {
         let (path, Ok(data)) = (entry.path(), entry.metadata()) else { return false };
         let is_source = path.extension().is_some_and(|it| it == "go" || it == "mod");
         match data.is_dir() {
-            true => depth > 0 && has_newer(&path, time, depth - 1),
+            true => depth > 0 && has_newer_file(&path, time, depth - 1),
             false => is_source && data.modified().is_ok_and(|modified| modified > time),
         }
     })

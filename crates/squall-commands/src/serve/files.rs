@@ -12,9 +12,9 @@ use super::stream_body;
 
 /// An open file that is ready to be sent.
 #[derive(Debug)]
-pub(super) struct Opened {
+pub(super) struct OpenFile {
     pub(super) file: File,
-    pub(super) kind: &'static str,
+    pub(super) content_type: &'static str,
     /// The size in bytes, or `None` for a stream of unknown length.
     pub(super) size: Option<u64>,
 }
@@ -25,15 +25,15 @@ const SANDBOX: &str = "sandbox allow-scripts; default-src 'none'; img-src data:;
                        style-src 'unsafe-inline'; script-src 'unsafe-inline'; \
                        base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-pub(super) fn open(path: &Path) -> io::Result<Opened> {
+pub(super) fn open(path: &Path) -> io::Result<OpenFile> {
     let file = File::open(path)?;
     let size = file.metadata()?.len();
-    Ok(Opened { file, kind: kind(path), size: Some(size) })
+    Ok(OpenFile { file, content_type: content_type(path), size: Some(size) })
 }
 
 /// Returns the content type for a file's extension. The default is plain text, which suits most
 /// files of a run.
-fn kind(path: &Path) -> &'static str {
+fn content_type(path: &Path) -> &'static str {
     match path.extension().and_then(|end| end.to_str()) {
         Some("html") => "text/html; charset=utf-8",
         Some("svg") => "image/svg+xml",
@@ -46,16 +46,17 @@ fn kind(path: &Path) -> &'static str {
     }
 }
 
-impl Opened {
+impl OpenFile {
     /// Builds the response. A file that is still growing is sent only up to its size when it was
     /// opened.
-    pub(super) fn respond(self) -> Response {
+    pub(super) fn into_response(self) -> Response {
         let Some(size) = self.size else {
-            return ([(CONTENT_TYPE, self.kind)], stream_body(self.file, u64::MAX)).into_response();
+            return ([(CONTENT_TYPE, self.content_type)], stream_body(self.file, u64::MAX))
+                .into_response();
         };
         let body = if size == 0 { Body::empty() } else { stream_body(self.file, size) };
         let headers = [
-            (CONTENT_TYPE, self.kind.to_owned()),
+            (CONTENT_TYPE, self.content_type.to_owned()),
             (CONTENT_LENGTH, size.to_string()),
             (CONTENT_SECURITY_POLICY, SANDBOX.to_owned()),
         ];

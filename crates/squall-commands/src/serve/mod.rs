@@ -14,9 +14,9 @@
 //!   rejected, so that websites cannot read the runs through DNS rebinding.
 
 mod files;
-mod folder;
+mod listing;
+mod location;
 mod page;
-mod place;
 mod runs;
 mod zip;
 
@@ -35,16 +35,16 @@ use squall_web::Limits;
 use tokio::io::AsyncReadExt;
 use tokio_util::io::ReaderStream;
 
-use self::place::Place;
+use self::location::Location;
 use crate::cli::ServeArgs;
-use crate::saved::Kept;
+use crate::saved::LoadedRun;
 use squall_page::assets;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{remark, say};
+use squall_terminal::out::{print_stderr, print_stdout};
 
 /// The state shared by all handlers.
 #[derive(Debug)]
-struct Site {
+struct ServerState {
     store: PathBuf,
     /// The host name given with `--host`.
     host: String,
@@ -55,14 +55,17 @@ pub fn run(args: &ServeArgs) -> Result<u8, Failure> {
     let listener = listen(args)?;
     let address = listener.local_addr()?;
     if !address.ip().is_loopback() {
-        remark(&format!(
+        print_stderr(&format!(
             "squall: anyone who can reach {address} can read everything in {}",
             args.store
         ));
     }
-    let site = Site { store: PathBuf::from(&args.store), host: args.host.clone() };
+    let site = ServerState { store: PathBuf::from(&args.store), host: args.host.clone() };
     let _running = squall_web::start(listener, router(site), Limits::default())?;
-    say(&format!("http://{address} (serving the runs in {}; press Ctrl-C to stop)", args.store))?;
+    print_stdout(&format!(
+        "http://{address} (serving the runs in {}; press Ctrl-C to stop)",
+        args.store
+    ))?;
     loop {
         thread::park();
     }
@@ -84,18 +87,18 @@ fn listen(args: &ServeArgs) -> Result<TcpListener, Failure> {
     })
 }
 
-fn router(site: Site) -> Router {
+fn router(site: ServerState) -> Router {
     let site = Arc::new(site);
     Router::new()
         .route("/", get(runs_page))
-        .route("/view/{*path}", get(played))
-        .route("/ui/{name}", get(assets::part))
-        .route("/files/", get(inside))
-        .route("/files/{*path}", get(inside))
+        .route("/view/{*path}", get(serve_playback))
+        .route("/ui/{name}", get(assets::serve_asset))
+        .route("/files/", get(serve_files))
+        .route("/files/{*path}", get(serve_files))
         .route("/style.css", get(|| async { ([("content-type", "text/css")], page::STYLE) }))
         .route("/icon.svg", get(|| async { ([("content-type", "image/svg+xml")], page::ICON) }))
-        .fallback(|| async { page::missing("There is no such page") })
-        .layer(middleware::from_fn_with_state(Arc::clone(&site), guard))
+        .fallback(|| async { page::not_found_response("There is no such page") })
+        .layer(middleware::from_fn_with_state(Arc::clone(&site), security_middleware))
         .with_state(site)
 }
 
@@ -104,68 +107,77 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; img-src 'self'; base
                       form-action 'none'; frame-ancestors 'none'";
 
 /// Rejects requests for other host names, and adds security headers to responses.
-async fn guard(
-    State(site): State<Arc<Site>>,
+async fn security_middleware(
+    State(site): State<Arc<ServerState>>,
     request: Request,
     next: middleware::Next,
 ) -> Response {
-    if !squall_web::names_us(request.headers(), &site.host) {
-        return squall_web::misdirected();
+    if !squall_web::is_allowed_host(request.headers(), &site.host) {
+        return squall_web::misdirected_response();
     }
     let mut response = next.run(request).await;
-    squall_web::restrict(&mut response, POLICY);
+    squall_web::add_security_headers(&mut response, POLICY);
     response
 }
 
-async fn runs_page(State(site): State<Arc<Site>>, request: Request) -> Response {
+async fn runs_page(State(site): State<Arc<ServerState>>, request: Request) -> Response {
     let query = request.uri().query().unwrap_or_default();
-    let after = query.split('&').find_map(|pair| pair.strip_prefix("after=")).map(place::decoded);
-    apart(move || runs::page_of(&site.store, after.flatten().as_deref()).into_response()).await
+    let after =
+        query.split('&').find_map(|pair| pair.strip_prefix("after=")).map(location::percent_decode);
+    run_blocking(move || {
+        runs::render_run_list(&site.store, after.flatten().as_deref()).into_response()
+    })
+    .await
 }
 
 /// Serves the playback page of a run, and the rows that the page requests.
-async fn played(State(site): State<Arc<Site>>, request: Request) -> Response {
+async fn serve_playback(State(site): State<Arc<ServerState>>, request: Request) -> Response {
     let path = request.uri().path().strip_prefix("/view/").unwrap_or_default().to_owned();
-    apart(move || {
-        let (folder, name) = path.rsplit_once('/').unwrap_or((&path, "?"));
-        let run = match Place::find(&site.store, folder) {
-            Some(Place::Folder(run)) if run.path.join("trace.jsonl").is_file() => run,
-            _ => return page::missing("There is no such run in the run directory"),
+    run_blocking(move || {
+        let (dir, name) = path.rsplit_once('/').unwrap_or((&path, "?"));
+        let run = match Location::resolve(&site.store, dir) {
+            Some(Location::Folder(run)) if run.path.join("trace.jsonl").is_file() => run,
+            _ => return page::not_found_response("There is no such run in the run directory"),
         };
         match name {
-            "" => assets::page(),
-            "rows" => match Kept::read(&run.path) {
+            "" => assets::page_response(),
+            "rows" => match LoadedRun::load(&run.path) {
                 Ok(mut kept) => {
-                    ([("content-type", "application/json")], kept.json()).into_response()
+                    ([("content-type", "application/json")], kept.export_json()).into_response()
                 }
-                Err(failure) => page::failed(&io::Error::other(failure.into_text())),
+                Err(failure) => page::error_response(&io::Error::other(failure.into_text())),
             },
-            _ => page::missing("The URL of a run must end with a slash"),
+            _ => page::not_found_response("The URL of a run must end with a slash"),
         }
     })
     .await
 }
 
-async fn inside(State(site): State<Arc<Site>>, request: Request) -> Response {
+async fn serve_files(State(site): State<Arc<ServerState>>, request: Request) -> Response {
     let path = request.uri().path().strip_prefix("/files/").unwrap_or_default().to_owned();
-    let found = apart(move || match Place::find(&site.store, &path) {
-        Some(Place::Folder(folder)) if path.is_empty() || path.ends_with('/') => {
-            Ok(folder::page_of(&folder).map_or_else(|error| page::failed(&error), page::shown))
+    let found = run_blocking(move || match Location::resolve(&site.store, &path) {
+        Some(Location::Folder(dir)) if path.is_empty() || path.ends_with('/') => {
+            Ok(listing::render_listing(&dir)
+                .map_or_else(|error| page::error_response(&error), page::html_response))
         }
         // Add the trailing slash, because the page's links are relative to the directory.
-        Some(Place::Folder(folder)) => Ok(folder.redirect()),
-        Some(Place::Zip(folder)) => Err(zip::stream(folder)),
-        Some(Place::File(file)) => Err(files::open(&file)),
-        None => Ok(page::missing("There is no such file or directory among the saved runs")),
+        Some(Location::Folder(dir)) => Ok(dir.redirect()),
+        Some(Location::Zip(dir)) => Err(zip::stream(dir)),
+        Some(Location::File(file)) => Err(files::open(&file)),
+        None => {
+            Ok(page::not_found_response("There is no such file or directory among the saved runs"))
+        }
     });
     match found.await {
         Ok(response) => response,
-        Err(file) => file.map_or_else(|error| page::failed(&error), files::Opened::respond),
+        Err(file) => {
+            file.map_or_else(|error| page::error_response(&error), files::OpenFile::into_response)
+        }
     }
 }
 
 /// Runs blocking file I/O on a separate thread, so that other requests are not delayed.
-async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     tokio::task::spawn_blocking(work).await.expect("handlers do not panic")
 }
 

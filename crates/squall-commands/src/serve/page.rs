@@ -10,7 +10,7 @@ pub(super) const STYLE: &str = include_str!("style.css");
 pub(super) const ICON: &str = include_str!("icon.svg");
 
 /// Renders a page with the given title and heading. Text is escaped as it is inserted into markup.
-pub(super) fn page(title: &str, heading: &Markup, content: &Markup) -> Markup {
+pub(super) fn render_page(title: &str, heading: &Markup, content: &Markup) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -32,25 +32,26 @@ pub(super) fn page(title: &str, heading: &Markup, content: &Markup) -> Markup {
     }
 }
 
-pub(super) fn shown(page: Markup) -> Response {
+pub(super) fn html_response(page: Markup) -> Response {
     page.into_response()
 }
 
 /// Returns a 404 page with the given message.
-pub(super) fn missing(what: &str) -> Response {
+pub(super) fn not_found_response(what: &str) -> Response {
     let content = html! { p { (what) "." } p { a href="/" { "All runs" } } };
-    (StatusCode::NOT_FOUND, page("Not found", &html! { "Not found" }, &content)).into_response()
+    (StatusCode::NOT_FOUND, render_page("Not found", &html! { "Not found" }, &content))
+        .into_response()
 }
 
 /// Returns a 500 page for a path that exists but cannot be read.
-pub(super) fn failed(error: &io::Error) -> Response {
+pub(super) fn error_response(error: &io::Error) -> Response {
     let content = html! { p { "Cannot read this path: " (error) "." } };
-    let page = page("Read error", &html! { "Read error" }, &content);
+    let page = render_page("Read error", &html! { "Read error" }, &content);
     (StatusCode::INTERNAL_SERVER_ERROR, page).into_response()
 }
 
 /// Formats a byte count in human-readable units.
-pub(super) fn size(bytes: u64) -> String {
+pub(super) fn format_size(bytes: u64) -> String {
     let units = ["bytes", "kB", "MB", "GB", "TB"];
     let (mut tenths, mut unit) = (bytes.saturating_mul(10), 0);
     while tenths >= 10_000 && unit + 1 < units.len() {

@@ -7,30 +7,30 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use squall_world::Plan;
 
-use super::page::page;
-use super::place::{encoded, url};
-use crate::runs::{Run, all};
-use crate::test::report::cluster;
-use squall_terminal::out::plain;
+use super::location::{listing_url, percent_encode};
+use super::page::render_page;
+use crate::runs::{RunEntry, list_runs};
+use crate::test::report::describe_cluster;
+use squall_terminal::out::escape_for_display;
 
 /// The number of runs per page.
 const PAGE_RUNS: usize = 128;
 
 /// A summary of a run's outcome.
-struct Summary {
+struct RunSummary {
     /// The verdict's symbol, word and CSS class.
-    word: (&'static str, String, &'static str),
+    verdict: (&'static str, String, &'static str),
     /// A short description of the run.
-    what: Option<String>,
+    description: Option<String>,
     /// A one-sentence reason why the verdict is not `held`.
-    why: Option<String>,
+    reason: Option<String>,
 }
 
 /// Renders the page of runs that follows the run named `after`, or else the newest runs.
-pub(super) fn page_of(store: &Path, after: Option<&str>) -> Markup {
-    let mut runs = all(store);
+pub(super) fn render_run_list(store: &Path, after: Option<&str>) -> Markup {
+    let mut runs = list_runs(store);
     runs.reverse();
-    let name_of = |run: &Run| format!("{}/{}", run.workload, run.name);
+    let name_of = |run: &RunEntry| format!("{}/{}", run.workload, run.name);
     let known = after.and_then(|after| runs.iter().position(|run| name_of(run) == after));
     let from = known.map_or(0, |at| at + 1);
     let shown = &runs[from..runs.len().min(from + PAGE_RUNS)];
@@ -41,21 +41,24 @@ pub(super) fn page_of(store: &Path, after: Option<&str>) -> Markup {
             pre { "squall test broadcast" }
         } @else {
             p.count { (from + 1) "–" (from + shown.len()) " of " (runs.len()) ", newest first" }
-            ol.runs { @for run in shown { li { (entry(run)) } } }
+            ol.runs { @for run in shown { li { (render_run_entry(run)) } } }
             @if from > 0 || next.is_some() {
                 nav aria-label="Pages" {
                     @if from > 0 { a href="/" { "Newest" } }
-                    @if let Some(next) = next { a href={ "/?after=" (encoded(&next)) } { "Older" } }
+                    @if let Some(next) = next {
+                        a href={ "/?after=" (percent_encode(&next)) } { "Older" }
+                    }
                 }
             }
         }
     };
-    page("Runs", &html! { "Runs" }, &content)
+    render_page("Runs", &html! { "Runs" }, &content)
 }
 
-fn entry(run: &Run) -> Markup {
-    let Summary { word: (symbol, word, class), what, why } = Summary::of(run);
-    let url = url(&[run.workload.clone(), run.name.clone()]);
+fn render_run_entry(run: &RunEntry) -> Markup {
+    let RunSummary { verdict: (symbol, word, class), description, reason } =
+        RunSummary::from_run(run);
+    let url = listing_url(&[run.workload.clone(), run.name.clone()]);
     let zip = format!("{}.zip", url.trim_end_matches('/'));
     let links = [
         ("results", "results.json"),
@@ -68,9 +71,11 @@ fn entry(run: &Run) -> Markup {
     html! {
         div.verdict { span class={ "mark " (class) } aria-hidden="true" { (symbol) } (word) }
         div.run {
-            h2 { a href=(url) { (run.workload) } small { (time(&run.name)) } }
-            @if let Some(what) = what { p.what { (plain(&what)) } }
-            @if let Some(why) = why { p.why { (plain(&why)) } }
+            h2 { a href=(url) { (run.workload) } small { (format_run_time(&run.name)) } }
+            @if let Some(description) = description {
+                p.what { (escape_for_display(&description)) }
+            }
+            @if let Some(reason) = reason { p.why { (escape_for_display(&reason)) } }
         }
         div.links {
             @if run.path.join("trace.jsonl").exists() {
@@ -89,15 +94,15 @@ fn entry(run: &Run) -> Markup {
 struct Results {
     verdict: String,
     #[serde(default)]
-    promises: Vec<Promise>,
+    promises: Vec<GuaranteeResult>,
     #[serde(default)]
     findings: Vec<Finding>,
     #[serde(default)]
-    asserts: Vec<Asserted>,
+    asserts: Vec<AssertionResult>,
 }
 
 #[derive(Deserialize)]
-struct Promise {
+struct GuaranteeResult {
     #[serde(default)]
     anomalies: Vec<Anomaly>,
     reason: Option<Reason>,
@@ -119,28 +124,33 @@ struct Finding {
 }
 
 #[derive(Deserialize)]
-struct Asserted {
+struct AssertionResult {
     assert: String,
     verdict: String,
 }
 
-impl Summary {
-    fn of(run: &Run) -> Self {
+impl RunSummary {
+    fn from_run(run: &RunEntry) -> Self {
         let read = |name| fs::read_to_string(run.path.join(name)).ok();
         if let Some(sweep) = read("sweep.jsonl") {
-            let word = ("≡", format!("{} seeds", sweep.lines().count()), "sweep");
-            return Self { word, what: None, why: None };
+            let verdict = ("≡", format!("{} seeds", sweep.lines().count()), "sweep");
+            return Self { verdict, description: None, reason: None };
         }
         if let Some(table) = read("bench.md") {
             let title = table.lines().next().map(|line| line.trim_start_matches("# ").to_owned());
-            return Self { word: ("≡", "compared".to_owned(), "sweep"), what: title, why: None };
+            return Self {
+                verdict: ("≡", "compared".to_owned(), "sweep"),
+                description: title,
+                reason: None,
+            };
         }
         let plan = read("plan.json").and_then(|text| Plan::parse(&text).ok());
-        let what = plan.as_ref().map(|plan| format!("{}, seed 0x{:x}", cluster(plan), plan.seed));
+        let description =
+            plan.as_ref().map(|plan| format!("{}, seed 0x{:x}", describe_cluster(plan), plan.seed));
         let results = read("results.json").and_then(|text| serde_json::from_str(&text).ok());
         let Some(results): Option<Results> = results else {
-            let word = ("…", "not finished".to_owned(), "open");
-            return Self { word, what, why: None };
+            let verdict = ("…", "not finished".to_owned(), "open");
+            return Self { verdict, description, reason: None };
         };
         let (symbol, class) = match results.verdict.as_str() {
             "held" => ("✓", "held"),
@@ -148,14 +158,18 @@ impl Summary {
             "node error" => ("!", "error"),
             _ => ("?", "unknown"),
         };
-        Self { word: (symbol, results.verdict.clone(), class), what, why: results.why() }
+        Self {
+            verdict: (symbol, results.verdict.clone(), class),
+            description,
+            reason: results.failure_reason(),
+        }
     }
 }
 
 impl Results {
     /// Returns the first anomaly, or else the first finding, failed assertion or reason for an
     /// unknown verdict.
-    fn why(self) -> Option<String> {
+    fn failure_reason(self) -> Option<String> {
         if self.verdict == "held" {
             return None;
         }
@@ -172,7 +186,7 @@ impl Results {
 }
 
 /// Formats a run's directory name, such as `20261218T233410.312+0000`, as a date and time.
-fn time(name: &str) -> String {
+fn format_run_time(name: &str) -> String {
     let part = |from: usize, to: usize| {
         name.get(from..to).filter(|part| part.bytes().all(|b| b.is_ascii_digit()))
     };

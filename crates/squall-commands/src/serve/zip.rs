@@ -10,27 +10,27 @@ use jiff::Zoned;
 use zip::write::SimpleFileOptions;
 use zip::{DateTime, ZipWriter};
 
-use super::files::Opened;
-use super::place::Folder;
-use squall_terminal::out::remark;
+use super::files::OpenFile;
+use super::location::Directory;
+use squall_terminal::out::print_stderr;
 
 /// Starts writing the archive to a pipe, and returns the pipe's read end.
-pub(super) fn stream(folder: Folder) -> io::Result<Opened> {
+pub(super) fn stream(dir: Directory) -> io::Result<OpenFile> {
     let (reader, writer) = io::pipe()?;
     thread::spawn(move || {
-        let name = folder.names.last().map_or("store", String::as_str);
+        let name = dir.components.last().map_or("store", String::as_str);
         let mut archive = ZipWriter::new_stream(writer);
-        let packed = pack(&folder.path, name, &mut archive);
+        let packed = add_directory(&dir.path, name, &mut archive);
         match packed.and_then(|()| archive.finish().map(drop).map_err(io::Error::from)) {
             // A client that disconnects early is not worth reporting.
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-                remark(&format!("squall: {name}.zip is incomplete: {error}"));
+                print_stderr(&format!("squall: {name}.zip is incomplete: {error}"));
             }
             _ => {}
         }
     });
     let file = File::from(OwnedFd::from(reader));
-    Ok(Opened { file, kind: "application/zip", size: None })
+    Ok(OpenFile { file, content_type: "application/zip", size: None })
 }
 
 /// Files of at least this size need ZIP64 fields, which not every program supports.
@@ -38,18 +38,22 @@ const LARGE: u64 = 1 << 32;
 
 /// Adds a directory recursively under `name`. Skips symbolic links, since their targets are either
 /// already included or outside.
-fn pack<W: Write + Seek>(folder: &Path, name: &str, archive: &mut ZipWriter<W>) -> io::Result<()> {
-    let mut entries = fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
+fn add_directory<W: Write + Seek>(
+    dir: &Path,
+    name: &str,
+    archive: &mut ZipWriter<W>,
+) -> io::Result<()> {
+    let mut entries = fs::read_dir(dir)?.collect::<io::Result<Vec<_>>>()?;
     entries.sort_by_key(fs::DirEntry::file_name);
     archive.add_directory(name, SimpleFileOptions::default())?;
     for entry in entries {
         let name = format!("{name}/{}", entry.file_name().to_string_lossy());
         let kind = entry.file_type()?;
         if kind.is_dir() {
-            pack(&entry.path(), &name, archive)?;
+            add_directory(&entry.path(), &name, archive)?;
         } else if kind.is_file() {
             let mut file = File::open(entry.path())?;
-            archive.start_file(name, options(&file.metadata()?))?;
+            archive.start_file(name, file_options(&file.metadata()?))?;
             io::copy(&mut file, archive)?;
         }
     }
@@ -58,7 +62,7 @@ fn pack<W: Write + Seek>(folder: &Path, name: &str, archive: &mut ZipWriter<W>) 
 
 /// Returns a file's archive options, with its modification time if the zip format can represent it
 /// (1980 or later).
-fn options(file: &fs::Metadata) -> SimpleFileOptions {
+fn file_options(file: &fs::Metadata) -> SimpleFileOptions {
     let written = file.modified().ok().and_then(|time| Zoned::try_from(time).ok());
     let written = written.and_then(|time| {
         let part = |number: i8| u8::try_from(number).ok();

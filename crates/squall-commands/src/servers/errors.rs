@@ -7,11 +7,11 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use squall_history::trace::{Kind, Line};
-use squall_history::{shorten, wrapped};
-use squall_terminal::out::{COLUMNS, grouped, plain};
-use squall_workbench::{Word, workloads};
+use squall_history::{shorten, wrap_text};
+use squall_terminal::out::{COLUMNS, escape_for_display, format_thousands};
+use squall_workbench::{RunVerdict, workloads};
 
-use crate::test::report::{MARGIN, Shown};
+use crate::test::report::{MARGIN, ReportData};
 
 /// Maximum number of different responses, and of different log lines, that are quoted.
 const QUOTES_MAX: usize = 3;
@@ -23,29 +23,29 @@ const SEVERE: [&str; 6] = ["panic", "fatal", "corrupt", "exception", "error", "[
 const INFORMATIONAL: [&str; 4] = ["[inf]", "[info]", "level=info", "\"level\":\"info\""];
 
 /// Returns the rows of the report, each with its name.
-pub(crate) fn rows(shown: &Shown<'_>) -> Vec<(&'static str, String)> {
-    if !shown.plan.has_servers() || shown.judged.word == Word::Held {
+pub(crate) fn error_rows(shown: &ReportData<'_>) -> Vec<(&'static str, String)> {
+    if !shown.plan.has_servers() || shown.checked.word == RunVerdict::Held {
         return Vec::new();
     }
-    let logged = shown.folder.map(|folder| logged(&folder.join("trace.jsonl"))).unwrap_or_default();
+    let logged = shown.dir.map(|dir| logged_errors(&dir.join("trace.jsonl"))).unwrap_or_default();
     let section = |(name, quotes): (&'static str, Vec<String>)| {
-        let lines = |quote: &String| wrapped(&plain(quote), COLUMNS - MARGIN, "  ");
+        let lines = |quote: &String| wrap_text(&escape_for_display(quote), COLUMNS - MARGIN, "  ");
         let lines: Vec<_> = quotes.iter().take(QUOTES_MAX).flat_map(lines).collect();
         [name].into_iter().chain(std::iter::repeat("")).zip(lines)
     };
-    [("errors", responses(shown)), ("logged", logged)].into_iter().flat_map(section).collect()
+    [("errors", client_errors(shown)), ("logged", logged)].into_iter().flat_map(section).collect()
 }
 
 /// Returns a text without its numbers, so that errors that differ only in those count as one.
-fn pattern(text: &str) -> String {
+fn strip_numbers(text: &str) -> String {
     text.chars().filter(|c| !c.is_ascii_hexdigit()).collect()
 }
 
 /// Returns the errors that clients received, starting with the most frequent.
-fn responses(Shown { plan, judged, .. }: &Shown<'_>) -> Vec<String> {
+fn client_errors(ReportData { plan, checked, .. }: &ReportData<'_>) -> Vec<String> {
     let machine = workloads::find(&plan.workload).map(|workload| (workload.machine)(plan));
     let mut groups: BTreeMap<String, (&str, u64, BTreeSet<&str>)> = BTreeMap::new();
-    for event in &judged.history.events {
+    for event in &checked.history.events {
         let error = event.error.as_ref().and_then(|error| error.as_pair());
         let Some((Some(name), Some(text))) = error.map(|it| (it.0.as_text(), it.1.as_text()))
         else {
@@ -53,7 +53,7 @@ fn responses(Shown { plan, judged, .. }: &Shown<'_>) -> Vec<String> {
         };
         if !machine.as_ref().is_some_and(|machine| machine.is_result(&event.f, name)) {
             let (_, count, nodes) =
-                groups.entry(pattern(text)).or_insert((text, 0, BTreeSet::new()));
+                groups.entry(strip_numbers(text)).or_insert((text, 0, BTreeSet::new()));
             *count += 1;
             nodes.extend(event.node.as_deref());
         }
@@ -61,13 +61,13 @@ fn responses(Shown { plan, judged, .. }: &Shown<'_>) -> Vec<String> {
     let mut groups: Vec<_> = groups.into_values().collect();
     groups.sort_by_key(|(_, count, _)| Reverse(*count));
     let quote = |(text, count, nodes): (&str, u64, BTreeSet<&str>)| {
-        format!("{} from {}: {text}", grouped(count), Vec::from_iter(nodes).join(", "))
+        format!("{} from {}: {text}", format_thousands(count), Vec::from_iter(nodes).join(", "))
     };
     groups.into_iter().map(quote).collect()
 }
 
 /// Returns the log lines in a trace that look like errors, starting with the most severe.
-fn logged(trace: &Path) -> Vec<String> {
+fn logged_errors(trace: &Path) -> Vec<String> {
     let lines = File::open(trace).into_iter().flat_map(|file| BufReader::new(file).lines());
     let (mut begun_ns, mut found) = (0, BTreeMap::new());
     let is_relevant =
@@ -84,7 +84,7 @@ fn logged(trace: &Path) -> Vec<String> {
             let ms = line.t.saturating_sub(begun_ns) / 1_000_000;
             let message = shorten(message.trim().to_owned(), QUOTE_CHARS_MAX);
             let quote = format!("{} at {}.{} s: {message}", line.a, ms / 1_000, ms / 100 % 10);
-            found.entry(pattern(&message)).or_insert((rank, ms, quote));
+            found.entry(strip_numbers(&message)).or_insert((rank, ms, quote));
         }
     }
     let mut found: Vec<_> = found.into_values().collect();

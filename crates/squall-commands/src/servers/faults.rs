@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 use squall_node::Random;
 use squall_servers::ClusterFile;
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::POWER;
 use squall_world::faults::{self, Fault};
 use squall_world::real::{BIT_FLIP, COMMAND, LEADER_FAULTS, TRUNCATE};
@@ -41,17 +41,17 @@ pub(super) const NAMES: &[&str] = &[
 /// The faults that a file defines, each with whether it restarts its node, and whether it removes
 /// it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Commands(Vec<(String, bool, bool)>);
+pub(super) struct CustomFaults(Vec<(String, bool, bool)>);
 
-impl Commands {
-    pub(super) fn of(file: &ClusterFile) -> Result<Self, Failure> {
+impl CustomFaults {
+    pub(super) fn from_cluster_file(file: &ClusterFile) -> Result<Self, Failure> {
         let is_reserved =
             |name: &str| faults::find(name).is_some() || name == POWER || name.ends_with(AT_LEADER);
         let entries = file.settings.get("commands").and_then(|it| it.table().ok());
         if let Some(entry) = entries.into_iter().flatten().find(|it| is_reserved(&it.key)) {
             let error =
                 entry.error(format!("the name {} is reserved for a built-in fault", entry.key));
-            return Err(Failure::data(file.describe(&error)));
+            return Err(Failure::data(file.format_error(&error)));
         }
         Ok(Self(
             file.commands()
@@ -66,7 +66,8 @@ impl Commands {
 
     /// Returns whether a node may never recover from a fault, which must then spare a majority.
     pub(super) fn is_permanent(&self, name: &str) -> bool {
-        corrupts(name) || self.0.iter().any(|(command, _, removes)| command == name && *removes)
+        is_corruption_fault(name)
+            || self.0.iter().any(|(command, _, removes)| command == name && *removes)
     }
 
     /// Parses the value of `--nemesis`.
@@ -75,7 +76,11 @@ impl Commands {
         let mut names: Vec<String> = Vec::new();
         for name in list.split(',').map(str::trim).filter(|name| !["", "none"].contains(name)) {
             if !known.contains(&name) {
-                return Err(Failure::usage(unknown("fault for real servers", name, &known)));
+                return Err(Failure::usage(unknown_name_message(
+                    "fault for real servers",
+                    name,
+                    &known,
+                )));
             } else if !names.iter().any(|known| known == name) {
                 names.push(name.to_owned());
             }
@@ -84,7 +89,7 @@ impl Commands {
     }
 
     /// Returns an event, without its times, for a fault that needs no parameters but its targets.
-    pub(super) fn event(&self, name: &str, nodes: &[String], all: &[String]) -> EventPlan {
+    pub(super) fn build_event(&self, name: &str, nodes: &[String], all: &[String]) -> EventPlan {
         let others: Vec<_> = all.iter().filter(|node| !nodes.contains(node)).collect();
         let command = self.0.iter().find(|(command, ..)| command == name);
         let (what, mut words) = match (name, command) {
@@ -111,15 +116,15 @@ impl Commands {
         EventPlan { what: what.to_owned(), words, ..EventPlan::at(0, 0) }
     }
 
-    /// Completes the events that [`generator`] has drawn for the faults in `names`.
-    pub(super) fn complete(&self, plan: &mut Plan, names: &[String]) {
+    /// Completes the events that [`find_generator`] has drawn for the faults in `names`.
+    pub(super) fn complete_events(&self, plan: &mut Plan, names: &[String]) {
         let has = |name: &str| names.iter().any(|fault| fault == name);
         // If both are requested, power losses and plain kills alternate.
         for (nth, kill) in plan.events.iter_mut().filter(|it| it.what == "kill").enumerate() {
             let power = has(POWER) && (!has("kill") || nth % 2 == 0);
             kill.words.insert("power".to_owned(), power.into());
         }
-        let (victims, mut aimed) = (corruptible(plan), Vec::new());
+        let (victims, mut aimed) = (corruptible_nodes(plan), Vec::new());
         for event in &mut plan.events {
             let (name, id) = (event.what.clone(), event.id);
             let drawn = event.words.get("nodes").and_then(|nodes| nodes[0].as_str());
@@ -128,27 +133,28 @@ impl Commands {
             let target = if self.is_permanent(&name) { victim() } else { drawn };
             if let Some(node) = target.filter(|_| has_one_target(&name)).map(str::to_owned) {
                 aimed.extend(name.ends_with(AT_LEADER).then_some(id));
-                let shape = self.event(name.trim_end_matches(AT_LEADER), &[node], &plan.nodes);
+                let shape =
+                    self.build_event(name.trim_end_matches(AT_LEADER), &[node], &plan.nodes);
                 *event = EventPlan { id, at_us: event.at_us, for_us: event.for_us, ..shape };
             }
         }
-        aim(plan, &aimed);
+        target_leader(plan, &aimed);
     }
 }
 
 /// Marks the events with these ids as aimed at the leader.
-pub(super) fn aim(plan: &mut Plan, ids: &[u64]) {
+pub(super) fn target_leader(plan: &mut Plan, ids: &[u64]) {
     plan.knobs.remove(LEADER_FAULTS);
     plan.knobs.extend((!ids.is_empty()).then(|| (LEADER_FAULTS.to_owned(), Value::from(ids))));
 }
 
-pub(super) fn corrupts(name: &str) -> bool {
+pub(super) fn is_corruption_fault(name: &str) -> bool {
     [BIT_FLIP, TRUNCATE].contains(&name)
 }
 
 /// Returns the nodes whose files a random schedule may corrupt. They stay a minority for the whole
 /// run, because they may never start again.
-pub(super) fn corruptible(plan: &Plan) -> Vec<String> {
+pub(super) fn corruptible_nodes(plan: &Plan) -> Vec<String> {
     let mut nodes = plan.nodes.clone();
     Random::new(plan.seed).shuffle(&mut nodes);
     nodes.truncate(nodes.len().saturating_sub(1) / 2);
@@ -156,11 +162,11 @@ pub(super) fn corruptible(plan: &Plan) -> Vec<String> {
 }
 
 fn has_one_target(name: &str) -> bool {
-    name == TORN_WRITE || corrupts(name) || faults::find(name).is_none()
+    name == TORN_WRITE || is_corruption_fault(name) || faults::find(name).is_none()
 }
 
-/// Returns the fault that draws random events for a name. See [`Commands::complete`].
-pub(super) fn generator(name: &str) -> Option<&'static Fault> {
+/// Returns the fault that draws random events for a name. See [`CustomFaults::complete_events`].
+pub(super) fn find_generator(name: &str) -> Option<&'static Fault> {
     let name = if name == POWER { "kill" } else { name };
     faults::find(name).or_else(|| {
         // The generator needs a static value. There are only a few of these in a process.

@@ -10,15 +10,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use squall_config::Entry;
-use squall_servers::{Backend, Clock, ClusterFile, Knob, Overrides, Servers};
+use squall_servers::{Backend, Clock, ClusterFile, ClusterKnob, Overrides, Servers};
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
-use squall_terminal::out::{Status, plain, remark};
-use squall_workbench::{Build, NodeChoice, POWER, Settings, check_plan};
+use squall_terminal::out::{StatusLine, escape_for_display, print_stderr};
+use squall_terminal::suggestions::unknown_name_message;
+use squall_workbench::{NodeChoice, POWER, Settings, WorldBuilder, check_plan};
 use squall_world::real::CLUSTER;
 use squall_world::{Bounds, EventPlan, Plan, Shape, World};
 
-use self::faults::{AT_LEADER, CLOCK_SKEW, Commands, TORN_WRITE};
+use self::faults::{AT_LEADER, CLOCK_SKEW, CustomFaults, TORN_WRITE};
 use self::schedule::Schedule;
 use crate::cli::{FROM_FILE, TestArgs};
 
@@ -37,60 +37,60 @@ const CLIENTS_MIN: u64 = 5;
 /// The parts of a test that only real servers have.
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
-    knob: Knob,
+    knob: ClusterKnob,
     /// The file's own fault schedule, unless a flag replaces it.
     schedule: Schedule,
     /// The names of the faults in `--nemesis`.
     pub(crate) faults: Vec<String>,
-    commands: Commands,
+    custom_faults: CustomFaults,
     finds_leader: bool,
 }
 
 /// A flag's value, which the file may supply if the user has not.
-enum Slot<'a> {
+enum FlagSlot<'a> {
     /// A flag that is [`FROM_FILE`] unless it was given.
     Defaulted(&'a mut String),
     Optional(&'a mut Option<String>),
 }
 
-impl Slot<'_> {
-    fn of<'a>(args: &'a mut TestArgs, key: &str) -> Option<Slot<'a>> {
+impl FlagSlot<'_> {
+    fn for_key<'a>(args: &'a mut TestArgs, key: &str) -> Option<FlagSlot<'a>> {
         Some(match key {
-            "time_limit" => Slot::Defaulted(&mut args.time_limit),
-            "rate" => Slot::Defaulted(&mut args.rate),
-            "recovery" => Slot::Defaulted(&mut args.recovery),
-            "init_timeout" => Slot::Defaulted(&mut args.init_timeout),
-            "concurrency" => Slot::Optional(&mut args.concurrency),
-            "pipeline" => Slot::Optional(&mut args.pipeline),
-            "rpc_timeout" => Slot::Optional(&mut args.rpc_timeout),
-            "consistency" => Slot::Optional(&mut args.consistency_models),
-            "key_count" => Slot::Optional(&mut args.key_count),
-            "max_txn_length" => Slot::Optional(&mut args.max_txn_length),
-            "nemesis" if args.outage.is_none() => Slot::Optional(&mut args.nemesis),
-            "nemesis_interval" => Slot::Optional(&mut args.nemesis_interval),
+            "time_limit" => FlagSlot::Defaulted(&mut args.time_limit),
+            "rate" => FlagSlot::Defaulted(&mut args.rate),
+            "recovery" => FlagSlot::Defaulted(&mut args.recovery),
+            "init_timeout" => FlagSlot::Defaulted(&mut args.init_timeout),
+            "concurrency" => FlagSlot::Optional(&mut args.concurrency),
+            "pipeline" => FlagSlot::Optional(&mut args.pipeline),
+            "rpc_timeout" => FlagSlot::Optional(&mut args.rpc_timeout),
+            "consistency" => FlagSlot::Optional(&mut args.consistency_models),
+            "key_count" => FlagSlot::Optional(&mut args.key_count),
+            "max_txn_length" => FlagSlot::Optional(&mut args.max_txn_length),
+            "nemesis" if args.outage.is_none() => FlagSlot::Optional(&mut args.nemesis),
+            "nemesis_interval" => FlagSlot::Optional(&mut args.nemesis_interval),
             _ => return None,
         })
     }
 
     /// Sets the value, unless it has one.
-    fn fill(self, value: String) {
+    fn set_if_unset(self, value: String) {
         match self {
-            Slot::Defaulted(slot) if slot == FROM_FILE => *slot = value,
-            Slot::Defaulted(_) => {}
-            Slot::Optional(slot) => drop(slot.get_or_insert(value)),
+            FlagSlot::Defaulted(slot) if slot == FROM_FILE => *slot = value,
+            FlagSlot::Defaulted(_) => {}
+            FlagSlot::Optional(slot) => drop(slot.get_or_insert(value)),
         }
     }
 }
 
 /// Parses flags into settings for nodes with these names.
-type Parse = fn(&TestArgs, Vec<String>, NodeChoice) -> Result<Settings, Failure>;
+type SettingsParser = fn(&TestArgs, Vec<String>, NodeChoice) -> Result<Settings, Failure>;
 
 impl Cluster {
     /// Reads the cluster file, and returns it with the settings for its test.
     pub(crate) fn read(
         path: &Path,
         args: &TestArgs,
-        parse: Parse,
+        parse: SettingsParser,
     ) -> Result<(Self, Settings), Failure> {
         let path = std::path::absolute(path)?;
         let (workload, rest) = match (&args.workload, &args.words[..]) {
@@ -104,8 +104,9 @@ impl Cluster {
         }
         let file =
             ClusterFile::read(&path, Overrides { workload, client: args.client.as_deref() })?;
-        let commands = Commands::of(&file)?;
-        let (mut settings, mut faults) = combine((&file, &commands), &path, args, parse)?;
+        let custom_faults = CustomFaults::from_cluster_file(&file)?;
+        let (mut settings, mut faults) =
+            parse_with_file_defaults((&file, &custom_faults), &path, args, parse)?;
         if settings.dist != Shape::Constant || args.clock == "virtual" {
             return Err(Failure::usage("real servers run in real time, with a constant --latency"));
         }
@@ -116,33 +117,36 @@ impl Cluster {
                 "--concurrency {given}: each of the {needed} nodes with a port needs a client"
             )));
         }
-        let invalid = |error| Failure::data(file.describe(&error));
+        let invalid = |error| Failure::data(file.format_error(&error));
         let mut schedule =
-            Schedule::read(&file.settings, &settings.nodes, &commands).map_err(invalid)?;
-        let own_kinds = schedule.unusual_kinds();
+            Schedule::read(&file.settings, &settings.nodes, &custom_faults).map_err(invalid)?;
+        let own_kinds = schedule.extra_fault_kinds();
         if args.nemesis.is_some() || args.outage.is_some() || args.is_interactive || args.is_hunt {
             schedule = Schedule::default();
         }
         if schedule.events.iter().any(|event| event.at_us >= Some(settings.time_limit_ms * 1_000)) {
-            remark(
+            print_stderr(
                 "squall: some of the file's faults start after the time limit, so they are skipped",
             );
         }
-        file.guess().iter().for_each(|guess| remark(&format!("squall: {}", plain(guess))));
-        let network = file.backend(args.network.as_deref().map(backend).transpose()?.flatten())?;
+        file.guess_warning()
+            .iter()
+            .for_each(|guess| print_stderr(&format!("squall: {}", escape_for_display(guess))));
+        let network =
+            file.select_backend(args.network.as_deref().map(parse_backend).transpose()?.flatten())?;
         if args.keep_ports && (network != Backend::Proxies || !args.is_interactive) {
             return Err(Failure::usage("--keep-ports requires squall play and --network proxies"));
         }
         if args.is_hunt && args.nemesis.is_none() && file.settings.get("nemesis").is_none() {
             let applies = |name: &&str| match *name {
-                POWER => file.uses_data_directory() && network.check_power().is_ok(),
+                POWER => file.uses_data_directory() && network.check_power_loss().is_ok(),
                 name => settings.nodes.len() > 1 || !name.starts_with("partition"),
             };
             faults = variations::USUAL.into_iter().filter(applies).map(str::to_owned).collect();
             faults.extend(own_kinds);
         }
-        settings.faults = faults.iter().filter_map(|name| faults::generator(name)).collect();
-        let knob = Knob {
+        settings.faults = faults.iter().filter_map(|name| faults::find_generator(name)).collect();
+        let knob = ClusterKnob {
             file: path,
             client,
             network,
@@ -151,10 +155,10 @@ impl Cluster {
             keep_ports: args.keep_ports,
         };
         let mut cluster =
-            Self { knob, schedule, faults, commands, finds_leader: file.finds_leader() };
+            Self { knob, schedule, faults, custom_faults, finds_leader: file.can_find_leader() };
         cluster.check_faults(settings.nodes.len())?;
         cluster.knob.power =
-            cluster.needs_power() || args.is_interactive && network.check_power().is_ok();
+            cluster.needs_power_loss() || args.is_interactive && network.check_power_loss().is_ok();
         Ok((cluster, settings))
     }
 
@@ -164,33 +168,39 @@ impl Cluster {
     }
 
     /// Returns whether `--nemesis` or the schedule has a fault with such a name.
-    fn has(&self, is_wanted: impl Fn(&str) -> bool) -> bool {
+    fn has_fault_matching(&self, is_wanted: impl Fn(&str) -> bool) -> bool {
         self.faults
             .iter()
             .chain(self.schedule.events.iter().map(|it| &it.what))
             .any(|it| is_wanted(it))
     }
 
-    fn needs_power(&self) -> bool {
+    fn needs_power_loss(&self) -> bool {
         let loses_power = |event: &EventPlan| event.words.get("power") == Some(&true.into());
-        self.has(|name| [POWER, TORN_WRITE].contains(&name.trim_end_matches(AT_LEADER)))
-            || self.schedule.events.iter().any(loses_power)
+        self.has_fault_matching(|name| {
+            [POWER, TORN_WRITE].contains(&name.trim_end_matches(AT_LEADER))
+        }) || self.schedule.events.iter().any(loses_power)
     }
 
     /// Checks that the cluster and this computer support the requested faults.
     fn check_faults(&self, nodes: usize) -> Result<(), Failure> {
         let network = self.knob.network;
-        let power = self.needs_power().then(|| (POWER, network.check_power()));
-        let clocks = self.has(|it| it == CLOCK_SKEW).then(|| (CLOCK_SKEW, Clock::check(network)));
+        let power = self.needs_power_loss().then(|| (POWER, network.check_power_loss()));
+        let clocks = self
+            .has_fault_matching(|it| it == CLOCK_SKEW)
+            .then(|| (CLOCK_SKEW, Clock::check(network)));
         for (name, checked) in power.into_iter().chain(clocks) {
             checked.map_err(|it| {
                 Failure::environment(format!("{name}: {}; try: {}", it.why, it.remedy))
             })?;
         }
-        let is_aimed = self.has(|it| it.ends_with(AT_LEADER)) || !self.schedule.aimed.is_empty();
-        let problem = if self.has(faults::corrupts) && network == Backend::Compose {
+        let is_aimed = self.has_fault_matching(|it| it.ends_with(AT_LEADER))
+            || !self.schedule.leader_event_ids.is_empty();
+        let problem = if self.has_fault_matching(faults::is_corruption_fault)
+            && network == Backend::Compose
+        {
             "bit-flip and truncate need a TOML file, whose servers keep their data in {dir}"
-        } else if self.has(faults::corrupts) && nodes < 3 {
+        } else if self.has_fault_matching(faults::is_corruption_fault) && nodes < 3 {
             "bit-flip and truncate corrupt only a minority, so they need at least three nodes"
         } else if is_aimed && !self.finds_leader {
             "this client cannot find the leader; in the cluster file, set leader to a command that \
@@ -202,23 +212,23 @@ impl Cluster {
     }
 
     /// Turns a plan for a program into one for these servers.
-    pub(crate) fn adapt(&self, mut plan: Plan) -> Plan {
+    pub(crate) fn adapt_plan(&self, mut plan: Plan) -> Plan {
         plan.knobs.remove("bin");
         plan.knobs.insert(CLUSTER.to_owned(), serde_json::json!(self.knob));
-        self.commands.complete(&mut plan, &self.faults);
+        self.custom_faults.complete_events(&mut plan, &self.faults);
         if !self.schedule.events.is_empty() {
             plan.events.clone_from(&self.schedule.events);
-            faults::aim(&mut plan, &self.schedule.aimed);
+            faults::target_leader(&mut plan, &self.schedule.leader_event_ids);
         }
         plan
     }
 }
 
-fn backend(name: &str) -> Result<Option<Backend>, Failure> {
+fn parse_backend(name: &str) -> Result<Option<Backend>, Failure> {
     match Backend::ALL.into_iter().find(|backend| backend.name() == name) {
         None if name != "auto" => {
             let known = [&["auto"][..], &Backend::ALL.map(Backend::name)].concat();
-            Err(Failure::usage(unknown("--network back end", name, &known)))
+            Err(Failure::usage(unknown_name_message("--network back end", name, &known)))
         }
         found => Ok(found),
     }
@@ -226,19 +236,20 @@ fn backend(name: &str) -> Result<Option<Backend>, Failure> {
 
 /// Parses the flags, with the file's keys as their defaults. The keys are applied one at a time, so
 /// that an error can name its line. Also returns the names of the requested faults.
-fn combine(
-    (file, commands): (&ClusterFile, &Commands),
+fn parse_with_file_defaults(
+    (file, commands): (&ClusterFile, &CustomFaults),
     path: &Path,
     args: &TestArgs,
-    parse: Parse,
+    parse: SettingsParser,
 ) -> Result<(Settings, Vec<String>), Failure> {
     let mut args =
         TestArgs { workload: Some(file.workload.clone()), words: Vec::new(), ..args.clone() };
     let at = |entry: &Entry, failure: Failure| {
-        Failure::data(file.describe(&entry.error(failure.into_text())))
+        Failure::data(file.format_error(&entry.error(failure.into_text())))
     };
-    let attempt =
-        |args: &TestArgs| complete(args.clone(), (file.names(), commands), path.to_owned(), parse);
+    let attempt = |args: &TestArgs| {
+        fill_defaults_and_parse(args.clone(), (file.names(), commands), path.to_owned(), parse)
+    };
     let is_unknown = squall_workbench::workloads::find(&file.workload).is_none();
     let mut result = attempt(&args).map_err(|failure| match file.settings.get("workload") {
         Some(entry) if is_unknown && entry.text().as_ref() == Ok(&file.workload) => {
@@ -248,13 +259,13 @@ fn combine(
     })?;
     for entry in ClusterFile::FLAGS.iter().filter_map(|key| file.settings.get(key)) {
         let words = entry.list().iter().map(Entry::text).collect::<Result<Vec<_>, _>>();
-        let value = words.map_err(|error| Failure::data(file.describe(&error)))?.join(",");
+        let value = words.map_err(|error| Failure::data(file.format_error(&error)))?.join(",");
         let is_for_tests = ["time_limit", "rate", "nemesis"].contains(&entry.key.as_str());
         if args.is_interactive && is_for_tests || args.is_hunt && entry.key == "time_limit" {
             continue;
         }
-        if let Some(slot) = Slot::of(&mut args, &entry.key) {
-            slot.fill(value);
+        if let Some(slot) = FlagSlot::for_key(&mut args, &entry.key) {
+            slot.set_if_unset(value);
         }
         result = attempt(&args).map_err(|failure| at(entry, failure))?;
     }
@@ -262,18 +273,18 @@ fn combine(
 }
 
 /// Fills in the remaining defaults, and parses the flags.
-fn complete(
+fn fill_defaults_and_parse(
     mut args: TestArgs,
-    (nodes, commands): (Vec<String>, &Commands),
+    (nodes, commands): (Vec<String>, &CustomFaults),
     path: PathBuf,
-    parse: Parse,
+    parse: SettingsParser,
 ) -> Result<(Settings, Vec<String>), Failure> {
     let interactive =
         [("time_limit", "1h"), ("rate", "2")].into_iter().filter(|_| args.is_interactive);
     let hunting = args.is_hunt.then_some(("time_limit", "12"));
     for (key, value) in interactive.chain(hunting).chain(DEFAULTS).collect::<Vec<_>>() {
-        if let Some(slot) = Slot::of(&mut args, key) {
-            slot.fill(value.to_owned());
+        if let Some(slot) = FlagSlot::for_key(&mut args, key) {
+            slot.set_if_unset(value.to_owned());
         }
     }
     let names = commands.parse(&args.nemesis.take().unwrap_or_default())?;
@@ -300,15 +311,15 @@ fn raise_open_file_limit() {
 /// is restricted to the requests that their client supports.
 pub(crate) fn start(plan: &mut Arc<Plan>, logs: &Path) -> Result<(World, Servers), Failure> {
     let workload = check_plan(plan)?;
-    let mut status = Status::new();
+    let mut status = StatusLine::new();
     raise_open_file_limit();
     status.set("starting the servers");
     let servers = Servers::start(Arc::make_mut(plan), workload, std::path::absolute(logs)?)?;
     status.clear();
     for (node, address) in servers.addresses() {
-        remark(&format!("{node} listens on {address}"));
+        print_stderr(&format!("{node} listens on {address}"));
     }
-    let mut world = Build::new(plan, Bounds::WORKBENCH)?.world;
-    servers.settle(&mut world);
+    let mut world = WorldBuilder::new(plan, Bounds::WORKBENCH)?.world;
+    servers.attach_to_world(&mut world);
     Ok((world, servers))
 }

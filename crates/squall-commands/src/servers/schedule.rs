@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 use squall_config::{Entry, Error};
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::POWER;
 use squall_world::EventPlan;
 use squall_world::real::{BIT_FLIP, TRUNCATE};
 
-use super::faults::{AT_LEADER, CLOCK_SKEW, Commands, TORN_WRITE, corrupts};
-use crate::test::seconds;
+use super::faults::{AT_LEADER, CLOCK_SKEW, CustomFaults, TORN_WRITE, is_corruption_fault};
+use crate::test::parse_seconds_as_ms;
 
 /// The kinds of fault, each with the key that only it has.
 const KINDS: &[(&str, Option<&str>)] = &[
@@ -36,13 +36,14 @@ const TIME_MS_MAX: u64 = 86_400_000;
 pub(super) struct Schedule {
     pub(super) events: Vec<EventPlan>,
     /// The ids of the events that are aimed at the leader.
-    pub(super) aimed: Vec<u64>,
+    pub(super) leader_event_ids: Vec<u64>,
 }
 
 impl Schedule {
     /// Returns the kinds of fault that a hunt tries only because this schedule has them.
-    pub(super) fn unusual_kinds(&self) -> BTreeSet<String> {
-        let is_opt_in = |what: &&str| corrupts(what) || [TORN_WRITE, CLOCK_SKEW].contains(what);
+    pub(super) fn extra_fault_kinds(&self) -> BTreeSet<String> {
+        let is_opt_in =
+            |what: &&str| is_corruption_fault(what) || [TORN_WRITE, CLOCK_SKEW].contains(what);
         let kinds = self.events.iter().filter_map(|event| {
             let command = event.words.get("name").and_then(|name| name.as_str());
             command.or(Some(event.what.as_str()).filter(is_opt_in))
@@ -51,18 +52,19 @@ impl Schedule {
     }
 
     /// Sorts and numbers events, each of which comes with whether it is aimed at the leader.
-    pub(super) fn of(mut events: Vec<(EventPlan, bool)>) -> Self {
+    pub(super) fn from_events(mut events: Vec<(EventPlan, bool)>) -> Self {
         events.sort_by_key(|(event, _)| event.at_us);
         (1..).zip(&mut events).for_each(|(id, (event, _))| event.id = id);
-        let aimed = events.iter().filter(|(_, is_aimed)| *is_aimed).map(|it| it.0.id).collect();
-        Self { events: events.into_iter().map(|(event, _)| event).collect(), aimed }
+        let leader_event_ids =
+            events.iter().filter(|(_, is_aimed)| *is_aimed).map(|it| it.0.id).collect();
+        Self { events: events.into_iter().map(|(event, _)| event).collect(), leader_event_ids }
     }
 
     /// Reads the `faults` list.
     pub(super) fn read(
         settings: &Entry,
         nodes: &[String],
-        commands: &Commands,
+        commands: &CustomFaults,
     ) -> Result<Self, Error> {
         let Some(list) = settings.get("faults") else { return Ok(Self::default()) };
         if settings.get("nemesis").is_some() {
@@ -72,8 +74,8 @@ impl Schedule {
         }
         let (mut events, mut corrupted) = (Vec::new(), BTreeSet::new());
         for entry in list.list() {
-            let (event, is_aimed) = event(entry, nodes, commands)?;
-            if corrupts(&event.what) {
+            let (event, is_aimed) = parse_event(entry, nodes, commands)?;
+            if is_corruption_fault(&event.what) {
                 let names = event.words["nodes"].as_array().into_iter().flatten();
                 corrupted.extend(names.map(ToString::to_string));
                 if is_aimed || 2 * corrupted.len() >= nodes.len() {
@@ -86,29 +88,36 @@ impl Schedule {
             }
             events.push((event, is_aimed));
         }
-        Ok(Self::of(events))
+        Ok(Self::from_events(events))
     }
 }
 
-fn microseconds(entry: &Entry, text: &str, at_least_ms: u64) -> Result<u64, Error> {
-    let ms = seconds(&entry.key, text, at_least_ms).map_err(|it| entry.error(it.into_text()))?;
+fn parse_micros(entry: &Entry, text: &str, at_least_ms: u64) -> Result<u64, Error> {
+    let ms = parse_seconds_as_ms(&entry.key, text, at_least_ms)
+        .map_err(|it| entry.error(it.into_text()))?;
     if ms > TIME_MS_MAX {
         return Err(entry.error(format!("{} must be at most 24h", entry.key)));
     }
     Ok(ms * 1_000)
 }
 
-fn time(entry: &Entry, (key, example): (&str, &str), at_least_ms: u64) -> Result<u64, Error> {
+fn parse_time_field(
+    entry: &Entry,
+    (key, example): (&str, &str),
+    at_least_ms: u64,
+) -> Result<u64, Error> {
     let entry = entry.require(key, &format!("{example:?}"))?;
-    microseconds(entry, &entry.text()?, at_least_ms)
+    parse_micros(entry, &entry.text()?, at_least_ms)
 }
 
-fn names(entry: &Entry, nodes: &[String]) -> Result<Vec<String>, Error> {
+fn parse_node_names(entry: &Entry, nodes: &[String]) -> Result<Vec<String>, Error> {
     let known: Vec<_> = nodes.iter().map(String::as_str).collect();
     let name = |entry: &Entry| match entry.text()? {
         name if nodes.contains(&name) => Ok(name),
         name if name == LEADER => Err(entry.error("leader must be the only name under nodes")),
-        name => Err(entry.error(unknown("node", &name, &[&known[..], &[LEADER]].concat()))),
+        name => {
+            Err(entry.error(unknown_name_message("node", &name, &[&known[..], &[LEADER]].concat())))
+        }
     };
     let names = entry.list().iter().map(name).collect::<Result<Vec<_>, _>>()?;
     if names.is_empty() {
@@ -118,7 +127,11 @@ fn names(entry: &Entry, nodes: &[String]) -> Result<Vec<String>, Error> {
 }
 
 /// Returns an event, and whether it is aimed at the leader.
-fn event(entry: &Entry, all: &[String], commands: &Commands) -> Result<(EventPlan, bool), Error> {
+fn parse_event(
+    entry: &Entry,
+    all: &[String],
+    commands: &CustomFaults,
+) -> Result<(EventPlan, bool), Error> {
     if !entry.is_table() {
         let example = "{ do = \"kill\", nodes = [\"n1\"], at = \"2s\", for = \"3s\" }";
         return Err(entry.error(format!(
@@ -132,45 +145,46 @@ fn event(entry: &Entry, all: &[String], commands: &Commands) -> Result<(EventPla
     if let Some(plain) = what.strip_suffix(AT_LEADER).filter(|_| kind.is_none()) {
         return Err(action.error(format!("use do = \"{plain}\" with nodes = [\"{LEADER}\"]")));
     }
-    let (_, own) = kind.ok_or_else(|| action.error(unknown("fault", &what, &known)))?;
-    entry.only(&[&["do", "nodes", "at", "for"], own.as_slice()].concat())?;
+    let (_, own) =
+        kind.ok_or_else(|| action.error(unknown_name_message("fault", &what, &known)))?;
+    entry.check_known_keys(&[&["do", "nodes", "at", "for"], own.as_slice()].concat())?;
     let is_leader = |it: &Entry| it.text().is_ok_and(|name| name == LEADER && !all.contains(&name));
     let is_aimed =
         entry.get("nodes").is_some_and(|it| matches!(it.list(), [one] if is_leader(one)));
     let nodes = match entry.get("nodes") {
         _ if is_aimed => all[..1].to_vec(),
-        Some(nodes) => names(nodes, all)?,
+        Some(nodes) => parse_node_names(nodes, all)?,
         None => all.to_vec(),
     };
     let others = match entry.get("from") {
         Some(from) if is_aimed => return Err(from.error("the leader can be cut off only from all")),
-        Some(from) => names(from, all)?,
+        Some(from) => parse_node_names(from, all)?,
         None => all.to_vec(),
     };
     if own == Some("from") && others.iter().all(|other| nodes.contains(other)) {
         return Err(entry.error("a partition needs nodes on both sides; list one side under nodes"));
     }
-    let mut event = commands.event(&what, &nodes, &others);
+    let mut event = commands.build_event(&what, &nodes, &others);
     let parameters = match what.as_str() {
         "drop" => {
             let percent = entry.require("percent", "20")?.number(1, 100)?;
             json!({ "ppm": u64::from(percent) * 10_000 })
         }
         "delay" => {
-            let by_us = time(entry, ("by", "100ms"), 1)?;
+            let by_us = parse_time_field(entry, ("by", "100ms"), 1)?;
             json!({ "ppm": 1_000_000, "by_us": [by_us, by_us] })
         }
         CLOCK_SKEW => {
             let by = entry.require("by", "\"-30s\"")?;
             let text = by.text()?;
-            let size = microseconds(by, text.strip_prefix(['-', '+']).unwrap_or(&text), 1)?;
+            let size = parse_micros(by, text.strip_prefix(['-', '+']).unwrap_or(&text), 1)?;
             let sign = if text.starts_with('-') { -1 } else { 1 };
             json!({ "kind": "jump", "offset_us": sign * size.cast_signed() })
         }
         _ => json!({}),
     };
     event.words.extend(parameters.as_object().cloned().into_iter().flatten());
-    event.at_us = Some(time(entry, ("at", "2s"), 0)?);
-    event.for_us = time(entry, ("for", "3s"), 1)?;
+    event.at_us = Some(parse_time_field(entry, ("at", "2s"), 0)?);
+    event.for_us = parse_time_field(entry, ("for", "3s"), 1)?;
     Ok((event, is_aimed))
 }

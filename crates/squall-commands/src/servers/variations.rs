@@ -22,7 +22,7 @@ const CRASH_US: u64 = 300_000;
 
 impl Cluster {
     /// Replaces the random schedule of a hunt's run, unless that run is one of the mixtures.
-    pub(crate) fn vary(&self, mut plan: Plan, run: u64) -> Plan {
+    pub(crate) fn vary_schedule(&self, mut plan: Plan, run: u64) -> Plan {
         let kinds: Vec<_> = self.faults.iter().filter(|it| !DRAWN.contains(&it.as_str())).collect();
         let count = kinds.len() as u64;
         let turn = if run < count {
@@ -32,23 +32,26 @@ impl Cluster {
         };
         let kind = turn.and_then(|turn| kinds.get(usize::try_from(turn.checked_rem(count)?).ok()?));
         if let Some(kind) = kind {
-            let schedule = self.single_kind(&plan, kind, run < count);
-            faults::aim(&mut plan, &schedule.aimed);
+            let schedule = self.single_fault_schedule(&plan, kind, run < count);
+            faults::target_leader(&mut plan, &schedule.leader_event_ids);
             plan.events = schedule.events;
         }
         plan
     }
 
-    fn single_kind(&self, plan: &Plan, name: &str, is_first: bool) -> Schedule {
+    fn single_fault_schedule(&self, plan: &Plan, name: &str, is_first: bool) -> Schedule {
         let (mut random, main_us) = (Random::new(plan.seed), plan.phases.main_ms * 1_000);
         let (kind, all) = (name.trim_end_matches(AT_LEADER), &plan.nodes);
-        let mut nodes =
-            if self.commands.is_permanent(kind) { faults::corruptible(plan) } else { all.clone() };
+        let mut nodes = if self.custom_faults.is_permanent(kind) {
+            faults::corruptible_nodes(plan)
+        } else {
+            all.clone()
+        };
         random.shuffle(&mut nodes);
         let is_crash = ["kill", POWER, TORN_WRITE].contains(&kind);
         let is_total = is_crash && kind == name && (is_first || random.below(3) == 0);
         let prefers_leader =
-            self.finds_leader && !self.commands.is_permanent(kind) && all.len() > 1;
+            self.finds_leader && !self.custom_faults.is_permanent(kind) && all.len() > 1;
         let is_aimed =
             kind != name || prefers_leader && !is_total && (is_first || random.below(2) == 0);
         if !is_total {
@@ -66,8 +69,8 @@ impl Cluster {
                 vec![(percent(8 + random.below(8)), percent(length))]
             }
         };
-        let shape = self.commands.event(kind, &nodes, all);
+        let shape = self.custom_faults.build_event(kind, &nodes, all);
         let event = |(at_us, for_us)| EventPlan { at_us: Some(at_us), for_us, ..shape.clone() };
-        Schedule::of(periods.into_iter().map(|period| (event(period), is_aimed)).collect())
+        Schedule::from_events(periods.into_iter().map(|period| (event(period), is_aimed)).collect())
     }
 }

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use squall_node::ActorId;
-use squall_workbench::{Asked, ByHand, Load, check_by_hand, workloads};
-use squall_world::faults::Act;
-use squall_world::{ClockKind, Edit, EventPlan, OpsPlan, Plan, Touched, node_id};
+use squall_workbench::{LoadChange, ManualActions, ManualRequest, check_manual_request, workloads};
+use squall_world::faults::FaultAction;
+use squall_world::{ClockKind, Edit, EventPlan, OpsPlan, Plan, TimedMessageRef, node_id};
 
-use squall_page::words::{Action, MessageAction, MessageId};
+use squall_page::commands::{Action, MessageAction, MessageId};
 
 /// Sender and receiver.
 type Link = (ActorId, ActorId);
@@ -20,10 +20,10 @@ type Link = (ActorId, ActorId);
 ///
 /// # Errors
 /// Returns the reason if the action is not possible at that time.
-pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Action) -> Result<(), String> {
-    refuse_if_ended(plan, at_us, deed)?;
+pub(super) fn add_action(plan: &mut Plan, at_us: u64, action: &Action) -> Result<(), String> {
+    refuse_if_ended(plan, at_us, action)?;
     let mut hands = PlanEditor { plan, at_us };
-    match deed {
+    match action {
         Action::Kill(node) => hands.kill(node, None, false),
         Action::Power(_) if !can_lose_power(hands.plan) => {
             Err("these nodes have no disk that can lose power; use kill".to_owned())
@@ -32,24 +32,24 @@ pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Action) -> Result<(), Stri
         Action::Restart(node) => hands.kill(node, Some(0), false),
         Action::Start(node) => {
             let else_why = format!("was not killed; if it exited on its own, try: restart {node}");
-            hands.end_all("kill", node, &else_why)
+            hands.end_matching_faults("kill", node, &else_why)
         }
         Action::Pause(node) => hands.pause(node),
         Action::Resume(node) => {
             hands.refuse_if_down(node)?;
-            hands.end_all("pause", node, "is not paused")
+            hands.end_matching_faults("pause", node, "is not paused")
         }
         Action::Isolate(nodes) => hands.isolate(nodes),
         Action::Cut { from, to, is_one_way } => hands.cut(from, to, *is_one_way),
         Action::Heal(nodes) => hands.heal(nodes),
         Action::Message(fate, message) => {
-            hands.touch(*fate, message);
+            hands.edit_message(*fate, message);
             Ok(())
         }
-        Action::Ask { node, f, args } => hands.ask(node, f, args),
-        Action::Load(rate) => hands.load(*rate),
+        Action::Ask { node, f, args } => hands.add_request(node, f, args),
+        Action::Load(rate) => hands.set_load(*rate),
         Action::Put(_) => Err("this command needs a real queue; try: squall run queue".to_owned()),
-        Action::Finish => hands.by_hand(|it| it.finish_us = Some(at_us)),
+        Action::Finish => hands.update_manual_ops(|it| it.finish_us = Some(at_us)),
         Action::Split
         | Action::Wait(_)
         | Action::Step
@@ -62,11 +62,11 @@ pub(super) fn add(plan: &mut Plan, at_us: u64, deed: &Action) -> Result<(), Stri
 
 /// Rejects actions in the final phase, which has no faults and only the clients' final requests.
 /// `finish` is still allowed if the main phase ended on its own.
-fn refuse_if_ended(plan: &Plan, at_us: u64, deed: &Action) -> Result<(), String> {
+fn refuse_if_ended(plan: &Plan, at_us: u64, action: &Action) -> Result<(), String> {
     let main_us = plan.phases.main_ms.saturating_mul(1_000);
-    let is_ended = match ByHand::of(plan)?.finish_us {
+    let is_ended = match ManualActions::from_plan(plan)?.finish_us {
         Some(finish_us) => finish_us <= at_us,
-        None => main_us <= at_us && *deed != Action::Finish,
+        None => main_us <= at_us && *action != Action::Finish,
     };
     if is_ended {
         return Err("all faults have ended, and the run can no longer be changed".to_owned());
@@ -76,25 +76,26 @@ fn refuse_if_ended(plan: &Plan, at_us: u64, deed: &Action) -> Result<(), String>
 
 /// Returns whether the nodes can lose their unsynced writes.
 pub(super) fn can_lose_power(plan: &Plan) -> bool {
-    plan.clock == ClockKind::Virtual || squall_servers::Knob::of(plan).is_some_and(|it| it.power)
+    plan.clock == ClockKind::Virtual
+        || squall_servers::ClusterKnob::from_plan(plan).is_some_and(|it| it.power)
 }
 
 /// Returns the links that are cut at `at_us`.
 pub(super) fn cut_links(plan: &Plan, at_us: u64) -> BTreeSet<Link> {
     let in_force = plan.events.iter().filter(|event| is_in_force(event, at_us));
-    in_force.flat_map(|event| links(plan, event)).collect()
+    in_force.flat_map(|event| event_links(plan, event)).collect()
 }
 
 /// Returns the most recently set background load in requests per second, or 0 if there is none.
-pub(super) fn load_of(plan: &Plan) -> u64 {
-    let loads = ByHand::of(plan).map(|it| it.loads).unwrap_or_default();
+pub(super) fn current_load(plan: &Plan) -> u64 {
+    let loads = ManualActions::from_plan(plan).map(|it| it.loads).unwrap_or_default();
     let gap_max_ns = loads.last().map_or(plan.ops.gap_max_ns, |load| load.gap_max_ns);
     2_000_000_000_u64.checked_div(gap_max_ns).map_or(0, |rate| rate.max(1))
 }
 
-fn links(plan: &Plan, event: &EventPlan) -> Vec<Link> {
-    match event.load(&|name| node_id(&plan.nodes, name)) {
-        Ok(Act::Cut(links)) => links,
+fn event_links(plan: &Plan, event: &EventPlan) -> Vec<Link> {
+    match event.to_action(&|name| node_id(&plan.nodes, name)) {
+        Ok(FaultAction::Cut(links)) => links,
         _ => Vec::new(),
     }
 }
@@ -112,7 +113,7 @@ struct PlanEditor<'a> {
 impl PlanEditor<'_> {
     /// Starts a fault. Without a duration, it lasts until the user ends it or the main phase is
     /// over.
-    fn begin(&mut self, what: &str, words: Value, for_us: Option<u64>) {
+    fn begin_fault(&mut self, what: &str, words: Value, for_us: Option<u64>) {
         let id = self.plan.events.iter().map(|event| event.id).max().unwrap_or(0) + 1;
         let rest = self.plan.phases.main_ms.saturating_mul(1_000).saturating_sub(self.at_us);
         let Value::Object(words) = words else { return };
@@ -132,17 +133,22 @@ impl PlanEditor<'_> {
         events.filter(|(_, event)| is_struck(event)).map(|(at, _)| at).collect()
     }
 
-    fn end(&mut self, event: usize) {
+    fn end_fault(&mut self, event: usize) {
         let event = &mut self.plan.events[event];
         event.for_us = self.at_us - event.at_us.unwrap_or(self.at_us);
     }
 
-    fn end_all(&mut self, what: &str, node: &str, else_why: &str) -> Result<(), String> {
+    fn end_matching_faults(
+        &mut self,
+        what: &str,
+        node: &str,
+        else_why: &str,
+    ) -> Result<(), String> {
         let events = self.active_faults(what, node);
         if events.is_empty() {
             return Err(format!("{node} {else_why}"));
         }
-        events.into_iter().for_each(|event| self.end(event));
+        events.into_iter().for_each(|event| self.end_fault(event));
         Ok(())
     }
 
@@ -159,7 +165,7 @@ impl PlanEditor<'_> {
         let power = power || self.plan.clock == ClockKind::Virtual;
         // An explicit start also revives a node that exited on its own.
         let words = json!({ "kind": "one", "nodes": [node], "power": power, "revives": true });
-        self.begin("kill", words, for_us);
+        self.begin_fault("kill", words, for_us);
         Ok(())
     }
 
@@ -168,7 +174,7 @@ impl PlanEditor<'_> {
         if !self.active_faults("pause", node).is_empty() {
             return Err(format!("{node} is paused; try: resume {node}"));
         }
-        self.begin("pause", json!({ "kind": "one", "nodes": [node] }), None);
+        self.begin_fault("pause", json!({ "kind": "one", "nodes": [node] }), None);
         Ok(())
     }
 
@@ -183,7 +189,7 @@ impl PlanEditor<'_> {
             _ => "majority",
         };
         let words = json!({ "kind": kind, "groups": [nodes, others] });
-        self.begin("partition", words, None);
+        self.begin_fault("partition", words, None);
         Ok(())
     }
 
@@ -197,18 +203,18 @@ impl PlanEditor<'_> {
             ));
         }
         let links = if is_one_way { vec![(a, b)] } else { vec![(a, b), (b, a)] };
-        self.block(if is_one_way { "partition-one-way" } else { "partition" }, &links);
+        self.block_links(if is_one_way { "partition-one-way" } else { "partition" }, &links);
         Ok(())
     }
 
-    fn block(&mut self, what: &str, links: &[Link]) {
+    fn block_links(&mut self, what: &str, links: &[Link]) {
         let name = |id: ActorId| self.plan.nodes[id.index()].as_str();
         let mut blocked: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for (from, to) in links {
             blocked.entry(name(*to)).or_default().push(name(*from));
         }
         let words = json!({ "kind": "link", "blocked": blocked });
-        self.begin(what, words, None);
+        self.begin_fault(what, words, None);
     }
 
     /// Heals all links, one node's links, or a single link. A fault that also cuts other links is
@@ -218,7 +224,7 @@ impl PlanEditor<'_> {
         let is_meant = |(from, to): &Link| ids.iter().all(|id| id == from || id == to);
         let events = self.plan.events.iter().enumerate();
         let events = events.filter(|(_, event)| is_in_force(event, self.at_us));
-        let cuts: Vec<_> = events.map(|(at, event)| (at, links(self.plan, event))).collect();
+        let cuts: Vec<_> = events.map(|(at, event)| (at, event_links(self.plan, event))).collect();
         let mut has_healed = false;
         for (event, links) in cuts {
             let (healed, rest): (Vec<Link>, Vec<Link>) = links.into_iter().partition(is_meant);
@@ -226,13 +232,13 @@ impl PlanEditor<'_> {
                 continue;
             }
             has_healed = true;
-            self.end(event);
+            self.end_fault(event);
             for (from, to) in rest.iter().copied() {
                 let back = (to, from);
                 if !rest.contains(&back) {
-                    self.block("partition-one-way", &[(from, to)]);
+                    self.block_links("partition-one-way", &[(from, to)]);
                 } else if from < to {
-                    self.block("partition", &[(from, to), back]);
+                    self.block_links("partition", &[(from, to), back]);
                 }
             }
         }
@@ -246,9 +252,9 @@ impl PlanEditor<'_> {
         })
     }
 
-    fn touch(&mut self, fate: MessageAction, message: &MessageId) {
+    fn edit_message(&mut self, fate: MessageAction, message: &MessageId) {
         let MessageId { from, to, name, link } = message.clone();
-        let touched = Touched { from, to, name, k: link, at_us: self.at_us };
+        let touched = TimedMessageRef { from, to, name, k: link, at_us: self.at_us };
         self.plan.edits.push(match fate {
             MessageAction::Drop => Edit::Lose(touched),
             MessageAction::Hold => Edit::Hold(touched),
@@ -257,16 +263,17 @@ impl PlanEditor<'_> {
         });
     }
 
-    fn ask(&mut self, node: &str, f: &str, args: &[String]) -> Result<(), String> {
-        check_by_hand(&self.plan.workload, f, args)?;
+    fn add_request(&mut self, node: &str, f: &str, args: &[String]) -> Result<(), String> {
+        check_manual_request(&self.plan.workload, f, args)?;
         let at_us = self.at_us;
-        let asked = Asked { at_us, node: node.to_owned(), f: f.to_owned(), args: args.to_vec() };
-        self.by_hand(|it| it.asks.get_or_insert_default().push(asked))
+        let asked =
+            ManualRequest { at_us, node: node.to_owned(), f: f.to_owned(), args: args.to_vec() };
+        self.update_manual_ops(|it| it.asks.get_or_insert_default().push(asked))
     }
 
     /// Sets the background load. Gaps between requests are uniformly distributed from 0 to twice
     /// their mean.
-    fn load(&mut self, rate: u64) -> Result<(), String> {
+    fn set_load(&mut self, rate: u64) -> Result<(), String> {
         let main_ms = self.plan.phases.main_ms.max(1);
         let rate_max = MEAN_MAX.saturating_mul(1_000) / main_ms;
         if rate > rate_max {
@@ -277,15 +284,15 @@ impl PlanEditor<'_> {
             ));
         }
         let gap_max_ns = 2_000_000_000_u64.checked_div(rate).map_or(0, |gap| gap.max(1));
-        let load = Load { at_us: self.at_us, gap_max_ns };
-        self.by_hand(|it| it.loads.push(load))
+        let load = LoadChange { at_us: self.at_us, gap_max_ns };
+        self.update_manual_ops(|it| it.loads.push(load))
     }
 
-    fn by_hand(&mut self, change: impl FnOnce(&mut ByHand)) -> Result<(), String> {
-        let mut by_hand = ByHand::of(self.plan)?;
+    fn update_manual_ops(&mut self, change: impl FnOnce(&mut ManualActions)) -> Result<(), String> {
+        let mut by_hand = ManualActions::from_plan(self.plan)?;
         change(&mut by_hand);
-        by_hand.put(self.plan);
-        self.plan.ops.to = slots(self.plan, &by_hand);
+        by_hand.write_to(self.plan);
+        self.plan.ops.to = required_slots(self.plan, &by_hand);
         Ok(())
     }
 }
@@ -298,7 +305,7 @@ const MEAN_MAX: u64 = OpsPlan::SLOTS_MAX / 16 * 15;
 
 /// Returns enough slots for all background requests, assuming the highest load from the start. The
 /// gaps are random, so a margin is added to the mean.
-fn slots(plan: &Plan, by_hand: &ByHand) -> u64 {
+fn required_slots(plan: &Plan, by_hand: &ManualActions) -> u64 {
     let main_us = plan.phases.main_ms.saturating_mul(1_000);
     let end_us = by_hand.finish_us.map_or(main_us, |finish_us| finish_us.min(main_us));
     let gaps = by_hand.loads.iter().map(|load| load.gap_max_ns).chain([plan.ops.gap_max_ns]);
@@ -308,16 +315,16 @@ fn slots(plan: &Plan, by_hand: &ByHand) -> u64 {
 }
 
 /// Prepares a plan for interactive use.
-pub(super) fn prepared(mut plan: Plan) -> Plan {
-    let mut by_hand = ByHand { asks: Some(Vec::new()), ..ByHand::default() };
+pub(super) fn prepare_interactive_plan(mut plan: Plan) -> Plan {
+    let mut by_hand = ManualActions { asks: Some(Vec::new()), ..ManualActions::default() };
     if plan.ops.to == 0 {
-        by_hand.loads.push(Load { at_us: 0, gap_max_ns: 0 });
+        by_hand.loads.push(LoadChange { at_us: 0, gap_max_ns: 0 });
     }
-    by_hand.put(&mut plan);
+    by_hand.write_to(&mut plan);
     let workload = workloads::find(&plan.workload);
     if workload.is_some_and(|it| it.shows_progress) && plan.clock == ClockKind::Virtual {
         plan.knobs.insert("progress".to_owned(), true.into());
     }
-    plan.ops.to = slots(&plan, &by_hand);
+    plan.ops.to = required_slots(&plan, &by_hand);
     plan
 }

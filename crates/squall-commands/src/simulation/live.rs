@@ -13,16 +13,16 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use squall_servers::Servers;
-use squall_workbench::{Store, judge};
-use squall_world::{Doorbell, Plan, World};
+use squall_workbench::{Store, check_run};
+use squall_world::{LoopWaker, Plan, World};
 
-use super::ended::{Ended, written};
+use super::finished_run::{FinishedRun, check_trace_written};
+use super::observer::{TraceBuffer, TraceObserver};
 use super::verdict::RunningVerdict;
-use super::watch::{Inbox, Watch};
-use super::{actions, functions, names, status, unseen};
-use crate::test::{DataDirs, now, report, stamp, with_processes};
-use squall_page::words::Action;
-use squall_page::{Ask, Look, Source};
+use super::{actions, available_functions, confirmation_message, format_status, function_names};
+use crate::test::{DataDirs, build_process_world, now, report, run_dir_name};
+use squall_page::commands::Action;
+use squall_page::{PollRequest, PollResponse, RunSource};
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 
@@ -37,52 +37,52 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A cluster of external programs in real time.
 #[derive(Debug)]
-pub(crate) struct Live {
-    base: Arc<Plan>,
-    watch: Watch,
+pub(crate) struct LiveRun {
+    base_plan: Arc<Plan>,
+    observer: TraceObserver,
     verdict: RunningVerdict,
     jobs: Sender<Job>,
-    bell: Doorbell,
-    begun: Instant,
-    thread: Option<JoinHandle<Result<Ended, Failure>>>,
-    awaited: Option<Awaited>,
+    waker: LoopWaker,
+    started_at: Instant,
+    thread: Option<JoinHandle<Result<FinishedRun, Failure>>>,
+    pending_command: Option<PendingCommand>,
     report: Option<String>,
-    exit: u8,
+    exit_code: u8,
 }
 
 /// A typed command whose result is pending.
 #[derive(Debug)]
-struct Awaited {
-    begun: Instant,
-    time: Duration,
+struct PendingCommand {
+    started_at: Instant,
+    timeout: Duration,
     /// The number of sentences before the command.
-    from: usize,
+    first_sentence: usize,
     /// The text to print if the request times out, or `None` if the command is not a request.
-    unanswered: Option<String>,
+    timeout_message: Option<String>,
 }
 
 /// A job for the World's thread.
-type Job = Box<dyn FnOnce(&mut Running) + Send>;
+type Job = Box<dyn FnOnce(&mut RunningWorld) + Send>;
 
 /// A running World and its plan so far.
-struct Running {
+struct RunningWorld {
     world: World,
     plan: Arc<Plan>,
     /// The time of the last action, in µs since the start of the main phase.
     last_us: u64,
 }
 
-impl Running {
+impl RunningWorld {
     fn plan_us(&self) -> u64 {
-        let main_ns = self.world.main_ns().unwrap_or(u64::MAX);
+        let main_ns = self.world.main_phase_start_ns().unwrap_or(u64::MAX);
         self.world.now_ns().saturating_sub(main_ns) / 1_000
     }
 
     /// Applies an action at the current time.
-    fn apply(&mut self, deed: &Action) -> Result<(), String> {
+    fn apply(&mut self, action: &Action) -> Result<(), String> {
         let at_us = self.plan_us().max(self.last_us + 1);
         let mut plan = (*self.plan).clone();
-        actions::add(&mut plan, at_us, deed)?;
+        actions::add_action(&mut plan, at_us, action)?;
         let plan = Arc::new(plan);
         self.world.amend(&plan).map_err(|error| error.to_string())?;
         (self.plan, self.last_us) = (plan, at_us);
@@ -90,16 +90,16 @@ impl Running {
     }
 }
 
-impl Live {
+impl LiveRun {
     /// Starts the plan's programs. The run is saved in the run directory `store`.
     pub(crate) fn new(plan: Plan, store: PathBuf, shows_stderr: bool) -> Result<Self, Failure> {
-        let plan = Arc::new(actions::prepared(plan));
-        let watch = Watch::new(&squall_workbench::header(&plan), &plan.nodes);
+        let plan = Arc::new(actions::prepare_interactive_plan(plan));
+        let observer = TraceObserver::new(&squall_workbench::trace_header(&plan), &plan.nodes);
         let (jobs, inbox) = channel();
         let (ready, is_ready) = channel();
-        let (base, trace) = (Arc::clone(&plan), watch.inbox.clone());
+        let (base_plan, trace) = (Arc::clone(&plan), observer.inbox.clone());
         let thread = thread::spawn(move || run(plan, &store, shows_stderr, trace, (ready, inbox)));
-        let Ok(bell) = is_ready.recv() else {
+        let Ok(waker) = is_ready.recv() else {
             // The programs failed to start or did not respond.
             return Err(match thread.join() {
                 Ok(Ok(ended)) => {
@@ -110,40 +110,40 @@ impl Live {
             });
         };
         Ok(Self {
-            verdict: RunningVerdict::of(&base),
-            base,
-            watch,
+            verdict: RunningVerdict::new(&base_plan),
+            base_plan,
+            observer,
             jobs,
-            bell,
-            begun: Instant::now(),
+            waker,
+            started_at: Instant::now(),
             thread: Some(thread),
-            awaited: None,
+            pending_command: None,
             report: None,
-            exit: 0,
+            exit_code: 0,
         })
     }
 
     /// Runs a job on the World's thread and waits for the result. Returns `None` if the run is
     /// over.
-    fn with<T: Send + 'static>(
+    fn run_job<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut Running) -> T + Send + 'static,
+        job: impl FnOnce(&mut RunningWorld) -> T + Send + 'static,
     ) -> Option<T> {
         let (answer, done) = channel();
         self.jobs.send(Box::new(move |running| drop(answer.send(job(running))))).ok()?;
-        self.bell.call();
+        self.waker.wake();
         done.recv().ok()
     }
 
     /// Waits briefly for an action's effect to appear in the trace, and describes it.
-    fn hear(&mut self, from: usize, is_ask: bool) -> String {
+    fn await_effect(&mut self, from: usize, is_ask: bool) -> String {
         let begun = Instant::now();
         loop {
-            self.watch.read();
-            let told = match self.watch.answer(from) {
+            self.observer.process_new_lines();
+            let told = match self.observer.first_completion(from) {
                 Some(answer) if is_ask => answer.text.clone(),
                 None if is_ask => String::new(),
-                _ => self.watch.sentences(from, false),
+                _ => self.observer.descriptions_from(from, false),
             };
             if !told.is_empty() || begun.elapsed() > TIMEOUT {
                 return told;
@@ -152,9 +152,19 @@ impl Live {
         }
     }
 
-    /// Defers the result of a typed command to [`Source::outcome`].
-    fn wait(&mut self, time: Duration, from: usize, unanswered: Option<String>) -> String {
-        self.awaited = Some(Awaited { begun: Instant::now(), time, from, unanswered });
+    /// Defers the result of a typed command to [`RunSource::outcome`].
+    fn defer_outcome(
+        &mut self,
+        timeout: Duration,
+        first_sentence: usize,
+        timeout_message: Option<String>,
+    ) -> String {
+        self.pending_command = Some(PendingCommand {
+            started_at: Instant::now(),
+            timeout,
+            first_sentence,
+            timeout_message,
+        });
         String::new()
     }
 
@@ -167,73 +177,75 @@ impl Live {
 
     fn join(&mut self) {
         let Some(thread) = self.thread.take() else { return };
-        self.watch.read();
+        self.observer.process_new_lines();
         match thread.join() {
             Ok(Ok(ended)) => {
-                self.verdict.end(ended.verdict);
-                (self.report, self.exit) = (Some(ended.report), ended.word.exit());
+                self.verdict.finalize(ended.verdict);
+                (self.report, self.exit_code) =
+                    (Some(ended.report), ended.verdict_kind.exit_code());
             }
             Ok(Err(failure)) => {
-                (self.report, self.exit) = (Some(failure.text().to_owned()), failure.code());
+                (self.report, self.exit_code) = (Some(failure.text().to_owned()), failure.code());
             }
             Err(_) => {}
         }
     }
 }
 
-impl Source for Live {
+impl RunSource for LiveRun {
     fn about(&self) -> Value {
-        let has_power = actions::can_lose_power(&self.base);
+        let has_power = actions::can_lose_power(&self.base_plan);
         let can: &[&str] = if has_power { &["finish", "power"] } else { &["finish"] };
-        crate::about::with_layout(json!({
+        crate::run_description::with_layout(json!({
             "kind": "play",
-            "workload": self.base.workload,
-            "cluster": report::cluster(&self.base),
-            "seed": format!("0x{:x}", self.base.seed),
+            "workload": self.base_plan.workload,
+            "cluster": report::describe_cluster(&self.base_plan),
+            "seed": format!("0x{:x}", self.base_plan.seed),
             "clock": "wall",
-            "functions": names(&functions(&self.base)),
+            "functions": function_names(&available_functions(&self.base_plan)),
             "can": can,
         }))
     }
 
-    fn look(&mut self, ask: Ask) -> Look {
+    fn look(&mut self, ask: PollRequest) -> PollResponse {
         self.poll_finished();
-        self.watch.read();
-        if self.verdict.is_due()
+        self.observer.process_new_lines();
+        if self.verdict.is_check_due()
             && let Some((plan, so_far)) =
-                self.with(|running| (Arc::clone(&running.plan), running.world.so_far()))
+                self.run_job(|running| (Arc::clone(&running.plan), running.world.partial_report()))
         {
-            self.verdict.judge(&plan, so_far);
+            self.verdict.check_history(&plan, so_far);
         }
-        let keep = ask.rows.min(self.watch.scene.len());
+        let keep = ask.rows.min(self.observer.scene.len());
         let is_over = self.thread.is_none();
-        let now_us = u64::try_from(self.begun.elapsed().as_micros()).unwrap_or(u64::MAX);
-        let end_us = self.watch.scene.end_us();
-        Look {
+        let now_us = u64::try_from(self.started_at.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let end_us = self.observer.scene.end_us();
+        PollResponse {
             branch: 0,
             keep,
-            rows: self.watch.scene.json_from(keep),
+            rows: self.observer.scene.json_from(keep),
             end_us: if is_over { end_us } else { end_us.max(now_us) },
             is_over,
-            verdict: self.verdict.json(),
+            verdict: self.verdict.poll_json(),
         }
     }
 
     fn act(&mut self, at_us: Option<u64>, words: &str) -> Result<String, String> {
-        let deed = Action::parse(words, &self.base.nodes, &functions(&self.base))?;
+        let action =
+            Action::parse(words, &self.base_plan.nodes, &available_functions(&self.base_plan))?;
         self.poll_finished();
-        self.watch.read();
-        let from = self.watch.said.len();
+        self.observer.process_new_lines();
+        let from = self.observer.descriptions.len();
         let over = || "this run is over".to_owned();
-        match &deed {
-            Action::Help(text) if actions::can_lose_power(&self.base) => {
-                return Ok(format!("{text}, wait 2s, power {}", self.base.nodes[0]));
+        match &action {
+            Action::Help(text) if actions::can_lose_power(&self.base_plan) => {
+                return Ok(format!("{text}, wait 2s, power {}", self.base_plan.nodes[0]));
             }
             Action::Help(text) => return Ok(format!("{text}, wait 2s")),
             Action::Status => {
-                let now = self.with(|running| (Arc::clone(&running.plan), running.plan_us()));
+                let now = self.run_job(|running| (Arc::clone(&running.plan), running.plan_us()));
                 let (plan, at_us) = now.ok_or_else(over)?;
-                return Ok(status(&plan, at_us, &self.watch));
+                return Ok(format_status(&plan, at_us, &self.observer));
             }
             Action::Wait(_) if self.thread.is_none() => return Err(over()),
             Action::Wait(_) if at_us.is_some() => {
@@ -242,13 +254,13 @@ impl Source for Live {
                         .to_owned(),
                 );
             }
-            Action::Wait(time) => return Ok(self.wait(*time, from, None)),
+            Action::Wait(time) => return Ok(self.defer_outcome(*time, from, None)),
             Action::Message(..)
             | Action::Split
             | Action::Step
             | Action::Back(_)
             | Action::Return => {
-                let text = if self.base.has_servers() {
+                let text = if self.base_plan.has_servers() {
                     "real servers run on the wall clock, so this command needs the simulator"
                 } else {
                     "external programs run on the wall clock, which cannot be paused or rewound; \
@@ -258,47 +270,53 @@ impl Source for Live {
             }
             _ => {}
         }
-        let asked = match &deed {
+        let asked = match &action {
             Action::Ask { .. } => format!("{} is in progress.", words.trim()),
             Action::Finish => {
                 "Ending all faults. The clients will then send their final requests.".to_owned()
             }
-            _ => unseen(&deed).unwrap_or_default(),
+            _ => confirmation_message(&action).unwrap_or_default(),
         };
-        let is_ask = matches!(deed, Action::Ask { .. });
+        let is_ask = matches!(action, Action::Ask { .. });
         // A node that exited on its own has no kill fault to end, so restart it instead.
-        let again = match &deed {
-            Action::Start(node) if self.watch.has_ended(node) => {
+        let again = match &action {
+            Action::Start(node) if self.observer.has_exited(node) => {
                 Some(Action::Restart(node.clone()))
             }
             _ => None,
         };
-        let apply = move |running: &mut Running| {
-            let done = running.apply(&deed);
+        let apply = move |running: &mut RunningWorld| {
+            let done = running.apply(&action);
             done.or_else(|why| again.map_or(Err(why), |again| running.apply(&again)))
         };
-        self.with(apply).ok_or_else(over)??;
+        self.run_job(apply).ok_or_else(over)??;
         if is_ask && at_us.is_none() {
-            return Ok(self.wait(ANSWER, from, Some(asked)));
+            return Ok(self.defer_outcome(ANSWER, from, Some(asked)));
         }
-        let told =
-            if !is_ask && !asked.is_empty() { String::new() } else { self.hear(from, is_ask) };
+        let told = if !is_ask && !asked.is_empty() {
+            String::new()
+        } else {
+            self.await_effect(from, is_ask)
+        };
         Ok(if told.is_empty() { asked } else { told })
     }
 
     fn outcome(&mut self) -> Option<String> {
         self.poll_finished();
-        self.watch.read();
-        let Some(awaited) = &self.awaited else { return Some(String::new()) };
-        let is_late = self.thread.is_none() || awaited.begun.elapsed() >= awaited.time;
-        let told = match &awaited.unanswered {
+        self.observer.process_new_lines();
+        let Some(awaited) = &self.pending_command else { return Some(String::new()) };
+        let is_late = self.thread.is_none() || awaited.started_at.elapsed() >= awaited.timeout;
+        let told = match &awaited.timeout_message {
             Some(text) => {
-                let answer = self.watch.answer(awaited.from).map(|answer| answer.text.clone());
+                let answer = self
+                    .observer
+                    .first_completion(awaited.first_sentence)
+                    .map(|answer| answer.text.clone());
                 answer.or_else(|| is_late.then(|| text.clone()))
             }
-            None => is_late.then(|| self.watch.sentences(awaited.from, true)),
+            None => is_late.then(|| self.observer.descriptions_from(awaited.first_sentence, true)),
         }?;
-        self.awaited = None;
+        self.pending_command = None;
         Some(told)
     }
 
@@ -309,14 +327,14 @@ impl Source for Live {
 
     /// Finishes the run and stops its programs. The run is always saved.
     fn end(&mut self) {
-        if !stop::is_asked() {
-            self.with(|running| running.apply(&Action::Finish).ok());
+        if !stop::is_requested() {
+            self.run_job(|running| running.apply(&Action::Finish).ok());
         }
         self.join();
     }
 
     fn exit(&self) -> u8 {
-        self.exit
+        self.exit_code
     }
 }
 
@@ -325,32 +343,32 @@ fn run(
     plan: Arc<Plan>,
     store: &Path,
     shows_stderr: bool,
-    inbox: Inbox,
-    (ready, jobs): (Sender<Doorbell>, Receiver<Job>),
-) -> Result<Ended, Failure> {
+    inbox: TraceBuffer,
+    (ready, jobs): (Sender<LoopWaker>, Receiver<Job>),
+) -> Result<FinishedRun, Failure> {
     let begun = now();
-    let kept = Store::new(store).begin(&plan.workload, &stamp())?;
+    let kept = Store::new(store).create_run(&plan.workload, &run_dir_name())?;
     let mut ready = Some(ready);
-    let perform = || -> Result<Ended, Failure> {
-        let (mut plan, logs) = (plan, kept.node_logs()?);
+    let perform = || -> Result<FinishedRun, Failure> {
+        let (mut plan, logs) = (plan, kept.node_log_dir()?);
         let (mut world, servers, programs) = if plan.has_servers() {
             let (world, servers) = crate::servers::start(&mut plan, &logs)?;
             (world, Some(servers), None)
         } else {
             let homes = DataDirs::new(logs, shows_stderr)?;
-            let (world, processes) = with_processes(&plan, &homes)?;
+            let (world, processes) = build_process_world(&plan, &homes)?;
             (world, None, Some((processes, homes)))
         };
-        let trace = TeeWriter(kept.trace()?, inbox.clone());
-        world.record(Box::new(trace), &squall_workbench::header(&plan));
+        let trace = TeeWriter(kept.create_trace()?, inbox.clone());
+        world.record(Box::new(trace), &squall_workbench::trace_header(&plan));
         let doorbell = world.doorbell();
-        stop::watch(move || doorbell.stop());
+        stop::set_callback(move || doorbell.stop());
         world.boot();
-        let mut running = Running { world, plan: Arc::clone(&plan), last_us: 0 };
+        let mut running = RunningWorld { world, plan: Arc::clone(&plan), last_us: 0 };
         while running.world.end().is_none() {
-            running.world.turn();
+            running.world.handle_next_event();
             // Actions are accepted only once the clients have started.
-            if running.world.main_ns().is_some()
+            if running.world.main_phase_start_ns().is_some()
                 && let Some(ready) = ready.take()
             {
                 ready.send(running.world.doorbell()).ok();
@@ -365,25 +383,25 @@ fn run(
         }
         // Close the channel so that no caller blocks on a job while the run is being checked.
         drop(jobs);
-        let Running { world, plan, .. } = running;
-        let mut report = world.run_on();
+        let RunningWorld { world, plan, .. } = running;
+        let mut report = world.run_to_completion();
         drop(programs);
         if let Some(servers) = servers {
             servers.finish(&mut report);
         }
-        kept.plan(&plan)?;
-        name_plan(&kept.path.join("trace.jsonl"), &plan)?;
-        let judged = judge(&plan, written(report, &kept)?);
+        kept.write_plan(&plan)?;
+        update_plan_digest(&kept.path.join("trace.jsonl"), &plan)?;
+        let judged = check_run(&plan, check_trace_written(report, &kept)?);
         kept.finish(&judged)?;
-        kept.draw(&judged).ok();
-        Ended::of(&plan, &judged, now().saturating_sub(begun), &kept.path)
+        kept.write_diagrams(&judged).ok();
+        FinishedRun::new(&plan, &judged, now().saturating_sub(begun), &kept.path)
     };
     perform().inspect_err(|_| kept.abandon())
 }
 
 /// Updates the plan digest in the trace's first line, since the plan has grown after that line was
 /// written.
-fn name_plan(trace: &Path, plan: &Plan) -> Result<(), Failure> {
+fn update_plan_digest(trace: &Path, plan: &Plan) -> Result<(), Failure> {
     const KEY: &[u8] = b"\"plan\":\"";
     let mut file = File::options().read(true).write(true).open(trace)?;
     let mut start = Vec::new();
@@ -396,7 +414,7 @@ fn name_plan(trace: &Path, plan: &Plan) -> Result<(), Failure> {
 }
 
 /// A writer that sends the trace both to its file and to a live reader.
-struct TeeWriter(Box<dyn Write>, Inbox);
+struct TeeWriter(Box<dyn Write>, TraceBuffer);
 
 impl Write for TeeWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {

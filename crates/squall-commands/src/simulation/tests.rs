@@ -4,20 +4,21 @@ use clap::Parser;
 
 use super::*;
 use crate::cli::{Cli, Verb};
-use crate::test::Request;
+use crate::test::TestRequest;
 
 const SECOND: u64 = 1_000_000;
 
-fn play(line: &str) -> Play {
+fn start_run(line: &str) -> InteractiveRun {
     let Ok(Cli { verb: Some(Verb::Play(args)) }) = Cli::try_parse_from(line.split(' ')) else {
         panic!("{line}")
     };
-    let settings = Request::of(&args.into_tests().0).expect("the arguments are valid").settings;
-    Play::new(squall_workbench::plan(&settings, 1), PathBuf::from("never"))
+    let settings =
+        TestRequest::from_args(&args.into_test_args().0).expect("the arguments are valid").settings;
+    InteractiveRun::new(squall_workbench::plan(&settings, 1), PathBuf::from("never"))
         .expect("the plan is valid")
 }
 
-fn look(play: &mut Play, ask: Ask) -> (Look, Vec<Value>) {
+fn poll_updates(play: &mut InteractiveRun, ask: PollRequest) -> (PollResponse, Vec<Value>) {
     // A single poll advances the run only briefly.
     let mut look = play.look(ask);
     while look.end_us < ask.until_us {
@@ -28,9 +29,9 @@ fn look(play: &mut Play, ask: Ask) -> (Look, Vec<Value>) {
 }
 
 /// Polls until the verdict satisfies `is_right`, since not every poll recomputes it.
-fn judged(play: &mut Play, is_right: impl Fn(&Value) -> bool) -> Value {
+fn wait_for_verdict(play: &mut InteractiveRun, is_right: impl Fn(&Value) -> bool) -> Value {
     loop {
-        let verdict = look(play, Ask::default()).0.verdict;
+        let verdict = poll_updates(play, PollRequest::default()).0.verdict;
         if is_right(&verdict) {
             return verdict;
         }
@@ -41,13 +42,14 @@ fn judged(play: &mut Play, is_right: impl Fn(&Value) -> bool) -> Value {
 #[test]
 fn a_deed_in_the_past_keeps_the_rows_before_it() {
     for node in ["raft", "abd-async"] {
-        let mut play = play(&format!("squall play lin-kv --impl {node}"));
-        let (first, mut rows) = look(&mut play, Ask { until_us: 3 * SECOND, ..Ask::default() });
+        let mut play = start_run(&format!("squall play lin-kv --impl {node}"));
+        let (first, mut rows) =
+            poll_updates(&mut play, PollRequest { until_us: 3 * SECOND, ..PollRequest::default() });
         assert_eq!((first.branch, first.keep), (0, 0));
         let told = play.act(Some(2 * SECOND), "kill n2").expect("n2 is running");
         assert_eq!(told, "n2 was killed.");
-        let ask = Ask { branch: 0, rows: rows.len(), until_us: 3 * SECOND };
-        let (second, more) = look(&mut play, ask);
+        let ask = PollRequest { branch: 0, rows: rows.len(), until_us: 3 * SECOND };
+        let (second, more) = poll_updates(&mut play, ask);
         assert_eq!(second.branch, 1);
         let is_later = |row: &Value| row[1].as_u64().is_some_and(|at_us| at_us > 2 * SECOND);
         let kept = &rows[..second.keep];
@@ -56,7 +58,7 @@ fn a_deed_in_the_past_keeps_the_rows_before_it() {
         assert!(!kept.iter().any(is_later), "{node}");
         rows.truncate(second.keep);
         rows.extend(more);
-        let (_, whole) = look(&mut play, Ask::default());
+        let (_, whole) = poll_updates(&mut play, PollRequest::default());
         assert_eq!(rows, whole, "{node}");
         assert!(play.act(Some(3 * SECOND), "kill n2").is_err(), "n2 is already down");
         // At an earlier time, n2 was still running.
@@ -66,10 +68,10 @@ fn a_deed_in_the_past_keeps_the_rows_before_it() {
 
 #[test]
 fn who_types_acts_at_the_moment_that_a_page_shows() {
-    let mut play = play("squall play lin-kv --impl raft");
-    look(&mut play, Ask { until_us: 3 * SECOND, ..Ask::default() });
+    let mut play = start_run("squall play lin-kv --impl raft");
+    poll_updates(&mut play, PollRequest { until_us: 3 * SECOND, ..PollRequest::default() });
     play.act(None, "kill n2").expect("n2 is running");
-    let (_, rows) = look(&mut play, Ask::default());
+    let (_, rows) = poll_updates(&mut play, PollRequest::default());
     let killed = rows.iter().find(|row| row[3] == "n2 was killed.").expect("the kill is reported");
     assert_eq!(killed[1], 2 * SECOND);
     for words in ["back 1s", "wait 1s", "return"] {
@@ -80,20 +82,23 @@ fn who_types_acts_at_the_moment_that_a_page_shows() {
 
 #[test]
 fn the_status_is_that_of_the_moment_which_is_shown() {
-    let mut play = play("squall play lin-kv --impl raft");
-    look(&mut play, Ask { until_us: 3 * SECOND, ..Ask::default() });
+    let mut play = start_run("squall play lin-kv --impl raft");
+    poll_updates(&mut play, PollRequest { until_us: 3 * SECOND, ..PollRequest::default() });
     let mut status = |at_us| play.act(at_us, "status").expect("nodes");
     assert!(status(Some(3 * SECOND)).contains("leader"));
     assert!(!status(Some(SECOND / 10)).contains("leader"), "no leader has been elected yet");
     // The terminal reports the state that the page displays.
-    look(&mut play, Ask { until_us: SECOND + SECOND / 10, ..Ask::default() });
+    poll_updates(
+        &mut play,
+        PollRequest { until_us: SECOND + SECOND / 10, ..PollRequest::default() },
+    );
     let typed = play.act(None, "status").expect("nodes");
     assert!(!typed.contains("leader"), "{typed}");
 }
 
 #[test]
 fn who_asks_is_told_that_time_stands_still() {
-    let mut play = play("squall play lin-kv --rate 0 --rpc-timeout 20");
+    let mut play = start_run("squall play lin-kv --rate 0 --rpc-timeout 20");
     play.act(None, "pause n1").expect("n1 is running");
     let told = play.act(None, "read x at n1").expect("the request is accepted");
     assert_eq!(told, "Sent to n1: read x. Time is paused: type wait 10s.");
@@ -101,35 +106,35 @@ fn who_asks_is_told_that_time_stands_still() {
 
 #[test]
 fn a_broken_promise_is_told_while_the_run_goes_on() {
-    let mut play = play("squall play lin-kv --rate 0 -- --without ask");
-    let before = look(&mut play, Ask::default()).0.verdict;
+    let mut play = start_run("squall play lin-kv --rate 0 -- --without ask");
+    let before = poll_updates(&mut play, PollRequest::default()).0.verdict;
     assert_eq!(before["word"], "nothing broken so far");
-    let deeds = ["pause n3", "write x 1 at n1", "isolate n5", "write x 2 at n1", "read x at n5"];
-    for words in deeds {
+    let actions = ["pause n3", "write x 1 at n1", "isolate n5", "write x 2 at n1", "read x at n5"];
+    for words in actions {
         play.act(None, words).expect(words);
     }
-    let verdict = judged(&mut play, |verdict| verdict["word"] == "broken");
+    let verdict = wait_for_verdict(&mut play, |verdict| verdict["word"] == "broken");
     assert_eq!(verdict["class"], "not-linearizable");
     assert_eq!(verdict["ops"].as_array().map(Vec::len), Some(3), "{verdict}");
     // A background thread finds the actions that caused the violation.
-    let verdict = judged(&mut play, |verdict| !verdict["needed"].is_null());
+    let verdict = wait_for_verdict(&mut play, |verdict| !verdict["needed"].is_null());
     assert_eq!(verdict["needed"], json!({ "all": ["pause n3", "isolate n5"], "kept": [1] }));
     // Rewinding to before the isolation removes the violation and cancels the search.
-    let search = play.verdict.needed.as_ref().expect("a search was started");
+    let search = play.verdict.cause_search.as_ref().expect("a search was started");
     let stop = Arc::clone(&search.stop);
     assert!(!stop.load(Ordering::Relaxed), "the violation is still displayed");
     play.act(None, "back 5s").expect("the run can be rewound");
     assert!(stop.load(Ordering::Relaxed), "the search is no longer needed");
-    let after = look(&mut play, Ask::default()).0.verdict;
+    let after = poll_updates(&mut play, PollRequest::default()).0.verdict;
     assert_eq!(after["word"], "nothing broken so far");
 }
 
 #[test]
 fn a_run_that_could_not_be_kept_is_told_and_can_be_kept_later() {
-    let mut play = play("squall play echo --time-limit 1");
+    let mut play = start_run("squall play echo --time-limit 1");
     play.store = PathBuf::from("/dev/null");
     // The run ends on its own while a page is polling.
-    let ask = Ask { until_us: 60 * SECOND, ..Ask::default() };
+    let ask = PollRequest { until_us: 60 * SECOND, ..PollRequest::default() };
     while !play.look(ask).is_over {}
     let report = play.report().expect("the failure is reported");
     assert!(report.starts_with("cannot create /dev/null/echo: "), "{report}");
@@ -144,8 +149,8 @@ fn a_run_that_could_not_be_kept_is_told_and_can_be_kept_later() {
 
 #[test]
 fn nothing_can_be_done_in_the_last_phase() {
-    let mut play = play("squall play broadcast --rate 0 --node-count 2 --time-limit 2");
-    look(&mut play, Ask { until_us: 3 * SECOND, ..Ask::default() });
+    let mut play = start_run("squall play broadcast --rate 0 --node-count 2 --time-limit 2");
+    poll_updates(&mut play, PollRequest { until_us: 3 * SECOND, ..PollRequest::default() });
     for words in ["broadcast 7 at n0", "kill n1"] {
         let why = play
             .act(Some(2 * SECOND + SECOND / 2), words)
@@ -157,13 +162,13 @@ fn nothing_can_be_done_in_the_last_phase() {
 
 #[test]
 fn a_load_has_room_until_the_run_is_over() {
-    let mut play = play("squall play echo");
+    let mut play = start_run("squall play echo");
     play.act(None, "load 100").expect("room");
     assert!(play.stage.plan.ops.to > 100 * 3_600, "{:?}", play.stage.plan.ops);
     let why = play.act(None, "load 1000000").expect_err("an hour is too long");
     assert!(why.contains("at most 5208 requests per second"), "{why}");
     play.act(None, "load 5208").expect("room");
-    assert_eq!(look(&mut play, Ask::default()).0.verdict["load"], 5208);
+    assert_eq!(poll_updates(&mut play, PollRequest::default()).0.verdict["load"], 5208);
     play.act(None, "load off").expect("less");
-    assert_eq!(look(&mut play, Ask::default()).0.verdict["load"], 0);
+    assert_eq!(poll_updates(&mut play, PollRequest::default()).0.verdict["load"], 0);
 }

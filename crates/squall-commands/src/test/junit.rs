@@ -7,31 +7,31 @@ use std::path::{Path, PathBuf};
 
 use quick_xml::Writer;
 use quick_xml::events::BytesText;
-use squall_workbench::Word;
+use squall_workbench::RunVerdict;
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::plain;
+use squall_terminal::out::escape_for_display;
 
 /// The result of one run, as a JUnit test case.
 #[derive(Clone, Debug)]
-pub(crate) struct Case {
+pub(crate) struct TestCase {
     pub(crate) seed: u64,
-    pub(crate) word: Word,
+    pub(crate) verdict: RunVerdict,
     /// One-sentence reason why the run did not pass.
-    pub(crate) why: Option<String>,
+    pub(crate) reason: Option<String>,
     /// Instructions for reproducing the run.
-    pub(crate) again: String,
+    pub(crate) repro_instructions: String,
     pub(crate) seconds: Option<f64>,
 }
 
 /// The output file and the test cases collected for it.
 #[derive(Debug)]
-pub(crate) struct Junit {
+pub(crate) struct JunitReport {
     path: PathBuf,
-    cases: Vec<Case>,
+    cases: Vec<TestCase>,
 }
 
-impl Junit {
+impl JunitReport {
     /// Creates the file up front, so that errors are reported before anything runs and an aborted
     /// test leaves no stale results.
     pub(crate) fn create(path: &Path) -> Result<Self, Failure> {
@@ -45,29 +45,30 @@ impl Junit {
     }
 
     /// Discards the cases of a sweep that starts again.
-    pub(crate) fn cleared(self) -> Self {
+    pub(crate) fn without_cases(self) -> Self {
         Self { cases: Vec::new(), ..self }
     }
 
-    pub(crate) fn add(&mut self, case: Case) {
+    pub(crate) fn add(&mut self, case: TestCase) {
         self.cases.push(case);
     }
 
     /// Writes the file. `word` is the overall verdict of the test.
-    pub(crate) fn write(&self, workload: &str, word: Word) -> Result<(), Failure> {
+    pub(crate) fn write(&self, workload: &str, word: RunVerdict) -> Result<(), Failure> {
         let failed = |error: io::Error| {
             Failure::input_output(format!("cannot write {}: {error}", self.path.display()))
         };
         let mut text = Vec::new();
-        self.document(workload, word, &mut text).map_err(failed)?;
+        self.write_document(workload, word, &mut text).map_err(failed)?;
         fs::write(&self.path, text).map_err(failed)
     }
 
-    fn document(&self, workload: &str, word: Word, out: impl Write) -> io::Result<()> {
-        let outcomes: Vec<_> = self.cases.iter().map(|case| Outcome::of(case.word, word)).collect();
+    fn write_document(&self, workload: &str, word: RunVerdict, out: impl Write) -> io::Result<()> {
+        let outcomes: Vec<_> =
+            self.cases.iter().map(|case| JunitOutcome::from_verdict(case.verdict, word)).collect();
         let count = |outcome| outcomes.iter().filter(|it| **it == outcome).count().to_string();
-        let (tests, failures) = (self.cases.len().to_string(), count(Outcome::Failure));
-        let (errors, skipped) = (count(Outcome::Error), count(Outcome::Skipped));
+        let (tests, failures) = (self.cases.len().to_string(), count(JunitOutcome::Failure));
+        let (errors, skipped) = (count(JunitOutcome::Error), count(JunitOutcome::Skipped));
         let counts = [
             ("name", workload),
             ("tests", &tests),
@@ -95,26 +96,26 @@ impl Junit {
 
 /// The test outcomes that JUnit defines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Outcome {
+enum JunitOutcome {
     Passed,
     Failure,
     Error,
     Skipped,
 }
 
-impl Outcome {
+impl JunitOutcome {
     /// Only `held` counts as a pass. A few `not exercised` seeds do not fail a sweep that otherwise
     /// held.
-    fn of(word: Word, of_all: Word) -> Self {
+    fn from_verdict(word: RunVerdict, of_all: RunVerdict) -> Self {
         match word {
-            Word::Held => Self::Passed,
-            Word::Broken => Self::Failure,
-            Word::NotExercised if of_all == Word::Held => Self::Skipped,
-            Word::NotExercised | Word::Unknown | Word::NodeError => Self::Error,
+            RunVerdict::Held => Self::Passed,
+            RunVerdict::Broken => Self::Failure,
+            RunVerdict::NotExercised if of_all == RunVerdict::Held => Self::Skipped,
+            RunVerdict::NotExercised | RunVerdict::Unknown | RunVerdict::NodeError => Self::Error,
         }
     }
 
-    fn element(self) -> Option<&'static str> {
+    fn element_name(self) -> Option<&'static str> {
         match self {
             Self::Passed => None,
             Self::Failure => Some("failure"),
@@ -124,11 +125,11 @@ impl Outcome {
     }
 }
 
-impl Case {
+impl TestCase {
     fn write<W: Write>(
         &self,
         workload: &str,
-        outcome: Outcome,
+        outcome: JunitOutcome,
         xml: &mut Writer<W>,
     ) -> io::Result<()> {
         let name = format!("seed 0x{:x}", self.seed);
@@ -140,13 +141,15 @@ impl Case {
         if let Some(seconds) = &seconds {
             element = element.with_attribute(("time", seconds.as_str()));
         }
-        let Some(kind) = outcome.element() else { return element.write_empty().map(drop) };
-        let word = self.word.as_str();
-        let why = self.why.as_deref().unwrap_or(word).replace('\n', " ");
+        let Some(kind) = outcome.element_name() else { return element.write_empty().map(drop) };
+        let word = self.verdict.as_str();
+        let why = self.reason.as_deref().unwrap_or(word).replace('\n', " ");
         element.write_inner_content(|xml| {
             xml.create_element(kind)
-                .with_attributes([("type", word), ("message", &plain(&why))])
-                .write_text_content(BytesText::new(&plain(&self.again)))?;
+                .with_attributes([("type", word), ("message", &escape_for_display(&why))])
+                .write_text_content(BytesText::new(&escape_for_display(
+                    &self.repro_instructions,
+                )))?;
             Ok(())
         })?;
         Ok(())

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 
 use squall_history::trace::{Kind, Line};
 
-use squall_terminal::out::{plain, remark};
+use squall_terminal::out::{escape_for_display, print_stderr};
 
 /// Selects the output that a run prints to stderr while it is in progress.
 #[derive(Clone, Copy, Debug, Default)]
@@ -22,40 +22,40 @@ pub(crate) struct LogOptions {
 /// A trace writer that also prints the messages to stderr.
 pub(super) struct MessageLogger {
     trace: Box<dyn Write>,
-    loud: LogOptions,
+    options: LogOptions,
     /// The incomplete line written so far.
-    line: Vec<u8>,
+    partial_line: Vec<u8>,
     /// Sender and body of each message in flight, keyed by its trace line number.
-    under_way: BTreeMap<u64, (String, String)>,
+    in_flight: BTreeMap<u64, (String, String)>,
 }
 
 impl MessageLogger {
     /// Wraps `trace`, or returns it unchanged if no messages are to be printed.
-    pub(super) fn of(trace: Box<dyn Write>, loud: LogOptions) -> Box<dyn Write> {
-        if !loud.sent && !loud.received {
+    pub(super) fn wrap(trace: Box<dyn Write>, options: LogOptions) -> Box<dyn Write> {
+        if !options.sent && !options.received {
             return trace;
         }
-        Box::new(Self { trace, loud, line: Vec::new(), under_way: BTreeMap::new() })
+        Box::new(Self { trace, options, partial_line: Vec::new(), in_flight: BTreeMap::new() })
     }
 
-    fn hear(&mut self, line: &Line<'_>) {
+    fn log_line(&mut self, line: &Line<'_>) {
         let seconds = format!("t={}.{:03}s", line.t / 1_000_000_000, line.t / 1_000_000 % 1_000);
         let here = &line.a;
         match (line.k, line.body, &line.to, line.of) {
             (Kind::Send, Some(body), Some(to), _) => {
                 // For a binary body, print its text representation.
                 let body = line.text.as_deref().unwrap_or_else(|| body.get());
-                if self.loud.sent {
-                    remark(&plain(&format!("{seconds} {here} → {to} {body}")));
+                if self.options.sent {
+                    print_stderr(&escape_for_display(&format!("{seconds} {here} → {to} {body}")));
                 }
-                if self.loud.received && line.fate.is_none() {
-                    self.under_way.insert(line.e, (here.to_string(), body.to_owned()));
+                if self.options.received && line.fate.is_none() {
+                    self.in_flight.insert(line.e, (here.to_string(), body.to_owned()));
                 }
             }
             (Kind::Recv | Kind::Lost, _, _, Some(of)) => {
-                let sent = self.under_way.remove(&of);
+                let sent = self.in_flight.remove(&of);
                 if let (Kind::Recv, Some((from, body))) = (line.k, sent) {
-                    remark(&plain(&format!("{seconds} {here} ← {from} {body}")));
+                    print_stderr(&escape_for_display(&format!("{seconds} {here} ← {from} {body}")));
                 }
             }
             _ => {}
@@ -67,12 +67,12 @@ impl Write for MessageLogger {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let count = self.trace.write(bytes)?;
         for piece in bytes[..count].split_inclusive(|&b| b == b'\n') {
-            self.line.extend_from_slice(piece);
+            self.partial_line.extend_from_slice(piece);
             if piece.ends_with(b"\n") {
-                let whole = std::mem::take(&mut self.line);
+                let whole = std::mem::take(&mut self.partial_line);
                 // The header line is not an event, so it fails to parse and is skipped.
                 if let Ok(line) = serde_json::from_slice(&whole) {
-                    self.hear(&line);
+                    self.log_line(&line);
                 }
             }
         }

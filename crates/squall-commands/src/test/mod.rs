@@ -1,18 +1,18 @@
 //! The `squall test` command.
 
 mod clock;
-mod decisive;
+mod command_line;
+mod deciding_run;
+mod execution;
 mod junit;
 mod message_log;
 mod nearby;
-mod next;
 mod program;
 pub mod report;
-mod running;
 mod series;
 mod settings;
+mod suggestion;
 mod sweep;
-mod typed;
 mod values;
 mod warnings;
 
@@ -21,35 +21,37 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_workbench::workloads::WORKLOADS;
-use squall_workbench::{Effort, Judged, Kept, Store, Word, has_program, judge};
+use squall_workbench::{
+    CheckedRun, MinimizeOptions, RunVerdict, SavedRunDir, Store, check_run, has_program,
+};
 use squall_world::Plan;
 
 pub(crate) use squall_terminal::now;
 
-pub(crate) use self::clock::{Programs, Purpose, Timing};
-pub use self::decisive::Decisive;
-pub(crate) use self::junit::{Case, Junit};
+pub(crate) use self::clock::{ClockChoice, Programs, RunPurpose};
+pub(crate) use self::command_line::CommandLine;
+pub use self::deciding_run::DecidingRun;
+pub(crate) use self::execution::{DataDirs, build_process_world, trial_run};
+pub use self::execution::{run_in_virtual_time, spawn_guard};
+use self::execution::{run_with_programs, run_with_servers};
+pub(crate) use self::junit::{JunitReport, TestCase};
 pub(crate) use self::message_log::LogOptions;
 use self::message_log::MessageLogger;
-use self::next::Next;
 pub(crate) use self::program::find_program;
-pub use self::program::node_without_typescript;
+pub use self::program::outdated_nodejs_version;
 pub use self::program::resolve_command;
-pub(crate) use self::report::Shown;
-pub(crate) use self::running::{DataDirs, trial_run, with_processes};
-pub use self::running::{guard, in_virtual_time};
-use self::running::{with_programs, with_servers};
-pub(crate) use self::settings::{Request, check_memory};
+pub(crate) use self::report::ReportData;
+pub(crate) use self::settings::{TestRequest, check_memory};
+use self::suggestion::Suggestion;
 pub use self::sweep::merge;
-pub(crate) use self::sweep::{Shard, check_complete, copy, program_checksums};
-pub(crate) use self::typed::CommandLine;
-pub(crate) use self::values::{millionths, whole};
-pub use self::values::{seconds, seed};
+pub(crate) use self::sweep::{Shard, check_complete, copy_dir, program_checksums};
+pub(crate) use self::values::{parse_integer, parse_millionths};
+pub use self::values::{parse_seconds_as_ms, parse_seed_flag};
 pub(crate) use self::warnings::Warnings;
 use crate::cli::TestArgs;
-use crate::needed::MinimalPlan;
+use crate::minimal_plan::MinimalPlan;
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{self, Paint, remark, say, shell_word};
+use squall_terminal::out::{Painter, print_stderr, print_stdout, shell_quote};
 use squall_terminal::stop;
 
 /// File in a run's directory that records the command, so that the run can be reproduced from its
@@ -60,38 +62,38 @@ pub(crate) const INPUTS_FOLDER: &str = "node-inputs";
 
 /// Runs a single test, a series of tests or a sweep.
 pub fn run(args: &TestArgs) -> Result<u8, Failure> {
-    match run_request(args, Request::of(args)?) {
+    match run_request(args, TestRequest::from_args(args)?) {
         // The servers were still starting, or the program was being built, so there is nothing to
         // report.
-        Err(_) if stop::is_asked() => Ok(INTERRUPTED),
+        Err(_) if stop::is_requested() => Ok(INTERRUPTED),
         result => result,
     }
 }
 
 /// Runs a test whose report omits Maelstrom's closing line, which only scripts need.
 pub(crate) fn run_as_demo(args: &TestArgs) -> Result<u8, Failure> {
-    run_request(args, Request { has_closing: false, ..Request::of(args)? })
+    run_request(args, TestRequest { has_closing_line: false, ..TestRequest::from_args(args)? })
 }
 
-fn run_request(args: &TestArgs, mut request: Request) -> Result<u8, Failure> {
-    for remark in args.upstream.remarks() {
-        out::remark(&format!("squall: {remark}"));
+fn run_request(args: &TestArgs, mut request: TestRequest) -> Result<u8, Failure> {
+    for remark in args.upstream.warnings() {
+        print_stderr(&format!("squall: {remark}"));
     }
-    let mut junit = request.junit.as_deref().map(Junit::create).transpose()?;
-    if request.is_workload_guessed {
-        name_workload(&request);
+    let mut junit = request.junit.as_deref().map(JunitReport::create).transpose()?;
+    if request.uses_default_workload {
+        warn_about_default_workload(&request);
     }
-    request.remark_on_nearby_node();
-    stop::listen();
+    request.warn_about_nearby_node();
+    stop::install_handler();
     if request.cluster.is_none() {
-        request.timing = Timing::of(&args.clock, &request, Purpose::Test)?;
+        request.timing = ClockChoice::select(&args.clock, &request, RunPurpose::Test)?;
     }
-    if stop::is_asked() {
+    if stop::is_requested() {
         return Ok(INTERRUPTED);
     }
     if let Some(seeds) = request.seeds.clone().filter(|_| request.settings.has_program()) {
         while request.timing.is_virtual()
-            && let Some(next) = fallback_of(&request, seeds.start)?
+            && let Some(next) = probe_clock_fallback(&request, seeds.start)?
         {
             request.timing = next;
         }
@@ -103,117 +105,127 @@ fn run_request(args: &TestArgs, mut request: Request) -> Result<u8, Failure> {
     if request.seeds.is_some() {
         return sweep::run(&mut request, junit);
     }
-    let mut last = Word::Held;
+    let mut last = RunVerdict::Held;
     for _ in 0..request.test_count {
         let seed = request.seed.unwrap_or_else(random_seed);
-        (last, _) = once(&mut request, seed, junit.as_mut())?;
-        if stop::is_asked() || last != Word::Held {
+        (last, _) = run_seed(&mut request, seed, junit.as_mut())?;
+        if stop::is_requested() || last != RunVerdict::Held {
             break;
         }
     }
     if let Some(junit) = junit {
         junit.write(request.settings.workload.name, last)?;
     }
-    Ok(if stop::is_asked() { INTERRUPTED } else { last.exit() })
+    Ok(if stop::is_requested() { INTERRUPTED } else { last.exit_code() })
 }
 
 /// Warns that a program is being tested with the default workload because none was given.
-fn name_workload(request: &Request) {
+fn warn_about_default_workload(request: &TestRequest) {
     let name = request.settings.workload.name;
     let others = WORKLOADS.iter().map(|it| it.name).filter(|other| *other != name);
     let others = others.collect::<Vec<_>>().join(", ");
-    remark(&format!(
+    print_stderr(&format!(
         "squall: no workload given, so testing {name}; to test a different one, add -w NAME, \
          where NAME is one of {others}"
     ));
 }
 
 /// Runs a seed in virtual time. Returns the fallback if a program used its own clock.
-fn fallback_of(request: &Request, seed: u64) -> Result<Option<Timing>, Failure> {
-    let plan = Arc::new(request.plan(seed));
-    request.timing.after(&request.settings, &judge(&plan, in_virtual_time(&plan, None)?))
+fn probe_clock_fallback(request: &TestRequest, seed: u64) -> Result<Option<ClockChoice>, Failure> {
+    let plan = Arc::new(request.generate_plan(seed));
+    request
+        .timing
+        .fallback_after_run(&request.settings, &check_run(&plan, run_in_virtual_time(&plan, None)?))
 }
 
 /// Plans, executes, checks, saves and reports one run. Returns the verdict and the replay command.
-fn once(
-    request: &mut Request,
+fn run_seed(
+    request: &mut TestRequest,
     seed: u64,
-    junit: Option<&mut Junit>,
-) -> Result<(Word, String), Failure> {
-    let mut plan = Arc::new(request.plan(seed));
+    junit: Option<&mut JunitReport>,
+) -> Result<(RunVerdict, String), Failure> {
+    let mut plan = Arc::new(request.generate_plan(seed));
     let store = Store::new(&request.store);
-    let kept = store.begin(&plan.workload, &stamp())?;
+    let kept = store.create_run(&plan.workload, &run_dir_name())?;
     if request.is_json {
-        say(&report::start(&plan))?;
+        print_stdout(&report::json_start_line(&plan))?;
     }
-    let (judged, wall) = perform(&mut plan, &kept, request.loud).inspect_err(|_| kept.abandon())?;
-    let rerun = request.timing.for_rerun(&request.settings, &plan, &judged);
+    let (judged, wall_time) =
+        execute_plan(&mut plan, &kept, request.log_options).inspect_err(|_| kept.abandon())?;
+    let rerun = request.timing.fallback_for_rerun(&request.settings, &plan, &judged);
     if let Some(timing) = rerun.inspect_err(|_| kept.abandon())? {
         kept.abandon();
         request.timing = timing;
-        return once(request, seed, junit);
+        return run_seed(request, seed, junit);
     }
     let is_only = request.seeds.is_none() && request.test_count == 1;
-    let next = CommandLine::now()
+    let next = CommandLine::current()
         .filter(|_| is_only)
-        .and_then(|typed| Next::after(&typed, request, &plan, &judged));
-    let shrink = || MinimalPlan::find(&plan, &judged, &kept.path, Effort::BRIEF);
+        .and_then(|typed| Suggestion::after_run(&typed, request, &plan, &judged));
+    let shrink = || MinimalPlan::find(&plan, &judged, &kept.path, MinimizeOptions::BRIEF);
     let smallest = request.shrinks.then(shrink).transpose()?;
-    let shown = Shown {
+    let shown = ReportData {
         plan: &plan,
-        judged: &judged,
-        wall,
-        folder: Some(&kept.path),
-        verb: "test",
-        asked: &request.settings.faults,
-        needed: smallest.as_ref().and_then(MinimalPlan::needed),
-        next: next.as_ref(),
-        why_real: request.timing.why.as_deref(),
+        checked: &judged,
+        wall_time,
+        dir: Some(&kept.path),
+        subcommand: "test",
+        requested_faults: &request.settings.faults,
+        minimal_plan: smallest.as_ref().and_then(MinimalPlan::shrink_result),
+        suggestion: next.as_ref(),
+        real_time_reason: request.timing.real_time_reason.as_deref(),
     };
-    let minimal = smallest.as_ref().map(MinimalPlan::text).unwrap_or_default();
+    let minimal = smallest.as_ref().map(MinimalPlan::to_text).unwrap_or_default();
     if request.is_json {
         let (lines, mut verdict) = report::json_parts(&shown);
-        verdict["needed"] = smallest.as_ref().map(MinimalPlan::json).unwrap_or_default();
-        say(&format!("{lines}{verdict}"))?;
-    } else if request.seeds.is_some() && judged.word == Word::Held {
+        verdict["needed"] = smallest.as_ref().map(MinimalPlan::to_json).unwrap_or_default();
+        print_stdout(&format!("{lines}{verdict}"))?;
+    } else if request.seeds.is_some() && judged.word == RunVerdict::Held {
         // In a series, only runs that did not pass get a full report.
-        say(&report::head(&shown, Paint::stdout()))?;
-    } else if !request.has_closing {
-        say(report::without_closing(&shown, &minimal).trim_end())?;
+        print_stdout(&report::format_headline(&shown, Painter::stdout()))?;
+    } else if !request.has_closing_line {
+        print_stdout(report::format_without_closing(&shown, &minimal).trim_end())?;
     } else {
-        say(&report::text_with(&shown, &minimal))?;
+        print_stdout(&report::format_report(&shown, &minimal))?;
     }
-    let again = format!("squall replay {}", shell_word(&kept.path.display().to_string()));
+    let repro_instructions =
+        format!("squall replay {}", shell_quote(&kept.path.display().to_string()));
     if let Some(junit) = junit {
-        let again = again.clone();
-        let seconds = Some(wall.as_secs_f64());
-        junit.add(Case { seed, word: judged.word, why: judged.why(), again, seconds });
+        let repro_instructions = repro_instructions.clone();
+        let seconds = Some(wall_time.as_secs_f64());
+        junit.add(TestCase {
+            seed,
+            verdict: judged.word,
+            reason: judged.explain_verdict(),
+            repro_instructions,
+            seconds,
+        });
     }
-    Ok((judged.word, again))
+    Ok((judged.word, repro_instructions))
 }
 
 /// Runs a plan, checks the result, and saves it with its diagrams in the run's directory. For real
 /// servers, the plan is first restricted to the requests that their client supports.
-pub(crate) fn perform(
+pub(crate) fn execute_plan(
     plan: &mut Arc<Plan>,
-    kept: &Kept,
+    kept: &SavedRunDir,
     loud: LogOptions,
-) -> Result<(Judged, Duration), Failure> {
+) -> Result<(CheckedRun, Duration), Failure> {
     let begun = now();
-    kept.plan(plan)?;
-    let trace = Some(MessageLogger::of(kept.trace()?, loud));
+    kept.write_plan(plan)?;
+    let trace = Some(MessageLogger::wrap(kept.create_trace()?, loud));
     let report = if plan.has_servers() {
-        let started = crate::servers::start(plan, &kept.node_logs()?)?;
-        kept.plan(plan)?;
-        let report = with_servers(Arc::make_mut(plan), trace, started);
-        kept.plan(plan)?;
+        let started = crate::servers::start(plan, &kept.node_log_dir()?)?;
+        kept.write_plan(plan)?;
+        let report = run_with_servers(Arc::make_mut(plan), trace, started);
+        kept.write_plan(plan)?;
         report
     } else if has_program(plan) {
-        let homes = DataDirs::new(kept.node_logs()?, loud.stderr)?;
-        let homes = homes.recording(kept.path.join(INPUTS_FOLDER))?;
-        with_programs(plan, trace, &homes)?
+        let homes = DataDirs::new(kept.node_log_dir()?, loud.stderr)?;
+        let homes = homes.with_input_recording(kept.path.join(INPUTS_FOLDER))?;
+        run_with_programs(plan, trace, &homes)?
     } else {
-        in_virtual_time(plan, trace)?
+        run_in_virtual_time(plan, trace)?
     };
     if let Some(error) = &report.trace_error {
         return Err(Failure::input_output(format!(
@@ -221,16 +233,16 @@ pub(crate) fn perform(
             kept.path.join("trace.jsonl").display()
         )));
     }
-    let judged = judge(plan, report);
+    let judged = check_run(plan, report);
     kept.finish(&judged)?;
-    if let Some(typed) = CommandLine::now() {
-        let line = typed.with("--seed", &format!("0x{:x}", plan.seed)).line();
+    if let Some(typed) = CommandLine::current() {
+        let line = typed.with_flag("--seed", &format!("0x{:x}", plan.seed)).to_line();
         // Failing to record the command is no reason to discard the run.
         fs::write(kept.path.join(COMMAND_FILE), line + "\n").ok();
     }
     let wall = now().saturating_sub(begun);
-    if let Err(missing) = kept.draw(&judged) {
-        remark(&format!("squall: {missing}"));
+    if let Err(missing) = kept.write_diagrams(&judged) {
+        print_stderr(&format!("squall: {missing}"));
     }
     Ok((judged, wall))
 }
@@ -243,8 +255,16 @@ pub fn random_seed() -> u64 {
 }
 
 /// Returns the name for a run's directory: the local time, in Maelstrom's format.
-pub(crate) fn stamp() -> String {
+pub(crate) fn run_dir_name() -> String {
     let zoned = jiff::Zoned::now();
     let millis = zoned.millisecond();
     format!("{}.{millis:03}{}", zoned.strftime("%Y%m%dT%H%M%S"), zoned.strftime("%z"))
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    DecidingRun as Decisive, outdated_nodejs_version as node_without_typescript,
+    run_in_virtual_time as in_virtual_time, spawn_guard as guard,
+};

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use squall_workbench::shim::{self, Mode};
 use squall_world::ProcessSpec;
 
-use super::typed::CommandLine;
+use super::command_line::CommandLine;
 use crate::doctor;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::shell_word;
+use squall_terminal::out::shell_quote;
 
 /// Finds a program by path, or by name in PATH; `squall` means this executable. Go source counts
 /// as a program. Symlinks are not resolved, because Python virtual environments depend on them.
@@ -22,8 +22,8 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
         if name == "squall" {
             return Ok(env::current_exe()?);
         }
-        let folders = env::var_os("PATH").unwrap_or_default();
-        let found = env::split_paths(&folders).map(|folder| folder.join(name));
+        let dirs = env::var_os("PATH").unwrap_or_default();
+        let found = env::split_paths(&dirs).map(|dir| dir.join(name));
         let is_here = shim::is_go_source(Path::new(name));
         if let Some(found) = found.into_iter().find(|path| !is_here && is_executable(path)) {
             return Ok(found);
@@ -34,7 +34,7 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
         let source = std::path::absolute(path)?;
         let source = if source.ends_with("..") { source.canonicalize()? } else { source };
         let source: PathBuf = source.components().collect();
-        shim::forget_builds(&source);
+        shim::invalidate_builds(&source);
         return Ok(source);
     }
     check_typescript(path, NODE)?;
@@ -48,7 +48,7 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
         env: Vec::new(),
     };
     spec.check().map_err(|why| {
-        let text = with_words(name)
+        let text = inline_args_error(name)
             .unwrap_or_else(|| format!("SQ09 --bin: {}{hint}; try: {}", why.what, why.help));
         Failure::environment(text)
     })?;
@@ -66,15 +66,15 @@ pub fn resolve_command(bin: &str, args: &[String]) -> Result<(PathBuf, Vec<Strin
 }
 
 /// Returns an error message with the correct syntax for a value such as `--bin "python3 node.py"`.
-fn with_words(name: &str) -> Option<String> {
+fn inline_args_error(name: &str) -> Option<String> {
     let (program, words) = name.split_once(' ')?;
     find_program(program).ok()?;
     let words: Vec<_> = words.split_whitespace().map(str::to_owned).collect();
-    let right = match CommandLine::now().filter(|typed| typed.has_only("--bin", name)) {
-        Some(typed) => typed.with("--bin", program).with_arguments(words).line(),
+    let right = match CommandLine::current().filter(|typed| typed.has_single_value("--bin", name)) {
+        Some(typed) => typed.with_flag("--bin", program).with_node_args(words).to_line(),
         None => {
-            let words: Vec<_> = words.iter().map(|word| shell_word(word)).collect();
-            format!("--bin {} -- {}", shell_word(program), words.join(" "))
+            let words: Vec<_> = words.iter().map(|word| shell_quote(word)).collect();
+            format!("--bin {} -- {}", shell_quote(program), words.join(" "))
         }
     };
     Some(format!(
@@ -120,7 +120,7 @@ pub(super) fn find_script(
     if name == "node" {
         check_typescript(&path, &program.to_string_lossy())?;
     }
-    if node_cwd.is_none_or(|folder| !folder.join(&path).exists()) {
+    if node_cwd.is_none_or(|dir| !dir.join(&path).exists()) {
         *script = std::path::absolute(path)?.display().to_string();
     }
     Ok(())
@@ -132,12 +132,12 @@ const TYPESCRIPT_SINCE: [(u64, u64); 2] = [(22, 18), (23, 6)];
 
 /// Returns the installed Node version if it cannot run TypeScript. A missing Node is reported
 /// elsewhere, as a missing interpreter.
-pub fn node_without_typescript() -> Option<String> {
+pub fn outdated_nodejs_version() -> Option<String> {
     version_without_typescript(NODE)
 }
 
 fn version_without_typescript(node: &str) -> Option<String> {
-    let version = doctor::version(&[node, "--version"])?;
+    let version = doctor::query_version(&[node, "--version"])?;
     let version = version.trim_start_matches('v');
     let mut numbers = version.split('.').map_while(|number| number.parse().ok());
     let number = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
@@ -154,24 +154,20 @@ fn check_typescript(path: &Path, node: &str) -> Result<(), Failure> {
     }
     let Some(version) = version_without_typescript(node) else { return Ok(()) };
     let shown = path.display().to_string();
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    let folder = folder.unwrap_or(Path::new("."));
+    let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
+    let dir = dir.unwrap_or(Path::new("."));
     let compiled = path.with_extension("js").display().to_string();
-    let build = match fs::read_to_string(folder.join("package.json")) {
+    let build = match fs::read_to_string(dir.join("package.json")) {
         Ok(package) if package.contains("\"build\"") => {
             let build = "npm install && npm run build";
-            let is_here = folder == Path::new(".");
-            let folder = folder.display().to_string();
-            if is_here {
-                build.to_owned()
-            } else {
-                format!("cd {} && {build}", shell_word(&folder))
-            }
+            let is_here = dir == Path::new(".");
+            let dir = dir.display().to_string();
+            if is_here { build.to_owned() } else { format!("cd {} && {build}", shell_quote(&dir)) }
         }
         _ => format!(
             "npx --package typescript tsc --target es2022 --module commonjs {} && chmod +x {}",
-            shell_word(&shown),
-            shell_word(&compiled)
+            shell_quote(&shown),
+            shell_quote(&compiled)
         ),
     };
     Err(Failure::environment(format!(

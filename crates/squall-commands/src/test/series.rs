@@ -3,42 +3,44 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use squall_workbench::Word;
+use squall_workbench::RunVerdict;
 
-use super::junit::Junit;
-use super::report::{MARGIN, meaning};
-use super::typed::CommandLine;
-use super::{Request, once};
+use super::command_line::CommandLine;
+use super::junit::JunitReport;
+use super::report::{MARGIN, verdict_explanation};
+use super::{TestRequest, run_seed};
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{Paint, grouped, paragraph, plain, remark, say};
+use squall_terminal::out::{
+    Painter, escape_for_display, format_thousands, print_stderr, print_stdout, write_paragraph,
+};
 use squall_terminal::stop;
 
 /// Runs the seeds in order, stopping at the first failure.
 pub(super) fn run(
-    request: &mut Request,
+    request: &mut TestRequest,
     seeds: Range<u64>,
-    mut junit: Option<Junit>,
+    mut junit: Option<JunitReport>,
 ) -> Result<u8, Failure> {
     let settings = request.settings.clone();
     let asked = seeds.end - seeds.start;
     let seconds = asked.saturating_mul(settings.time_limit_ms + settings.recovery_ms) / 1_000;
-    remark(&format!(
+    print_stderr(&format!(
         "squall: {asked} seeds take about {} in real time; the test stops at the first failure",
-        duration(seconds)
+        format_duration(seconds)
     ));
-    if let Some(why) = &request.timing.why {
-        remark(&format!("squall: using real time: {}", plain(why)));
+    if let Some(why) = &request.timing.real_time_reason {
+        print_stderr(&format!("squall: using real time: {}", escape_for_display(why)));
     }
-    let mut words: BTreeMap<Word, u64> = BTreeMap::new();
+    let mut words: BTreeMap<RunVerdict, u64> = BTreeMap::new();
     // Track the worst run, which determines the overall verdict.
-    let (mut worst, mut again) = (Word::Held, None);
+    let (mut worst, mut again) = (RunVerdict::Held, None);
     for seed in seeds.clone() {
-        let (word, replay) = once(request, seed, junit.as_mut())?;
+        let (word, replay) = run_seed(request, seed, junit.as_mut())?;
         *words.entry(word).or_default() += 1;
         if word > worst {
             (worst, again) = (word, Some(replay));
         }
-        if stop::is_asked() || matches!(worst, Word::Broken | Word::NodeError) {
+        if stop::is_requested() || matches!(worst, RunVerdict::Broken | RunVerdict::NodeError) {
             break;
         }
     }
@@ -47,43 +49,48 @@ pub(super) fn run(
     }
     if !request.is_json {
         let more = || {
-            let command = more_seeds(&CommandLine::now()?, &seeds)?.lines(MARGIN);
+            let command =
+                next_seeds_command(&CommandLine::current()?, &seeds)?.to_wrapped_lines(MARGIN);
             Some([vec!["for more confidence, try the next seeds:".to_owned()], command].concat())
         };
         let next = again.map(|again| vec![again]).or_else(more).unwrap_or_default();
-        say(&total(settings.workload.name, (&words, asked), worst, &next))?;
+        print_stdout(&format_summary(settings.workload.name, (&words, asked), worst, &next))?;
     }
-    Ok(if stop::is_asked() { INTERRUPTED } else { worst.exit() })
+    Ok(if stop::is_requested() { INTERRUPTED } else { worst.exit_code() })
 }
 
 /// Returns the command that tests the next range of seeds of the same size.
-pub(super) fn more_seeds(typed: &CommandLine, seeds: &Range<u64>) -> Option<CommandLine> {
+pub(super) fn next_seeds_command(typed: &CommandLine, seeds: &Range<u64>) -> Option<CommandLine> {
     let end = seeds.end.checked_add(seeds.end - seeds.start)?;
-    Some(typed.clone().with("--seeds", &format!("{}..{end}", seeds.end)))
+    Some(typed.clone().with_flag("--seeds", &format!("{}..{end}", seeds.end)))
 }
 
-fn total(
+fn format_summary(
     workload: &str,
-    (words, asked): (&BTreeMap<Word, u64>, u64),
-    worst: Word,
+    (words, asked): (&BTreeMap<RunVerdict, u64>, u64),
+    worst: RunVerdict,
     next: &[String],
 ) -> String {
-    let paint = Paint::stdout();
+    let paint = Painter::stdout();
     let counts: Vec<_> = words.iter().map(|(word, n)| format!("{} {n}", word.as_str())).collect();
     let done = words.values().sum::<u64>();
     let seeds = if done < asked {
-        format!("{} of {} seeds", grouped(done), grouped(asked))
+        format!("{} of {} seeds", format_thousands(done), format_thousands(asked))
     } else {
-        format!("{} seeds", grouped(done))
+        format!("{} seeds", format_thousands(done))
     };
     let head = match worst {
-        Word::Held => paint.good("✓ held"),
-        Word::Unknown | Word::NotExercised => paint.doubtful(&format!("? {}", worst.as_str())),
-        Word::NodeError | Word::Broken => paint.bad(&format!("✗ {}", worst.as_str())),
+        RunVerdict::Held => paint.success("✓ held"),
+        RunVerdict::Unknown | RunVerdict::NotExercised => {
+            paint.warning(&format!("? {}", worst.as_str()))
+        }
+        RunVerdict::NodeError | RunVerdict::Broken => {
+            paint.failure(&format!("✗ {}", worst.as_str()))
+        }
     };
     let mut text = format!("\n{head}  {workload}  {seeds}: {}\n\n", counts.join(", "));
-    if let Some(meaning) = meaning(worst) {
-        paragraph(2, meaning, &mut text);
+    if let Some(meaning) = verdict_explanation(worst) {
+        write_paragraph(2, meaning, &mut text);
         text.push('\n');
     }
     for (at, line) in next.iter().enumerate() {
@@ -91,12 +98,12 @@ fn total(
         text.push_str(&format!("  {} {line}\n", paint.faint(&format!("{name:<10}"))));
     }
     text.push('\n');
-    text.push_str(worst.closing());
+    text.push_str(worst.closing_line());
     text
 }
 
 /// Formats a duration in seconds, minutes or hours.
-fn duration(seconds: u64) -> String {
+fn format_duration(seconds: u64) -> String {
     match seconds {
         0..=120 => format!("{seconds} s"),
         121..=7_200 => format!("{} min", seconds / 60),

@@ -7,103 +7,110 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use squall_check::statistics::Target;
-use squall_workbench::nodes::{self, Embedded};
+use squall_workbench::nodes::{self, BuiltInNode};
 use squall_workbench::workloads::{WORKLOADS, Workload, descriptor};
 use squall_workbench::{
     Assertion, LAW_BREAKERS, LWW_REPLICAS_MAX, NodeChoice, OPTION_LIMITS, OUTAGE_KINDS, Settings,
-    TOPOLOGIES, Topology, plan_aimed,
+    TOPOLOGIES, Topology, plan_with_traffic,
 };
 use squall_world::faults::{FAULTS, Fault};
 use squall_world::{BYZANTINE, Plan, Shape, check_node_name};
 
-use super::clock::Timing;
+use super::clock::ClockChoice;
+use super::command_line::CommandLine;
 use super::message_log::LogOptions;
-use super::nearby::Nearby;
+use super::nearby::NearbyNode;
 use super::program::{find_program, find_script};
 use super::sweep::Shard;
-use super::typed::CommandLine;
-use super::values::{MANY, millionths, milliseconds, seconds, seed, seeds, whole};
+use super::values::{
+    MANY, parse_integer, parse_millionths, parse_milliseconds, parse_seconds_as_ms,
+    parse_seed_flag, parse_seed_range,
+};
 use crate::check;
 use crate::cli::TestArgs;
 use crate::servers::Cluster;
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
-use squall_terminal::out::{remark, shell_word};
+use squall_terminal::out::{print_stderr, shell_quote};
+use squall_terminal::suggestions::unknown_name_message;
 
 /// A parsed and validated test command.
 #[derive(Clone, Debug)]
-pub(crate) struct Request {
+pub(crate) struct TestRequest {
     pub(crate) settings: Settings,
     /// The real servers, if those are being tested.
     pub(crate) cluster: Option<Cluster>,
     /// Whether a program is being tested with the default workload because none was given.
-    pub(crate) is_workload_guessed: bool,
+    pub(crate) uses_default_workload: bool,
     /// The clock for programs. It is real time until they have been probed for virtual-time
     /// support.
-    pub(crate) timing: Timing,
+    pub(crate) timing: ClockChoice,
     pub(crate) seed: Option<u64>,
     pub(crate) seeds: Option<Range<u64>>,
     pub(crate) shard: Option<Shard>,
     pub(crate) jobs: usize,
     pub(crate) test_count: u64,
-    pub(crate) is_double: bool,
+    pub(crate) runs_twice: bool,
     pub(crate) shrinks: bool,
     pub(crate) store: PathBuf,
     pub(crate) is_json: bool,
     /// Whether the report ends with Maelstrom's closing line.
-    pub(crate) has_closing: bool,
+    pub(crate) has_closing_line: bool,
     pub(crate) junit: Option<PathBuf>,
-    pub(crate) loud: LogOptions,
+    pub(crate) log_options: LogOptions,
     /// A user's node that was found nearby but not selected with `--bin`.
-    pub(crate) nearby: Option<Nearby>,
+    pub(crate) nearby_node: Option<NearbyNode>,
 }
 
 /// Maximum node count. Larger values are almost certainly a mistake.
 const NODES_MAX: u64 = 10_000;
 
-impl Request {
+impl TestRequest {
     /// Parses and validates the arguments.
-    pub(crate) fn of(args: &TestArgs) -> Result<Self, Failure> {
+    pub(crate) fn from_args(args: &TestArgs) -> Result<Self, Failure> {
         let (cluster, settings) = match &args.cluster {
             Some(file) => {
-                let parse =
-                    |args: &TestArgs, nodes, node| settings_for(args, nodes, (node, Vec::new()));
+                let parse = |args: &TestArgs, nodes, node| {
+                    parse_settings_for_nodes(args, nodes, (node, Vec::new()))
+                };
                 Cluster::read(file, args, parse).map(|(cluster, it)| (Some(cluster), it))?
             }
-            None => (None, settings(args)?),
+            None => (None, parse_settings(args)?),
         };
         let cores = std::thread::available_parallelism().map_or(1, Into::into);
         let jobs = match &args.jobs {
             None => cores,
-            Some(text) => usize::try_from(whole("--jobs", text, 1..1_025)?).unwrap_or(cores),
+            Some(text) => {
+                usize::try_from(parse_integer("--jobs", text, 1..1_025)?).unwrap_or(cores)
+            }
         };
-        let seeds = args.seeds.as_deref().map(seeds).transpose()?;
+        let seeds = args.seeds.as_deref().map(parse_seed_range).transpose()?;
         let shard = args.shard.as_deref().zip(seeds.as_ref());
         let shard = shard.map(|(text, seeds)| Shard::parse(text, seeds)).transpose()?;
-        contradictions(args, &settings)?;
-        let nearby = CommandLine::now().or_else(|| CommandLine::of_verb("hunt"));
-        let nearby = nearby.and_then(|_| Nearby::find(args, settings.workload.name));
+        check_flag_conflicts(args, &settings)?;
+        let nearby_node =
+            CommandLine::current().or_else(|| CommandLine::current_for_subcommand("hunt"));
+        let nearby_node = nearby_node.and_then(|_| NearbyNode::find(args, settings.workload.name));
         Ok(Self {
-            nearby,
-            is_workload_guessed: args.workload.is_none()
+            nearby_node,
+            uses_default_workload: args.workload.is_none()
                 && args.words.is_empty()
                 && cluster.is_none()
                 && settings.has_program(),
             cluster,
-            timing: Timing::default(),
+            timing: ClockChoice::default(),
             settings,
-            seed: args.seed.as_deref().map(|text| seed("--seed", text)).transpose()?,
+            seed: args.seed.as_deref().map(|text| parse_seed_flag("--seed", text)).transpose()?,
             seeds,
             shard,
             jobs,
-            test_count: whole("--test-count", &args.test_count, 1..MANY)?,
-            is_double: args.double,
+            test_count: parse_integer("--test-count", &args.test_count, 1..MANY)?,
+            runs_twice: args.double,
             shrinks: !args.no_shrink,
             store: PathBuf::from(&args.store),
             is_json: args.json,
-            has_closing: true,
+            has_closing_line: true,
             junit: args.junit.clone(),
-            loud: LogOptions {
+            log_options: LogOptions {
                 stderr: args.log_stderr,
                 sent: args.log_net_send,
                 received: args.log_net_recv,
@@ -112,29 +119,31 @@ impl Request {
     }
 
     /// Warns that a built-in node is being tested although the user has one of their own nearby.
-    pub(crate) fn remark_on_nearby_node(&self) {
-        self.nearby.iter().for_each(|nearby| nearby.remark(self.settings.workload.name));
+    pub(crate) fn warn_about_nearby_node(&self) {
+        self.nearby_node
+            .iter()
+            .for_each(|nearby| nearby.warn_not_selected(self.settings.workload.name));
     }
 
     /// Rejects the flags that need repeatable runs, once it is known that they use real time.
     pub(super) fn check_real_time(&self) -> Result<(), Failure> {
-        let flag = match (self.is_double, self.shard) {
+        let flag = match (self.runs_twice, self.shard) {
             (true, _) => "--double",
             (false, Some(_)) => "--shard",
             (false, None) => return Ok(()),
         };
-        let why = self.timing.why.as_deref().unwrap_or("--clock wall");
+        let why = self.timing.real_time_reason.as_deref().unwrap_or("--clock wall");
         Err(Failure::usage(format!(
             "{flag} requires virtual time, but this --bin runs in real time: {why}"
         )))
     }
 
     /// Generates the plan for a seed.
-    pub(crate) fn plan(&self, seed: u64) -> Plan {
+    pub(crate) fn generate_plan(&self, seed: u64) -> Plan {
         let settings = self.timing.apply(&self.settings);
-        let plan = plan_aimed(&settings, seed, self.timing.clock, &self.timing.talk);
+        let plan = plan_with_traffic(&settings, seed, self.timing.clock, &self.timing.traffic);
         match &self.cluster {
-            Some(cluster) => cluster.adapt(plan),
+            Some(cluster) => cluster.adapt_plan(plan),
             None => plan,
         }
     }
@@ -160,7 +169,7 @@ pub(crate) fn check_memory(nodes: usize) -> Result<(), Failure> {
 }
 
 /// Rejects invalid combinations of flags.
-fn contradictions(args: &TestArgs, settings: &Settings) -> Result<(), Failure> {
+fn check_flag_conflicts(args: &TestArgs, settings: &Settings) -> Result<(), Failure> {
     let wrong = |text: &str| Err(Failure::usage(text));
     if args.double && args.seeds.is_none() {
         return wrong("--double needs --seeds A..B, such as --seeds 0..100");
@@ -192,30 +201,37 @@ fn contradictions(args: &TestArgs, settings: &Settings) -> Result<(), Failure> {
 }
 
 /// Parses the `--assert` flags, and checks that the workload reports their metrics.
-fn asserts(args: &TestArgs, workload: &Workload) -> Result<Vec<Assertion>, Failure> {
+fn parse_assertions(args: &TestArgs, workload: &Workload) -> Result<Vec<Assertion>, Failure> {
     let mut asserts = Vec::new();
     for text in &args.asserts {
         let wrong = |why| Failure::usage(format!("--assert: {why}"));
         let assertion = Assertion::parse(text).map_err(wrong)?;
-        assertion.fits(workload).map_err(wrong)?;
+        assertion.validate_for(workload).map_err(wrong)?;
         asserts.push(assertion);
     }
     Ok(asserts)
 }
 
 /// Parses the workload-specific options.
-fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Value)>, Failure> {
+fn parse_workload_options(
+    args: &TestArgs,
+    workload: &Workload,
+) -> Result<Vec<(&'static str, Value)>, Failure> {
     let models = args.consistency_models.as_deref();
     match (models, descriptor(workload.name).filter(|it| !it.levels.is_empty())) {
         (Some(name), Some(keys)) if keys.level(name).is_none() => {
             let known: Vec<_> = keys.levels.iter().map(|level| level.name).collect();
-            return Err(Failure::usage(unknown("store consistency level", name, &known)));
+            return Err(Failure::usage(unknown_name_message(
+                "store consistency level",
+                name,
+                &known,
+            )));
         }
-        (Some(list), None) => drop(check::models(Some(list))?),
+        (Some(list), None) => drop(check::parse_models(Some(list))?),
         _ => {}
     }
     let number = |flag: &str, text: &Option<String>| -> Result<Option<Value>, Failure> {
-        let number = text.as_ref().map(|text| whole(flag, text, 1..MANY)).transpose()?;
+        let number = text.as_ref().map(|text| parse_integer(flag, text, 1..MANY)).transpose()?;
         Ok(number.map(Value::from))
     };
     let stall = args.stall.as_ref().map(|text| text.trim_end_matches('s').to_owned());
@@ -225,7 +241,7 @@ fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Va
         ("--key-count", "key_count", number("--key-count", &args.key_count)?),
         ("--servers", "servers", number("--servers", &args.servers)?),
         ("--slow-servers", "slow_servers", number("--slow-servers", &args.slow_servers)?),
-        ("--byzantine", BYZANTINE, (byzantine(args)? > 0).then_some(Value::Null)),
+        ("--byzantine", BYZANTINE, (parse_byzantine_count(args)? > 0).then_some(Value::Null)),
         (
             "--matching-replies",
             "matching_replies",
@@ -263,42 +279,45 @@ fn options(args: &TestArgs, workload: &Workload) -> Result<Vec<(&'static str, Va
     }
     match args.outage.as_deref() {
         Some(kind) if OUTAGE_KINDS.contains(&kind) => options.push(("outage", kind.into())),
-        Some(kind) => return Err(Failure::usage(unknown("outage kind", kind, OUTAGE_KINDS))),
+        Some(kind) => {
+            return Err(Failure::usage(unknown_name_message("outage kind", kind, OUTAGE_KINDS)));
+        }
         None => {}
     }
     Ok(options)
 }
 
-fn settings(args: &TestArgs) -> Result<Settings, Failure> {
-    let (workload, _) = workload(args)?;
-    if nodes::of_workload(workload.name).next().is_none() {
+fn parse_settings(args: &TestArgs) -> Result<Settings, Failure> {
+    let (workload, _) = select_workload(args)?;
+    if nodes::for_workload(workload.name).next().is_none() {
         let name = workload.name;
         return Err(Failure::usage(format!("{name} tests only real servers; add --cluster FILE")));
     }
     let nodes = node_names(args)?;
     check_memory(nodes.len())?;
-    let choice = choice(args, workload, &nodes)?;
-    let (count, size) = (byzantine(args)?, nodes.len());
+    let choice = select_nodes(args, workload, &nodes)?;
+    let (count, size) = (parse_byzantine_count(args)?, nodes.len());
     if count >= size {
         return Err(Failure::usage(format!(
             "--byzantine {count} leaves no honest node in a cluster of {size}; raise --node-count"
         )));
     }
-    Ok(settings_for(args, nodes, choice)?.with_byzantine(count))
+    Ok(parse_settings_for_nodes(args, nodes, choice)?.with_byzantine(count))
 }
 
-fn byzantine(args: &TestArgs) -> Result<usize, Failure> {
-    let count = whole("--byzantine", args.byzantine.as_deref().unwrap_or("0"), 0..NODES_MAX)?;
+fn parse_byzantine_count(args: &TestArgs) -> Result<usize, Failure> {
+    let count =
+        parse_integer("--byzantine", args.byzantine.as_deref().unwrap_or("0"), 0..NODES_MAX)?;
     Ok(usize::try_from(count).unwrap_or(usize::MAX))
 }
 
 /// Parses all flags except those that select the nodes.
-fn settings_for(
+fn parse_settings_for_nodes(
     args: &TestArgs,
     nodes: Vec<String>,
     (node, mixed): (NodeChoice, Vec<(String, PathBuf)>),
 ) -> Result<Settings, Failure> {
-    let (workload, words) = workload(args)?;
+    let (workload, words) = select_workload(args)?;
     let has_program = matches!(node, NodeChoice::Program(_)) || !mixed.is_empty();
     let nil_read = args.nil_read.as_deref().unwrap_or(if has_program { "any" } else { "initial" });
     let mut node_args: Vec<String> = words.to_vec();
@@ -311,39 +330,43 @@ fn settings_for(
         node,
         mixed,
         args: node_args,
-        rate_millionths: millionths("--rate", &args.rate)?,
-        time_limit_ms: seconds("--time-limit", &args.time_limit, 1)?,
-        recovery_ms: seconds("--recovery", &args.recovery, 0)?,
-        latency_ms: milliseconds("--latency", &args.latency, 0..86_400_001)?,
-        dist: shape(&args.latency_dist)?,
-        faults: faults(args.nemesis.as_deref())?,
+        rate_millionths: parse_millionths("--rate", &args.rate)?,
+        time_limit_ms: parse_seconds_as_ms("--time-limit", &args.time_limit, 1)?,
+        recovery_ms: parse_seconds_as_ms("--recovery", &args.recovery, 0)?,
+        latency_ms: parse_milliseconds("--latency", &args.latency, 0..86_400_001)?,
+        dist: parse_latency_distribution(&args.latency_dist)?,
+        faults: parse_faults(args.nemesis.as_deref())?,
         fault_interval_ms: match &args.nemesis_interval {
             None => Settings::NO_FAULT_INTERVAL,
-            Some(text) => seconds("--nemesis-interval", text, 1)?,
+            Some(text) => parse_seconds_as_ms("--nemesis-interval", text, 1)?,
         },
-        topology: topology(&args.topology)?,
-        concurrency: concurrency(args.concurrency.as_deref(), workload, nodes.len() as u64)?,
-        asserts: asserts(args, workload)?,
-        options: options(args, workload)?,
-        availability: availability(args.availability.as_deref())?,
+        topology: parse_topology(&args.topology)?,
+        concurrency: parse_concurrency(args.concurrency.as_deref(), workload, nodes.len() as u64)?,
+        asserts: parse_assertions(args, workload)?,
+        options: parse_workload_options(args, workload)?,
+        availability: parse_availability(args.availability.as_deref())?,
         nil_read_is_initial: match nil_read {
             "any" => false,
             "initial" => true,
             other => {
-                return Err(Failure::usage(unknown("--nil-read rule", other, &["any", "initial"])));
+                return Err(Failure::usage(unknown_name_message(
+                    "--nil-read rule",
+                    other,
+                    &["any", "initial"],
+                )));
             }
         },
-        init_timeout_ms: seconds("--init-timeout", &args.init_timeout, 1)?,
+        init_timeout_ms: parse_seconds_as_ms("--init-timeout", &args.init_timeout, 1)?,
         rpc_timeout_ms: match &args.rpc_timeout {
             None => None,
-            Some(text) => Some(seconds("--rpc-timeout", text, 1)?),
+            Some(text) => Some(parse_seconds_as_ms("--rpc-timeout", text, 1)?),
         },
-        retries: whole("--retries", &args.retries, 0..1_001)?,
+        retries: parse_integer("--retries", &args.retries, 0..1_001)?,
         lww_replicas: match &args.lww_replicas {
             None => None,
-            Some(text) => Some(whole("--lww-replicas", text, 1..LWW_REPLICAS_MAX + 1)?),
+            Some(text) => Some(parse_integer("--lww-replicas", text, 1..LWW_REPLICAS_MAX + 1)?),
         },
-        law_breaker: law_breaker(args.law_breaker.as_deref())?,
+        law_breaker: parse_law_breaker(args.law_breaker.as_deref())?,
         node_cwd: args.node_cwd.as_ref().map(PathBuf::from),
         nodes,
     })
@@ -351,7 +374,7 @@ fn settings_for(
 
 /// Selects the workload from `-w` or the first positional argument, defaulting to lin-kv. Also
 /// returns the remaining arguments, which are passed to the nodes.
-fn workload(args: &TestArgs) -> Result<(&'static Workload, &[String]), Failure> {
+fn select_workload(args: &TestArgs) -> Result<(&'static Workload, &[String]), Failure> {
     let (name, words) = match (&args.workload, args.words.split_first()) {
         (Some(name), _) => (name.as_str(), &args.words[..]),
         (None, Some((first, rest))) => (first.as_str(), rest),
@@ -360,26 +383,26 @@ fn workload(args: &TestArgs) -> Result<(&'static Workload, &[String]), Failure> 
     let found = descriptor(name);
     found.map(|found| (found.workload, words)).ok_or_else(|| {
         if Path::new(name).is_file() {
-            return Failure::usage(is_a_file(name, args));
+            return Failure::usage(file_as_workload_error(name, args));
         }
         let known: Vec<_> = WORKLOADS.iter().map(|workload| workload.name).collect();
-        Failure::usage(unknown("workload", name, &known))
+        Failure::usage(unknown_name_message("workload", name, &known))
     })
 }
 
 /// Returns an error message with the correct syntax for a command such as `squall test node.py`.
-fn is_a_file(name: &str, args: &TestArgs) -> String {
+fn file_as_workload_error(name: &str, args: &TestArgs) -> String {
     let bin = match args.bin.first() {
-        Some(program) => format!("{} -- {}", shell_word(program), shell_word(name)),
-        None if name.contains('/') => shell_word(name).into_owned(),
-        None => shell_word(&format!("./{name}")).into_owned(),
+        Some(program) => format!("{} -- {}", shell_quote(program), shell_quote(name)),
+        None if name.contains('/') => shell_quote(name).into_owned(),
+        None => shell_quote(&format!("./{name}")).into_owned(),
     };
     format!("{name} is a file, not a workload; to test it: squall test -w echo --bin {bin}")
 }
 
 fn node_names(args: &TestArgs) -> Result<Vec<String>, Failure> {
     if let Some(count) = &args.node_count {
-        let count = whole("--node-count", count, 1..NODES_MAX + 1)?;
+        let count = parse_integer("--node-count", count, 1..NODES_MAX + 1)?;
         return Ok((0..count).map(|at| format!("n{at}")).collect());
     }
     let mut names: Vec<String> = Vec::new();
@@ -391,7 +414,7 @@ fn node_names(args: &TestArgs) -> Result<Vec<String>, Failure> {
     if let Some(list) = &args.nodes {
         names.extend(list.split(',').map(|name| name.trim().to_owned()));
         if let Some(count) = list.trim().parse::<u32>().ok().filter(|_| names.len() == 1) {
-            remark(&format!(
+            print_stderr(&format!(
                 "squall: --nodes takes names, so this tests one node called {count}; for {count} \
                  nodes, use --node-count {count}"
             ));
@@ -425,7 +448,7 @@ fn node_names(args: &TestArgs) -> Result<Vec<String>, Failure> {
 }
 
 /// Selects each node's implementation: `--bin`, `--impl`, or the workload's default built-in node.
-fn choice(
+fn select_nodes(
     args: &TestArgs,
     workload: &'static Workload,
     nodes: &[String],
@@ -441,7 +464,7 @@ fn choice(
                 let known: Vec<_> = nodes.iter().map(String::as_str).collect();
                 return Err(Failure::usage(format!(
                     "--bin {bin}: {}",
-                    unknown("node", node, &known)
+                    unknown_name_message("node", node, &known)
                 )));
             }
             _ if program.is_some() => {
@@ -454,7 +477,7 @@ fn choice(
     }
     let node = match (program, &args.implementation) {
         (Some(program), None) => NodeChoice::Program(program),
-        (None, name) => NodeChoice::Embedded(embedded(workload, name.as_deref())?),
+        (None, name) => NodeChoice::Embedded(find_built_in_node(workload, name.as_deref())?),
         (Some(_), Some(_)) => {
             return Err(Failure::usage(
                 "--impl selects a built-in node and --bin selects a program; use only one of them",
@@ -464,8 +487,11 @@ fn choice(
     Ok((node, mixed))
 }
 
-fn embedded(workload: &Workload, name: Option<&str>) -> Result<&'static Embedded, Failure> {
-    let known: Vec<_> = nodes::of_workload(workload.name).collect();
+fn find_built_in_node(
+    workload: &Workload,
+    name: Option<&str>,
+) -> Result<&'static BuiltInNode, Failure> {
+    let known: Vec<_> = nodes::for_workload(workload.name).collect();
     let found = match name {
         None => known.first().copied(),
         Some(name) => known.iter().find(|node| node.name == name).copied(),
@@ -473,43 +499,47 @@ fn embedded(workload: &Workload, name: Option<&str>) -> Result<&'static Embedded
     found.ok_or_else(|| {
         let names: Vec<_> = known.iter().map(|node| node.name).collect();
         let what = format!("built-in {} node", workload.name);
-        Failure::usage(unknown(&what, name.unwrap_or(""), &names))
+        Failure::usage(unknown_name_message(&what, name.unwrap_or(""), &names))
     })
 }
 
-fn shape(name: &str) -> Result<Shape, Failure> {
+fn parse_latency_distribution(name: &str) -> Result<Shape, Failure> {
     let found = Shape::ALL.into_iter().find(|shape| shape.name() == name);
     found.ok_or_else(|| {
-        Failure::usage(unknown("latency distribution", name, &Shape::ALL.map(Shape::name)))
+        Failure::usage(unknown_name_message(
+            "latency distribution",
+            name,
+            &Shape::ALL.map(Shape::name),
+        ))
     })
 }
 
-fn topology(name: &str) -> Result<&'static Topology, Failure> {
+fn parse_topology(name: &str) -> Result<&'static Topology, Failure> {
     let found = TOPOLOGIES.iter().find(|topology| topology.name == name);
     found.ok_or_else(|| {
         let known: Vec<_> = TOPOLOGIES.iter().map(|topology| topology.name).collect();
-        Failure::usage(unknown("topology", name, &known))
+        Failure::usage(unknown_name_message("topology", name, &known))
     })
 }
 
-fn law_breaker(name: Option<&str>) -> Result<Option<String>, Failure> {
+fn parse_law_breaker(name: Option<&str>) -> Result<Option<String>, Failure> {
     match name {
         Some(name) if !LAW_BREAKERS.contains(&name) => {
-            Err(Failure::usage(unknown("--law-breaker defect", name, LAW_BREAKERS)))
+            Err(Failure::usage(unknown_name_message("--law-breaker defect", name, LAW_BREAKERS)))
         }
         name => Ok(name.map(str::to_owned)),
     }
 }
 
-fn faults(list: Option<&str>) -> Result<Vec<&'static Fault>, Failure> {
-    squall_world::faults::find_all(list.unwrap_or("")).map_err(|name| {
+fn parse_faults(list: Option<&str>) -> Result<Vec<&'static Fault>, Failure> {
+    squall_world::faults::parse_list(list.unwrap_or("")).map_err(|name| {
         let known: Vec<_> = FAULTS.iter().map(|fault| fault.name).collect();
-        Failure::usage(unknown("fault", name, &known))
+        Failure::usage(unknown_name_message("fault", name, &known))
     })
 }
 
 /// Parses `N` or `Nn`. Some workloads need a multiple of the node count.
-fn concurrency(text: Option<&str>, workload: &Workload, nodes: u64) -> Result<u64, Failure> {
+fn parse_concurrency(text: Option<&str>, workload: &Workload, nodes: u64) -> Result<u64, Failure> {
     let unit = workload.concurrency_per_node * nodes;
     let Some(text) = text else { return Ok(unit) };
     let (digits, factor) = match text.strip_suffix('n') {
@@ -536,12 +566,12 @@ fn concurrency(text: Option<&str>, workload: &Workload, nodes: u64) -> Result<u6
     Ok(number)
 }
 
-fn availability(text: Option<&str>) -> Result<Target, Failure> {
+fn parse_availability(text: Option<&str>) -> Result<Target, Failure> {
     match text {
         None => Ok(Target::None),
         Some("total") => Ok(Target::Total),
         Some(text) => {
-            let least = millionths("--availability", text).ok();
+            let least = parse_millionths("--availability", text).ok();
             let least = least.and_then(|least| u32::try_from(least).ok());
             let least = least.filter(|least| *least <= 1_000_000);
             least.map(Target::Millionths).ok_or_else(|| {

@@ -5,7 +5,7 @@ use std::ops::Range;
 use squall_terminal::exit::Failure;
 
 /// Parses a non-negative decimal number into millionths.
-pub(crate) fn millionths(flag: &str, text: &str) -> Result<u64, Failure> {
+pub(crate) fn parse_millionths(flag: &str, text: &str) -> Result<u64, Failure> {
     let wrong =
         || Failure::usage(format!("{flag} {text}: expected a decimal number, such as 100 or 0.5"));
     let (whole, part) = text.split_once('.').unwrap_or((text, ""));
@@ -23,24 +23,24 @@ const UNITS: &[(&str, u64)] =
     &[("ms", 1), ("s", 1_000), ("min", 60_000), ("m", 60_000), ("h", 3_600_000)];
 
 /// Parses a duration with a unit into milliseconds. Returns `None` if there is no unit.
-fn with_unit(flag: &str, text: &str) -> Result<Option<u64>, Failure> {
+fn parse_duration_with_unit(flag: &str, text: &str) -> Result<Option<u64>, Failure> {
     let found = UNITS.iter().find_map(|(unit, ms)| Some((text.strip_suffix(unit)?, ms)));
     let Some((number, ms)) = found else { return Ok(None) };
     let wrong =
         || Failure::usage(format!("{flag} {text}: expected a duration, such as 500ms or 2m"));
-    let number = millionths(flag, number.trim_end()).map_err(|_| wrong())?;
+    let number = parse_millionths(flag, number.trim_end()).map_err(|_| wrong())?;
     number.checked_mul(*ms).map(|ms| Some(ms / 1_000_000)).ok_or_else(wrong)
 }
 
 /// Parses a duration into milliseconds. The default unit is seconds.
-pub fn seconds(flag: &str, text: &str, at_least_ms: u64) -> Result<u64, Failure> {
+pub fn parse_seconds_as_ms(flag: &str, text: &str, at_least_ms: u64) -> Result<u64, Failure> {
     let wrong = || {
         let expected = "expected seconds, or a number with a unit, such as 0.5, 10s, 500ms or 2m";
         Failure::usage(format!("{flag} {text}: {expected}"))
     };
-    let ms = match with_unit(flag, text)? {
+    let ms = match parse_duration_with_unit(flag, text)? {
         Some(ms) => ms,
-        None => millionths(flag, text).map_err(|_| wrong())? / 1_000,
+        None => parse_millionths(flag, text).map_err(|_| wrong())? / 1_000,
     };
     if ms < at_least_ms {
         return Err(Failure::usage(format!("{flag} {text}: expected more than 0 seconds")));
@@ -49,15 +49,19 @@ pub fn seconds(flag: &str, text: &str, at_least_ms: u64) -> Result<u64, Failure>
 }
 
 /// Parses a duration into milliseconds. The default unit is milliseconds.
-pub(super) fn milliseconds(flag: &str, text: &str, bounds: Range<u64>) -> Result<u64, Failure> {
-    match with_unit(flag, text)? {
-        Some(ms) => whole(flag, &ms.to_string(), bounds),
-        None => whole(flag, text, bounds),
+pub(super) fn parse_milliseconds(
+    flag: &str,
+    text: &str,
+    bounds: Range<u64>,
+) -> Result<u64, Failure> {
+    match parse_duration_with_unit(flag, text)? {
+        Some(ms) => parse_integer(flag, &ms.to_string(), bounds),
+        None => parse_integer(flag, text, bounds),
     }
 }
 
 /// Parses an integer within `bounds`.
-pub(crate) fn whole(flag: &str, text: &str, bounds: Range<u64>) -> Result<u64, Failure> {
+pub(crate) fn parse_integer(flag: &str, text: &str, bounds: Range<u64>) -> Result<u64, Failure> {
     let number = text.parse::<u64>().ok().filter(|number| bounds.contains(number));
     number.ok_or_else(|| {
         let (least, most) = (bounds.start, bounds.end - 1);
@@ -66,14 +70,14 @@ pub(crate) fn whole(flag: &str, text: &str, bounds: Range<u64>) -> Result<u64, F
 }
 
 /// Parses a decimal or hexadecimal seed.
-pub fn seed(flag: &str, text: &str) -> Result<u64, Failure> {
+pub fn parse_seed_flag(flag: &str, text: &str) -> Result<u64, Failure> {
     squall_world::parse_seed(text).ok_or_else(|| {
         Failure::usage(format!("{flag} {text}: expected a seed in decimal or hexadecimal (0x…)"))
     })
 }
 
 /// Parses a half-open range of seeds, `A..B`.
-pub(super) fn seeds(text: &str) -> Result<Range<u64>, Failure> {
+pub(super) fn parse_seed_range(text: &str) -> Result<Range<u64>, Failure> {
     let wrong = || Failure::usage(format!("--seeds {text}: expected A..B, for example 0..200"));
     let (from, to) = text.split_once("..").ok_or_else(wrong)?;
     let whole = |part: &str| squall_world::parse_seed(part).ok_or_else(wrong);

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use squall_terminal::out::{grouped, plain};
+use squall_terminal::out::{escape_for_display, format_thousands};
 
 /// Maximum number of distinct exceptions that are listed.
 const LISTED_MAX: usize = 5;
@@ -25,7 +25,7 @@ struct Warning {
 
 impl Warning {
     /// Returns whether two exceptions differ only in their numbers, such as keys or terms.
-    fn is_like(&self, other: &Self) -> bool {
+    fn is_similar_to(&self, other: &Self) -> bool {
         let letters = |it: &Self| it.text.replace(|c: char| c.is_ascii_digit(), "");
         letters(self) == letters(other)
     }
@@ -37,7 +37,7 @@ impl Warnings {
         let mut own: Vec<Warning> = Vec::new();
         for text in exceptions {
             let warning = Warning { text: text.clone(), count: 1, first: run };
-            if !own.iter().any(|known| known.is_like(&warning)) {
+            if !own.iter().any(|known| known.is_similar_to(&warning)) {
                 own.push(warning);
             }
         }
@@ -47,7 +47,7 @@ impl Warnings {
     /// Adds the warnings of later runs.
     pub(crate) fn merge(&mut self, later: Self) {
         for warning in later.0 {
-            match self.0.iter().position(|known| known.is_like(&warning)) {
+            match self.0.iter().position(|known| known.is_similar_to(&warning)) {
                 Some(index) => self.0[index].count += warning.count,
                 None if self.0.len() < COUNTED_MAX => self.0.push(warning),
                 None => {}
@@ -56,22 +56,26 @@ impl Warnings {
     }
 
     /// Returns the seed or number of the first run with an exception.
-    pub(crate) fn first(&self) -> Option<u64> {
+    pub(crate) fn first_run(&self) -> Option<u64> {
         self.0.first().map(|warning| warning.first)
     }
 
     /// Returns one sentence for each listed exception. `unit` is the word for a run.
-    pub(crate) fn lines(&self, unit: &str) -> Vec<String> {
+    pub(crate) fn to_lines(&self, unit: &str) -> Vec<String> {
         let line = |Warning { text, count, .. }: &Warning| {
             let plural = if *count == 1 { "" } else { "s" };
-            format!("a handler failed in {} {unit}{plural}: {}", grouped(*count), plain(text))
+            format!(
+                "a handler failed in {} {unit}{plural}: {}",
+                format_thousands(*count),
+                escape_for_display(text)
+            )
         };
         let more = self.0.len().checked_sub(LISTED_MAX).filter(|more| *more > 0);
         let more = more.map(|more| format!("and {more} more exceptions, which --json lists"));
         self.0.iter().take(LISTED_MAX).map(line).chain(more).collect()
     }
 
-    pub(crate) fn json(&self) -> Value {
+    pub(crate) fn to_json(&self) -> Value {
         let entry = |Warning { text, count, first }: &Warning| {
             let first = format!("0x{first:x}");
             json!({ "exception": text, "count": count, "first": first })

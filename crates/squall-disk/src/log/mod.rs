@@ -13,14 +13,14 @@ use std::collections::VecDeque;
 
 use squall_node::{Bounds, DiskError, READ_BYTES_MAX, Record};
 
-use self::record::What;
-use self::segment::State;
+use self::record::RecordType;
+use self::segment::LogCounters;
 use crate::device::{Device, FileId, read_full};
-use crate::store::{PAYLOAD_BYTES_MAX, SEGMENT_BYTES_MAX, Synced};
+use crate::store::{PAYLOAD_BYTES_MAX, SEGMENT_BYTES_MAX, Syncable};
 
 /// The in-memory state of a log.
 ///
-/// - `chain` is in ascending order of epochs; each segment continues the one before it.
+/// - `segments` is in ascending order of epochs; each segment continues the one before it.
 /// - `entries` holds the locations of `state.first .. state.next`.
 /// - Records are written at `end` of the last segment, or, if it is sealed, to a new one.
 #[derive(Clone, Debug)]
@@ -29,9 +29,9 @@ pub(crate) struct Log {
     group: u32,
     /// Whether checksums are ignored when reading.
     ignores_checksums: bool,
-    state: State,
-    entries: VecDeque<Entry>,
-    chain: Vec<Segment>,
+    state: LogCounters,
+    entries: VecDeque<EntryLocation>,
+    segments: Vec<Segment>,
     end: u64,
     is_sealed: bool,
     /// The highest epoch seen, including segments outside the chain.
@@ -39,7 +39,7 @@ pub(crate) struct Log {
     /// Segments outside the chain. The next write to the log removes them.
     orphans: Vec<u32>,
     /// Segments that can be removed once the record with the given sequence number is durable.
-    outdated: Vec<(u64, FileId)>,
+    obsolete_segments: Vec<(u64, FileId)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -50,7 +50,7 @@ struct Segment {
 
 /// The location of an entry. Epoch 0 means that its segment is missing.
 #[derive(Clone, Copy, Debug)]
-struct Entry {
+struct EntryLocation {
     epoch: u32,
     size: u32,
     offset: u64,
@@ -61,15 +61,15 @@ impl Log {
     pub(crate) const SUFFIX: &'static str = ".log";
 
     /// Checks that the log contains the record `sequence`, which is known to have been durable.
-    pub(crate) fn reaching(self, sequence: u64) -> Result<Self, DiskError> {
-        if self.state.sequence <= sequence {
-            return Err(self.damaged(self.state.next));
+    pub(crate) fn require_sequence(self, sequence: u64) -> Result<Self, DiskError> {
+        if self.state.next_sequence <= sequence {
+            return Err(self.corruption_error(self.state.next_index));
         }
         Ok(self)
     }
 
     pub(crate) fn bounds(&self) -> Bounds {
-        Bounds { first: self.state.first, next: self.state.next }
+        Bounds { first: self.state.first_index, next: self.state.next_index }
     }
 
     /// Appends an entry and returns its index.
@@ -83,10 +83,11 @@ impl Log {
         if payload.len() > PAYLOAD_BYTES_MAX {
             return Err(DiskError::Full);
         }
-        let index = self.state.next;
-        let entry = self.write(device, (What::Entry, index), (term, kind), payload, scratch)?;
+        let index = self.state.next_index;
+        let entry =
+            self.append_record(device, (RecordType::Entry, index), (term, kind), payload, scratch)?;
         self.entries.push_back(entry);
-        self.state.next += 1;
+        self.state.next_index += 1;
         Ok(index)
     }
 
@@ -97,12 +98,12 @@ impl Log {
         index: u64,
         scratch: &mut Vec<u8>,
     ) -> Result<(), DiskError> {
-        if index < self.state.first {
+        if index < self.state.first_index {
             return Err(DiskError::OutOfRange);
         }
-        if index < self.state.next {
-            self.write(device, (What::TruncateFrom, index), (0, 0), &[], scratch)?;
-            self.truncated(index);
+        if index < self.state.next_index {
+            self.append_record(device, (RecordType::TruncateFrom, index), (0, 0), &[], scratch)?;
+            self.apply_truncation(index);
         }
         Ok(())
     }
@@ -115,16 +116,17 @@ impl Log {
         index: u64,
         scratch: &mut Vec<u8>,
     ) -> Result<(), DiskError> {
-        if index < self.state.first {
+        if index < self.state.first_index {
             return Ok(());
         }
-        self.write(device, (What::CompactTo, index), (0, 0), &[], scratch)?;
-        self.compacted(index);
-        let last = self.chain.last().map_or(0, |segment| segment.epoch);
+        self.append_record(device, (RecordType::CompactTo, index), (0, 0), &[], scratch)?;
+        self.apply_compaction(index);
+        let last = self.segments.last().map_or(0, |segment| segment.epoch);
         let oldest = self.entries.front().map_or(last, |entry| entry.epoch);
-        let kept = self.chain.partition_point(|segment| segment.epoch < oldest);
-        let sequence = self.state.sequence - 1;
-        self.outdated.extend(self.chain.drain(..kept).map(|segment| (sequence, segment.file)));
+        let kept = self.segments.partition_point(|segment| segment.epoch < oldest);
+        let sequence = self.state.next_sequence - 1;
+        self.obsolete_segments
+            .extend(self.segments.drain(..kept).map(|segment| (sequence, segment.file)));
         Ok(())
     }
 
@@ -136,20 +138,20 @@ impl Log {
         sink: &mut dyn FnMut(Record<'_>),
         buffer: &mut Vec<u8>,
     ) -> Result<u64, DiskError> {
-        if from < self.state.first || from >= self.state.next {
+        if from < self.state.first_index || from >= self.state.next_index {
             return Err(DiskError::OutOfRange);
         }
-        let upto = upto.min(self.state.next);
+        let upto = upto.min(self.state.next_index);
         let (mut at, mut budget) = (from, READ_BYTES_MAX);
-        while at < upto && (at == from || size_of(self.entry(at)) <= budget) {
-            let (end, span) = self.run(at, upto, budget);
-            let start = self.entry(at);
+        while at < upto && (at == from || entry_size(self.entry_location(at)) <= budget) {
+            let (end, span) = self.contiguous_run(at, upto, budget);
+            let start = self.entry_location(at);
             buffer.resize(span, 0);
-            let read = read_full(device, self.file(start.epoch), start.offset, buffer)?;
+            let read = read_full(device, self.segment_file(start.epoch), start.offset, buffer)?;
             for index in at..end {
-                let skip = usize::try_from(self.entry(index).offset - start.offset);
+                let skip = usize::try_from(self.entry_location(index).offset - start.offset);
                 let bytes = buffer[..read].get(skip.unwrap_or(usize::MAX)..).unwrap_or_default();
-                self.hand_out(bytes, start.epoch, index, sink)?;
+                self.emit_record(bytes, start.epoch, index, sink)?;
             }
             (at, budget) = (end, budget.saturating_sub(span));
         }
@@ -158,11 +160,11 @@ impl Log {
 
     /// Finds the run of entries from `at` that share a segment and fit in `budget`. Returns the
     /// index after the run, and its size in bytes.
-    fn run(&self, at: u64, upto: u64, budget: usize) -> (u64, usize) {
-        let start = self.entry(at);
-        let (mut end, mut span) = (at + 1, size_of(start));
+    fn contiguous_run(&self, at: u64, upto: u64, budget: usize) -> (u64, usize) {
+        let start = self.entry_location(at);
+        let (mut end, mut span) = (at + 1, entry_size(start));
         while end < upto {
-            let entry = self.entry(end);
+            let entry = self.entry_location(end);
             if entry.epoch != start.epoch {
                 break;
             }
@@ -176,7 +178,7 @@ impl Log {
         (end, span)
     }
 
-    fn hand_out(
+    fn emit_record(
         &self,
         bytes: &[u8],
         epoch: u32,
@@ -184,37 +186,39 @@ impl Log {
         sink: &mut dyn FnMut(Record<'_>),
     ) -> Result<(), DiskError> {
         let parsed = record::parse(bytes, epoch, self.group, self.ignores_checksums);
-        let parsed = parsed.filter(|it| (it.header.what, it.header.index) == (What::Entry, index));
+        let parsed = parsed
+            .filter(|it| (it.header.record_type, it.header.index) == (RecordType::Entry, index));
         let Some((header, payload)) = parsed.and_then(|it| Some((it.header, it.payload?))) else {
-            return Err(self.damaged(index));
+            return Err(self.corruption_error(index));
         };
         sink(Record { index, term: header.term, kind: header.kind, payload });
         Ok(())
     }
 
     /// Appends a record, starting a new segment if necessary.
-    fn write<D: Device>(
+    fn append_record<D: Device>(
         &mut self,
         device: &mut D,
-        (what, index): (What, u64),
+        (record_type, index): (RecordType, u64),
         (term, kind): (u64, u8),
         payload: &[u8],
         scratch: &mut Vec<u8>,
-    ) -> Result<Entry, DiskError> {
+    ) -> Result<EntryLocation, DiskError> {
         scratch.clear();
         let is_new = self.is_sealed || self.end >= SEGMENT_BYTES_MAX;
-        let last = self.chain.last().copied();
+        let last = self.segments.last().copied();
         debug_assert!(is_new || last.is_some_and(|segment| segment.epoch == self.epoch_max));
         let epoch = if is_new { self.epoch_max + 1 } else { self.epoch_max };
         if is_new {
-            let previous = last.map_or(0, |segment| segment.epoch);
+            let previous_epoch = last.map_or(0, |segment| segment.epoch);
             let (group, state) = (self.group, self.state);
-            segment::Header { epoch, group, previous, previous_end: self.end, state }
+            segment::Header { epoch, group, previous_epoch, previous_end: self.end, state }
                 .encode(scratch);
         }
         let start = scratch.len();
-        let durable = self.state.durable;
-        let header = record::Header { epoch, group: self.group, kind, what, index, term, durable };
+        let durable = self.state.durable_sequence;
+        let header =
+            record::Header { epoch, group: self.group, kind, record_type, index, term, durable };
         record::encode(scratch, &header, payload);
         let size = u32::try_from(scratch.len() - start).expect("bounded by PAYLOAD_BYTES_MAX");
         let file = match last {
@@ -224,14 +228,14 @@ impl Log {
         let at = if is_new { 0 } else { self.end };
         device.write_at(file, at, scratch)?;
         if is_new {
-            self.chain.push(Segment { epoch, file });
+            self.segments.push(Segment { epoch, file });
             self.epoch_max = epoch;
             self.is_sealed = false;
             self.drop_orphans(device)?;
         }
         self.end = at + scratch.len() as u64;
-        self.state.sequence += 1;
-        Ok(Entry { epoch, size, offset: at + start as u64 })
+        self.state.next_sequence += 1;
+        Ok(EntryLocation { epoch, size, offset: at + start as u64 })
     }
 
     fn drop_orphans<D: Device>(&mut self, device: &mut D) -> Result<(), DiskError> {
@@ -242,56 +246,57 @@ impl Log {
         Ok(())
     }
 
-    fn truncated(&mut self, index: u64) {
-        let kept = usize::try_from(index - self.state.first).unwrap_or(usize::MAX);
+    fn apply_truncation(&mut self, index: u64) {
+        let kept = usize::try_from(index - self.state.first_index).unwrap_or(usize::MAX);
         self.entries.truncate(kept);
-        self.state.next = index;
+        self.state.next_index = index;
     }
 
-    fn compacted(&mut self, index: u64) {
-        let gone = usize::try_from(index + 1 - self.state.first).unwrap_or(usize::MAX);
+    fn apply_compaction(&mut self, index: u64) {
+        let gone = usize::try_from(index + 1 - self.state.first_index).unwrap_or(usize::MAX);
         self.entries.drain(..gone.min(self.entries.len()));
-        self.state.first = index + 1;
-        self.state.next = self.state.next.max(index + 1);
+        self.state.first_index = index + 1;
+        self.state.next_index = self.state.next_index.max(index + 1);
     }
 
-    fn entry(&self, index: u64) -> Entry {
-        let at = usize::try_from(index - self.state.first).expect("the index is within the log");
+    fn entry_location(&self, index: u64) -> EntryLocation {
+        let at =
+            usize::try_from(index - self.state.first_index).expect("the index is within the log");
         self.entries[at]
     }
 
-    fn file(&self, epoch: u32) -> FileId {
-        let at = self.chain.partition_point(|segment| segment.epoch < epoch);
-        self.chain[at].file
+    fn segment_file(&self, epoch: u32) -> FileId {
+        let at = self.segments.partition_point(|segment| segment.epoch < epoch);
+        self.segments[at].file
     }
 
-    fn damaged(&self, index: u64) -> DiskError {
+    fn corruption_error(&self, index: u64) -> DiskError {
         DiskError::Corrupt(format!("log {}: record {index}", self.name))
     }
 }
 
-impl Synced for Log {
+impl Syncable for Log {
     fn begin_sync(&mut self) -> u64 {
-        self.state.sequence - 1
+        self.state.next_sequence - 1
     }
 
-    fn durable(&self) -> u64 {
-        self.state.durable
+    fn durable_position(&self) -> u64 {
+        self.state.durable_sequence
     }
 
     fn end_sync<D: Device>(&mut self, device: &mut D, sequence: u64) -> Result<(), DiskError> {
-        self.state.durable = self.state.durable.max(sequence);
-        while let Some(&(needed, file)) = self.outdated.first() {
-            if needed > self.state.durable {
+        self.state.durable_sequence = self.state.durable_sequence.max(sequence);
+        while let Some(&(needed, file)) = self.obsolete_segments.first() {
+            if needed > self.state.durable_sequence {
                 break;
             }
             device.remove(file)?;
-            self.outdated.remove(0);
+            self.obsolete_segments.remove(0);
         }
         Ok(())
     }
 }
 
-const fn size_of(entry: Entry) -> usize {
+const fn entry_size(entry: EntryLocation) -> usize {
     entry.size as usize
 }

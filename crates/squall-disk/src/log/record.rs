@@ -11,7 +11,7 @@ pub(super) const ALIGN: usize = 8;
 
 /// The type of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum What {
+pub(super) enum RecordType {
     /// An entry appended by the node.
     Entry,
     /// Removes the entry at `index` and all later ones.
@@ -26,7 +26,7 @@ pub(super) struct Header {
     pub(super) epoch: u32,
     pub(super) group: u32,
     pub(super) kind: u8,
-    pub(super) what: What,
+    pub(super) record_type: RecordType,
     pub(super) index: u64,
     pub(super) term: u64,
     /// The sequence number of the last record that was known to be durable when this one was
@@ -36,7 +36,7 @@ pub(super) struct Header {
 
 /// A record in a buffer.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Parsed<'b> {
+pub(super) struct ParsedRecord<'b> {
     pub(super) header: Header,
     /// The payload, or `None` if it is damaged.
     pub(super) payload: Option<&'b [u8]>,
@@ -45,7 +45,7 @@ pub(super) struct Parsed<'b> {
 }
 
 /// Returns the size of a record with a payload of this length.
-pub(super) const fn size_of(payload: usize) -> usize {
+pub(super) const fn record_size(payload: usize) -> usize {
     (HEADER_BYTES + payload).next_multiple_of(ALIGN)
 }
 
@@ -57,10 +57,10 @@ pub(super) fn encode(out: &mut Vec<u8>, header: &Header, payload: &[u8]) {
     bytes[8..12].copy_from_slice(&header.epoch.to_le_bytes());
     bytes[12..16].copy_from_slice(&header.group.to_le_bytes());
     bytes[16] = header.kind;
-    bytes[17] = match header.what {
-        What::Entry => 0,
-        What::TruncateFrom => 1,
-        What::CompactTo => 2,
+    bytes[17] = match header.record_type {
+        RecordType::Entry => 0,
+        RecordType::TruncateFrom => 1,
+        RecordType::CompactTo => 2,
     };
     bytes[18..26].copy_from_slice(&header.index.to_le_bytes());
     bytes[26..34].copy_from_slice(&header.term.to_le_bytes());
@@ -71,7 +71,7 @@ pub(super) fn encode(out: &mut Vec<u8>, header: &Header, payload: &[u8]) {
     bytes[4..8].copy_from_slice(&crc.to_le_bytes());
     out.extend_from_slice(&bytes);
     out.extend_from_slice(payload);
-    out.resize(out.len() + size_of(payload.len()) - HEADER_BYTES - payload.len(), 0);
+    out.resize(out.len() + record_size(payload.len()) - HEADER_BYTES - payload.len(), 0);
 }
 
 /// Parses the record at the start of `bytes`, if its header is intact and matches `epoch` and
@@ -81,7 +81,7 @@ pub(super) fn parse(
     epoch: u32,
     group: u32,
     ignores_checksums: bool,
-) -> Option<Parsed<'_>> {
+) -> Option<ParsedRecord<'_>> {
     let head = bytes.first_chunk::<HEADER_BYTES>()?;
     let word = |at: usize| head[at..].first_chunk().map_or(0, |&b| u32::from_le_bytes(b));
     let long = |at: usize| head[at..].first_chunk().map_or(0, |&b| u64::from_le_bytes(b));
@@ -89,19 +89,19 @@ pub(super) fn parse(
     if (word(8), word(12)) != (epoch, group) || !is_whole() {
         return None;
     }
-    let what = match head[17] {
-        0 => What::Entry,
-        1 => What::TruncateFrom,
-        2 => What::CompactTo,
+    let record_type = match head[17] {
+        0 => RecordType::Entry,
+        1 => RecordType::TruncateFrom,
+        2 => RecordType::CompactTo,
         _ => return None,
     };
     let (kind, index, term, durable) = (head[16], long(18), long(26), long(34));
-    let header = Header { epoch, group, kind, what, index, term, durable };
+    let header = Header { epoch, group, kind, record_type, index, term, durable };
     let length = usize::try_from(word(0)).ok()?;
     let crc = |payload: &[u8]| crc32c::crc32c_append(crc32c::crc32c(&head[8..]), payload);
     let payload = bytes[HEADER_BYTES..].get(..length);
     let payload = payload.filter(|payload| ignores_checksums || crc(payload) == word(4));
-    Some(Parsed { header, payload, size: size_of(length) })
+    Some(ParsedRecord { header, payload, size: record_size(length) })
 }
 
 /// Returns the checksum of the header, excluding its two checksum fields.

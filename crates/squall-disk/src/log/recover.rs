@@ -4,19 +4,19 @@ use std::collections::{BTreeMap, VecDeque};
 
 use squall_node::DiskError;
 
-use super::record::{self, ALIGN, What};
-use super::segment::{self, Header, State};
-use super::{Entry, Log, Segment};
+use super::record::{self, ALIGN, RecordType};
+use super::segment::{self, Header, LogCounters};
+use super::{EntryLocation, Log, Segment};
 use crate::device::{Device, FileId};
-use crate::store::{Trust, group_of};
+use crate::store::{TrustLevel, name_checksum};
 
 /// All segments of a log that are on the disk, by epoch.
-type Found = BTreeMap<u32, Piece>;
+type SegmentsByEpoch = BTreeMap<u32, LoadedSegment>;
 
 /// The granularity at which the zeros at the end of a segment are skipped.
 const BLANK_BYTES: usize = 512;
 
-struct Piece {
+struct LoadedSegment {
     file: FileId,
     bytes: Vec<u8>,
     header: Option<Header>,
@@ -27,18 +27,18 @@ impl Log {
     pub(crate) fn load<D: Device>(
         device: &mut D,
         name: &str,
-        trust: Trust,
+        trust: TrustLevel,
         ignores_checksums: bool,
     ) -> Result<Self, DiskError> {
-        let group = group_of(name);
-        let mut found = Found::new();
+        let group = name_checksum(name);
+        let mut found = SegmentsByEpoch::new();
         for file_name in device.names()? {
-            let Some(epoch) = segment::epoch_of(&file_name, name) else { continue };
+            let Some(epoch) = segment::parse_epoch(&file_name, name) else { continue };
             let file = device.open(&file_name)?;
-            let bytes = segment::read_whole(device, file)?;
+            let bytes = segment::read_file(device, file)?;
             let header = Header::decode(&bytes, epoch, group)
                 .map_err(|what| DiskError::Corrupt(format!("log {name}: {file_name} {what}")))?;
-            found.insert(epoch, Piece { file, bytes, header });
+            found.insert(epoch, LoadedSegment { file, bytes, header });
         }
         let epoch_max = found.last_key_value().map_or(0, |(&epoch, _)| epoch);
         let empty = Self { ignores_checksums, ..Self::empty(name, group, epoch_max) };
@@ -46,21 +46,21 @@ impl Log {
         // A segment is not part of the log if the segment that it continues was lost.
         for last in found.values().rev().filter_map(|piece| piece.header) {
             let mut candidate = empty.clone();
-            candidate.replay(&found, &chain(&found, last));
+            candidate.replay(&found, &segment_chain(&found, last));
             if candidate.entries.iter().all(|entry| entry.epoch > 0) {
                 log = candidate;
                 break;
             }
         }
-        let claimed = log.judge(&found)?;
-        if let Some(durable) = trust.only_upto {
+        let claimed = log.check_no_data_loss(&found)?;
+        if let Some(durable) = trust.trusted_upto {
             log.rewrite(device, &found, durable.max(claimed))?;
         }
-        let is_kept = |epoch: u32| log.chain.iter().any(|segment| segment.epoch == epoch);
+        let is_kept = |epoch: u32| log.segments.iter().any(|segment| segment.epoch == epoch);
         log.orphans = found.keys().copied().filter(|&epoch| !is_kept(epoch)).collect();
         // The next write must go to a segment with a higher epoch than any orphan.
         log.is_sealed |= !log.orphans.is_empty();
-        log.state.durable = if trust.is_settled { log.state.sequence - 1 } else { 0 };
+        log.state.durable_sequence = if trust.is_settled { log.state.next_sequence - 1 } else { 0 };
         Ok(log)
     }
 
@@ -69,31 +69,39 @@ impl Log {
             name: name.to_owned(),
             group,
             ignores_checksums: false,
-            state: State { first: 1, next: 1, sequence: 1, durable: 0 },
+            state: LogCounters {
+                first_index: 1,
+                next_index: 1,
+                next_sequence: 1,
+                durable_sequence: 0,
+            },
             entries: VecDeque::new(),
-            chain: Vec::new(),
+            segments: Vec::new(),
             end: 0,
             is_sealed: true,
             epoch_max,
             orphans: Vec::new(),
-            outdated: Vec::new(),
+            obsolete_segments: Vec::new(),
         }
     }
 
     /// Replays a chain of segments, up to its first hole.
-    fn replay(&mut self, found: &Found, chain: &[(u32, Header)]) {
+    fn replay(&mut self, found: &SegmentsByEpoch, chain: &[(u32, Header)]) {
         let mut pieces = chain.iter().peekable();
         let mut is_first = true;
         while let Some(&(epoch, header)) = pieces.next() {
             let piece = &found[&epoch];
             if std::mem::take(&mut is_first) {
-                self.begin(header);
-            } else if (header.state.first, header.state.next, header.state.sequence)
-                != (self.state.first, self.state.next, self.state.sequence)
+                self.init_from_header(header);
+            } else if (
+                header.state.first_index,
+                header.state.next_index,
+                header.state.next_sequence,
+            ) != (self.state.first_index, self.state.next_index, self.state.next_sequence)
             {
                 return;
             }
-            self.chain.push(Segment { epoch, file: piece.file });
+            self.segments.push(Segment { epoch, file: piece.file });
             let is_last = pieces.peek().is_none();
             let limit = pieces.peek().map_or(piece.bytes.len() as u64, |(_, it)| it.previous_end);
             let limit = usize::try_from(limit).unwrap_or(usize::MAX).min(piece.bytes.len());
@@ -107,10 +115,10 @@ impl Log {
     }
 
     /// Initializes the state from the oldest segment's header. Earlier segments were compacted.
-    fn begin(&mut self, header: Header) {
+    fn init_from_header(&mut self, header: Header) {
         self.state = header.state;
-        let missing = Entry { epoch: 0, size: 0, offset: 0 };
-        let count = header.state.next.saturating_sub(header.state.first);
+        let missing = EntryLocation { epoch: 0, size: 0, offset: 0 };
+        let count = header.state.next_index.saturating_sub(header.state.first_index);
         self.entries.extend(std::iter::repeat_n(missing, usize::try_from(count).unwrap_or(0)));
     }
 
@@ -121,26 +129,26 @@ impl Log {
         let parse = |at: usize| record::parse(bytes.get(at..)?, epoch, group, ignores_checksums);
         while let Some(parsed) = parse(at) {
             let header = parsed.header;
-            let is_next = match header.what {
-                What::Entry => header.index == self.state.next,
-                What::TruncateFrom => {
-                    self.state.first <= header.index && header.index < self.state.next
+            let is_next = match header.record_type {
+                RecordType::Entry => header.index == self.state.next_index,
+                RecordType::TruncateFrom => {
+                    self.state.first_index <= header.index && header.index < self.state.next_index
                 }
-                What::CompactTo => self.state.first <= header.index,
+                RecordType::CompactTo => self.state.first_index <= header.index,
             };
             if parsed.payload.is_none() || !is_next || at + parsed.size > bytes.len() {
                 break;
             }
-            match header.what {
-                What::Entry => {
+            match header.record_type {
+                RecordType::Entry => {
                     let size = u32::try_from(parsed.size).expect("a record's length fits in a u32");
-                    self.entries.push_back(Entry { epoch, size, offset: at as u64 });
-                    self.state.next += 1;
+                    self.entries.push_back(EntryLocation { epoch, size, offset: at as u64 });
+                    self.state.next_index += 1;
                 }
-                What::TruncateFrom => self.truncated(header.index),
-                What::CompactTo => self.compacted(header.index),
+                RecordType::TruncateFrom => self.apply_truncation(header.index),
+                RecordType::CompactTo => self.apply_compaction(header.index),
             }
-            self.state.sequence += 1;
+            self.state.next_sequence += 1;
             at += parsed.size;
         }
         at
@@ -149,11 +157,14 @@ impl Log {
     /// Distinguishes an unacknowledged torn tail from corruption: the log is corrupt if any
     /// surviving header claims that a missing record was durable. Returns the sequence number of
     /// the last record known to be durable.
-    fn judge(&self, found: &Found) -> Result<u64, DiskError> {
-        let claimed = found.iter().map(|(&epoch, piece)| claims(piece, epoch, self.group)).max();
+    fn check_no_data_loss(&self, found: &SegmentsByEpoch) -> Result<u64, DiskError> {
+        let claimed = found
+            .iter()
+            .map(|(&epoch, piece)| max_durable_sequence(piece, epoch, self.group))
+            .max();
         let claimed = claimed.unwrap_or(0);
-        if claimed >= self.state.sequence {
-            return Err(self.damaged(self.state.next));
+        if claimed >= self.state.next_sequence {
+            return Err(self.corruption_error(self.state.next_index));
         }
         Ok(claimed)
     }
@@ -164,16 +175,17 @@ impl Log {
     fn rewrite<D: Device>(
         &self,
         device: &mut D,
-        found: &Found,
+        found: &SegmentsByEpoch,
         durable: u64,
     ) -> Result<(), DiskError> {
         let mut end = self.end;
-        for Segment { epoch, file } in self.chain.iter().rev() {
-            let Piece { bytes, header, .. } = &found[epoch];
+        for Segment { epoch, file } in self.segments.iter().rev() {
+            let LoadedSegment { bytes, header, .. } = &found[epoch];
             let Some(header) = header else { continue };
             let upto = usize::try_from(end).unwrap_or(usize::MAX).min(bytes.len());
-            let is_new = header.state.sequence > durable;
-            let from = if is_new { 0 } else { self.end_of(&bytes[..upto], header, durable) };
+            let is_new = header.state.next_sequence > durable;
+            let from =
+                if is_new { 0 } else { self.record_end_offset(&bytes[..upto], header, durable) };
             if is_new {
                 device.renew_name(*file)?;
             }
@@ -189,9 +201,9 @@ impl Log {
     }
 
     /// Returns the offset at which the record `sequence` ends in the given segment.
-    fn end_of(&self, bytes: &[u8], header: &Header, sequence: u64) -> usize {
+    fn record_end_offset(&self, bytes: &[u8], header: &Header, sequence: u64) -> usize {
         let mut at = segment::HEADER_BYTES;
-        for _ in header.state.sequence..=sequence {
+        for _ in header.state.next_sequence..=sequence {
             // These records were just verified, so their checksums can be skipped.
             let record = bytes.get(at..);
             let record = record.and_then(|it| record::parse(it, header.epoch, self.group, true));
@@ -203,10 +215,10 @@ impl Log {
 }
 
 /// Returns a segment and its predecessors, oldest first.
-fn chain(found: &Found, last: Header) -> Vec<(u32, Header)> {
+fn segment_chain(found: &SegmentsByEpoch, last: Header) -> Vec<(u32, Header)> {
     let header = |epoch: u32| found.get(&epoch).and_then(|piece| piece.header);
     let mut chain: Vec<_> = std::iter::successors(Some(last), |it| {
-        header(it.previous).filter(|previous| previous.epoch < it.epoch)
+        header(it.previous_epoch).filter(|previous| previous.epoch < it.epoch)
     })
     .map(|it| (it.epoch, it))
     .collect();
@@ -216,8 +228,8 @@ fn chain(found: &Found, last: Header) -> Vec<(u32, Header)> {
 
 /// Returns the highest sequence number that any header in a segment claims to be durable. Claims in
 /// a discarded tail count too, since durable records are never discarded.
-fn claims(piece: &Piece, epoch: u32, group: u32) -> u64 {
-    let mut claimed = piece.header.map_or(0, |header| header.state.durable);
+fn max_durable_sequence(piece: &LoadedSegment, epoch: u32, group: u32) -> u64 {
+    let mut claimed = piece.header.map_or(0, |header| header.state.durable_sequence);
     let mut at = segment::HEADER_BYTES;
     // No record starts in the preallocated zeros.
     let blank = piece.bytes.rchunks(BLANK_BYTES).take_while(|it| **it == [0; BLANK_BYTES]).count();

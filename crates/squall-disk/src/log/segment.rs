@@ -18,35 +18,35 @@ pub(super) struct Header {
     /// The checksum of the log's name, which identifies segments of other logs.
     pub(super) group: u32,
     /// The epoch of the previous segment (0 for none), and its valid length.
-    pub(super) previous: u32,
+    pub(super) previous_epoch: u32,
     pub(super) previous_end: u64,
     /// The state of the log at the beginning of this segment.
-    pub(super) state: State,
+    pub(super) state: LogCounters,
 }
 
 /// The counters of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct State {
+pub(super) struct LogCounters {
     /// Index of the first entry.
-    pub(super) first: u64,
+    pub(super) first_index: u64,
     /// Index of the next entry.
-    pub(super) next: u64,
+    pub(super) next_index: u64,
     /// Sequence number of the next record of any type. A number is reused only if its record was
     /// lost before it became durable.
-    pub(super) sequence: u64,
+    pub(super) next_sequence: u64,
     /// Sequence number of the last record that is known to be durable.
-    pub(super) durable: u64,
+    pub(super) durable_sequence: u64,
 }
 
 impl Header {
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         let start = out.len();
         out.extend_from_slice(&MAGIC);
-        for word in [VERSION, self.epoch, self.group, self.previous] {
+        for word in [VERSION, self.epoch, self.group, self.previous_epoch] {
             out.extend_from_slice(&word.to_le_bytes());
         }
-        let State { first, next, sequence, durable } = self.state;
-        for long in [self.previous_end, first, next, sequence, durable] {
+        let LogCounters { first_index, next_index, next_sequence, durable_sequence } = self.state;
+        for long in [self.previous_end, first_index, next_index, next_sequence, durable_sequence] {
             out.extend_from_slice(&long.to_le_bytes());
         }
         let crc = crc32c::crc32c(&out[start..]);
@@ -78,9 +78,13 @@ impl Header {
         if (word(12), word(16)) != (epoch, group) {
             return Err("belongs to another log, or was renamed".to_owned());
         }
-        let state =
-            State { first: long(32), next: long(40), sequence: long(48), durable: long(56) };
-        Ok(Some(Self { epoch, group, previous: word(20), previous_end: long(24), state }))
+        let state = LogCounters {
+            first_index: long(32),
+            next_index: long(40),
+            next_sequence: long(48),
+            durable_sequence: long(56),
+        };
+        Ok(Some(Self { epoch, group, previous_epoch: word(20), previous_end: long(24), state }))
     }
 }
 
@@ -90,13 +94,13 @@ pub(super) fn file_name(log: &str, epoch: u32) -> String {
 }
 
 /// Returns the epoch of a file, if it is a segment of `log`.
-pub(super) fn epoch_of(file_name: &str, log: &str) -> Option<u32> {
+pub(super) fn parse_epoch(file_name: &str, log: &str) -> Option<u32> {
     let epoch = file_name.strip_prefix(log)?.strip_prefix('.')?.strip_suffix(super::Log::SUFFIX)?;
     u32::from_str_radix(epoch, 16).ok().filter(|&epoch| epoch > 0)
 }
 
 /// Reads an entire file.
-pub(super) fn read_whole<D: Device>(device: &mut D, file: FileId) -> Result<Vec<u8>, DiskError> {
+pub(super) fn read_file<D: Device>(device: &mut D, file: FileId) -> Result<Vec<u8>, DiskError> {
     let length = device.len(file)?;
     let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX)];
     let read = read_full(device, file, 0, &mut bytes)?;

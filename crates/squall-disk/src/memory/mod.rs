@@ -1,45 +1,45 @@
 //! An in-memory disk that can simulate power loss.
 
-mod harm;
-mod loss;
+mod fault;
+mod power_loss;
 
 use std::collections::BTreeMap;
 
 use squall_node::DiskError;
 
-use self::harm::Faults;
-pub use self::harm::Harm;
-use self::loss::Kept;
+pub use self::fault::DiskFault;
+use self::fault::Faults;
+use self::power_loss::SurvivingChanges;
 use crate::device::{Device, FileId, SECTOR_BYTES, SyncMark};
 
 /// An in-memory disk: a durable image, and the ordered list of changes made since.
 ///
-/// - `pending` holds the changes that no finished sync has covered, in order. `issued` counts all
-///   changes ever made, so `issued - pending.len()` of them are applied.
+/// - `pending` holds the changes that no finished sync has covered, in order. `issued_count` counts
+///   all changes ever made, so `issued - pending.len()` of them are applied.
 /// - `used` is the sum of the visible lengths of the files that have a name.
 /// - Changes covered by a failed sync are visible but no longer pending. They are lost at the next
-///   restart or, if `caches_lost` is set, at the next power loss.
+///   restart or, if `has_page_cache` is set, at the next power loss.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryDevice {
-    files: Vec<Image>,
+    files: Vec<FileImage>,
     names: BTreeMap<String, FileId>,
     durable_names: BTreeMap<String, FileId>,
     pending: Vec<Change>,
     /// The concatenated bytes of the pending writes.
-    bytes: Vec<u8>,
-    issued: u64,
+    pending_data: Vec<u8>,
+    issued_count: u64,
     used: u64,
     capacity: Option<u64>,
     /// The active faults.
     faults: Faults,
-    /// See [`MemoryDevice::cache_lost`].
-    caches_lost: bool,
+    /// See [`MemoryDevice::enable_page_cache`].
+    has_page_cache: bool,
     /// Whether the process has restarted and no sync has succeeded since.
     is_inherited: bool,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Image {
+struct FileImage {
     name: String,
     visible: Vec<u8>,
     durable: Vec<u8>,
@@ -48,11 +48,11 @@ struct Image {
 #[derive(Clone, Copy, Debug)]
 struct Change {
     file: FileId,
-    kind: Kind,
+    kind: ChangeKind,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Kind {
+enum ChangeKind {
     Create,
     Remove,
     /// A write of `length` bytes from `start` in the arena. It never crosses a sector boundary.
@@ -78,13 +78,13 @@ impl MemoryDevice {
 
     /// Keeps data lost by a failed sync readable across restarts until the next power loss, as the
     /// Linux page cache does.
-    pub fn cache_lost(&mut self) {
-        self.caches_lost = true;
+    pub fn enable_page_cache(&mut self) {
+        self.has_page_cache = true;
     }
 
     /// Drops the changes that a failed sync covered, which the cache had treated as written.
-    fn forget_unsynced(&mut self) {
-        if self.caches_lost || !std::mem::take(&mut self.faults.has_failed) {
+    fn discard_unsynced(&mut self) {
+        if self.has_page_cache || !std::mem::take(&mut self.faults.has_failed) {
             return;
         }
         self.names.clone_from(&self.durable_names);
@@ -94,14 +94,18 @@ impl MemoryDevice {
         for Change { file, kind } in &self.pending {
             let image = &mut self.files[file.index()];
             match *kind {
-                Kind::Create => drop(self.names.insert(image.name.clone(), *file)),
-                Kind::Remove => drop(self.names.remove(&image.name)),
-                Kind::Write { offset, start, length } => {
-                    put(&mut image.visible, offset, &self.bytes[start..start + length]);
+                ChangeKind::Create => drop(self.names.insert(image.name.clone(), *file)),
+                ChangeKind::Remove => drop(self.names.remove(&image.name)),
+                ChangeKind::Write { offset, start, length } => {
+                    write_to_image(
+                        &mut image.visible,
+                        offset,
+                        &self.pending_data[start..start + length],
+                    );
                 }
             }
         }
-        self.count_used();
+        self.recompute_used_bytes();
     }
 
     /// Simulates a power loss. A random subset of each file's unsynced changes survives, and the
@@ -109,18 +113,18 @@ impl MemoryDevice {
     /// `key` and the disk's contents.
     pub fn power_loss(&mut self, key: u64) {
         let pending = std::mem::take(&mut self.pending);
-        let arena = std::mem::take(&mut self.bytes);
-        let mut kept = Kept::new(key, self);
+        let arena = std::mem::take(&mut self.pending_data);
+        let mut kept = SurvivingChanges::new(key, self);
         for change in &pending {
-            kept.judge(change);
+            kept.draw_survival(change);
         }
         for (at, change) in pending.iter().enumerate() {
-            if let Some(change) = kept.outcome(at, change) {
+            if let Some(change) = kept.surviving_part(at, change) {
                 self.apply(change, &arena);
             }
         }
         self.names.clone_from(&self.durable_names);
-        let named: Vec<bool> = self.named();
+        let named: Vec<bool> = self.durable_name_mask();
         for (file, is_named) in self.files.iter_mut().zip(named) {
             if !is_named {
                 file.durable = Vec::new();
@@ -128,14 +132,14 @@ impl MemoryDevice {
             file.visible.clone_from(&file.durable);
         }
         self.faults.has_failed = false;
-        self.count_used();
+        self.recompute_used_bytes();
     }
 
-    fn count_used(&mut self) {
-        self.used = self.names.values().map(|&file| self.length(file)).sum();
+    fn recompute_used_bytes(&mut self) {
+        self.used = self.names.values().map(|&file| self.file_len(file)).sum();
     }
 
-    fn length(&self, file: FileId) -> u64 {
+    fn file_len(&self, file: FileId) -> u64 {
         self.files[file.index()].visible.len() as u64
     }
 
@@ -148,7 +152,7 @@ impl MemoryDevice {
     /// Returns the number of unsynced bytes.
     #[must_use]
     pub fn pending_bytes(&self) -> usize {
-        self.bytes.len()
+        self.pending_data.len()
     }
 
     /// Silently overwrites durable bytes, to simulate bit rot. Does nothing if the file does not
@@ -164,7 +168,7 @@ impl MemoryDevice {
         }
     }
 
-    fn named(&self) -> Vec<bool> {
+    fn durable_name_mask(&self) -> Vec<bool> {
         let mut named = vec![false; self.files.len()];
         for file in self.durable_names.values() {
             named[file.index()] = true;
@@ -172,9 +176,9 @@ impl MemoryDevice {
         named
     }
 
-    fn issue(&mut self, file: FileId, kind: Kind) {
+    fn push_pending(&mut self, file: FileId, kind: ChangeKind) {
         self.pending.push(Change { file, kind });
-        self.issued += 1;
+        self.issued_count += 1;
     }
 
     /// Makes a change durable.
@@ -182,10 +186,10 @@ impl MemoryDevice {
         let Change { file, kind } = change;
         let image = &mut self.files[file.index()];
         match kind {
-            Kind::Create => {
+            ChangeKind::Create => {
                 self.durable_names.insert(image.name.clone(), file);
             }
-            Kind::Remove => {
+            ChangeKind::Remove => {
                 if self.durable_names.get(&image.name) == Some(&file) {
                     self.durable_names.remove(&image.name);
                 }
@@ -193,8 +197,8 @@ impl MemoryDevice {
                     image.durable = Vec::new();
                 }
             }
-            Kind::Write { offset, start, length } => {
-                put(&mut image.durable, offset, &arena[start..start + length]);
+            ChangeKind::Write { offset, start, length } => {
+                write_to_image(&mut image.durable, offset, &arena[start..start + length]);
             }
         }
     }
@@ -202,16 +206,16 @@ impl MemoryDevice {
 
 impl Device for MemoryDevice {
     fn restart(&mut self) {
-        self.forget_unsynced();
+        self.discard_unsynced();
         self.is_inherited = true;
     }
 
     fn may_show_lost(&self) -> bool {
-        self.caches_lost && self.is_inherited
+        self.has_page_cache && self.is_inherited
     }
 
     fn renew_name(&mut self, file: FileId) -> Result<(), DiskError> {
-        self.issue(file, Kind::Create);
+        self.push_pending(file, ChangeKind::Create);
         Ok(())
     }
 
@@ -224,9 +228,9 @@ impl Device for MemoryDevice {
             return Ok(file);
         }
         let file = FileId::new(self.files.len());
-        self.files.push(Image { name: name.to_owned(), ..Image::default() });
+        self.files.push(FileImage { name: name.to_owned(), ..FileImage::default() });
         self.names.insert(name.to_owned(), file);
-        self.issue(file, Kind::Create);
+        self.push_pending(file, ChangeKind::Create);
         Ok(file)
     }
 
@@ -236,17 +240,17 @@ impl Device for MemoryDevice {
             self.names.remove(&image.name);
             self.used -= image.visible.len() as u64;
             image.visible = Vec::new();
-            self.issue(file, Kind::Remove);
+            self.push_pending(file, ChangeKind::Remove);
         }
         Ok(())
     }
 
     fn len(&mut self, file: FileId) -> Result<u64, DiskError> {
-        Ok(self.length(file))
+        Ok(self.file_len(file))
     }
 
     fn read_at(&mut self, file: FileId, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
-        let into = self.faults.shorten(into)?;
+        let into = self.faults.limit_read(into)?;
         let visible = &self.files[file.index()].visible;
         let from = visible.len().min(usize::try_from(offset).unwrap_or(usize::MAX));
         let length = into.len().min(visible.len() - from);
@@ -256,7 +260,7 @@ impl Device for MemoryDevice {
     }
 
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
-        self.faults.write(file, offset, bytes.len())?;
+        self.faults.on_write(file, offset, bytes.len())?;
         let image = &mut self.files[file.index()];
         let end = offset + bytes.len() as u64;
         let grows = end.saturating_sub(image.visible.len() as u64);
@@ -265,33 +269,33 @@ impl Device for MemoryDevice {
             return Err(DiskError::Full);
         }
         self.used += grows;
-        put(&mut image.visible, offset, bytes);
-        let mut start = self.bytes.len();
-        self.bytes.extend_from_slice(bytes);
+        write_to_image(&mut image.visible, offset, bytes);
+        let mut start = self.pending_data.len();
+        self.pending_data.extend_from_slice(bytes);
         let mut at = offset;
         while at < end {
             let stop = end.min((at / SECTOR_BYTES + 1) * SECTOR_BYTES);
             let length = usize::try_from(stop - at).expect("the length is at most one sector");
-            self.issue(file, Kind::Write { offset: at, start, length });
+            self.push_pending(file, ChangeKind::Write { offset: at, start, length });
             (at, start) = (stop, start + length);
         }
         Ok(())
     }
 
     fn begin_sync(&mut self) -> SyncMark {
-        SyncMark(self.issued)
+        SyncMark(self.issued_count)
     }
 
     fn end_sync(&mut self, mark: SyncMark) -> Result<(), DiskError> {
-        let applied = self.issued - self.pending.len() as u64;
+        let applied = self.issued_count - self.pending.len() as u64;
         let covered = usize::try_from(mark.0.saturating_sub(applied)).unwrap_or(usize::MAX);
         let covered = covered.min(self.pending.len());
-        let outcome = self.faults.sync();
+        let outcome = self.faults.on_sync();
         self.is_inherited &= outcome.is_err();
-        if outcome == Ok(harm::Synced::Not) {
+        if outcome == Ok(fault::SyncEffect::Not) {
             return Ok(());
         }
-        let arena = std::mem::take(&mut self.bytes);
+        let arena = std::mem::take(&mut self.pending_data);
         let mut pending = std::mem::take(&mut self.pending);
         for change in pending.drain(..covered) {
             // After a failed sync, the changes are no longer pending but are not durable either.
@@ -299,15 +303,15 @@ impl Device for MemoryDevice {
                 self.apply(change, &arena);
             }
         }
-        self.bytes = arena;
+        self.pending_data = arena;
         let write_start = |change: &Change| match change.kind {
-            Kind::Write { start, .. } => Some(start),
-            Kind::Create | Kind::Remove => None,
+            ChangeKind::Write { start, .. } => Some(start),
+            ChangeKind::Create | ChangeKind::Remove => None,
         };
-        let gone = pending.iter().find_map(write_start).unwrap_or(self.bytes.len());
-        self.bytes.drain(..gone);
+        let gone = pending.iter().find_map(write_start).unwrap_or(self.pending_data.len());
+        self.pending_data.drain(..gone);
         for change in &mut pending {
-            if let Kind::Write { start, .. } = &mut change.kind {
+            if let ChangeKind::Write { start, .. } = &mut change.kind {
                 *start -= gone;
             }
         }
@@ -321,7 +325,7 @@ impl Device for MemoryDevice {
 }
 
 /// Writes `bytes` into an image, extending it with zeros if necessary.
-fn put(image: &mut Vec<u8>, offset: u64, bytes: &[u8]) {
+fn write_to_image(image: &mut Vec<u8>, offset: u64, bytes: &[u8]) {
     let offset = usize::try_from(offset).expect("the file fits in memory");
     if offset == image.len() {
         image.extend_from_slice(bytes);

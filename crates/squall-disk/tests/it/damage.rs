@@ -9,7 +9,7 @@ fn sync(store: &mut Store<MemoryDevice>) {
     store.end_sync(mark).unwrap();
 }
 
-fn damaged(store: &Store<MemoryDevice>, name: &str, offset: usize) -> Store<MemoryDevice> {
+fn corrupted_copy(store: &Store<MemoryDevice>, name: &str, offset: usize) -> Store<MemoryDevice> {
     let mut store = store.clone();
     let byte = [0xA5];
     store.device_mut().damage(name, offset, &byte);
@@ -19,7 +19,7 @@ fn damaged(store: &Store<MemoryDevice>, name: &str, offset: usize) -> Store<Memo
 
 /// Returns a log of ten records, each synced before the next. The header takes 72 bytes, and each
 /// record 56.
-fn log_of_ten() -> Store<MemoryDevice> {
+fn store_with_ten_records() -> Store<MemoryDevice> {
     let mut store = Store::new(MemoryDevice::new());
     for n in 0..10_u8 {
         store.append("log", 1, 0, &[n; 10]).unwrap();
@@ -30,17 +30,18 @@ fn log_of_ten() -> Store<MemoryDevice> {
 
 #[test]
 fn corruption_in_the_middle_of_a_log_identifies_the_record() {
-    let store = log_of_ten();
+    let store = store_with_ten_records();
     let record = |n: usize| 72 + (n - 1) * 56;
     // Skip the last record, because no later record proves that it was durable.
     for n in 1..10 {
         for offset in [0, 4, 10, 41, 46, 55] {
-            let error = damaged(&store, "log.00000001.log", record(n) + offset).bounds("log");
+            let error =
+                corrupted_copy(&store, "log.00000001.log", record(n) + offset).bounds("log");
             let Err(DiskError::Corrupt(text)) = error else { panic!("{n} {offset}: {error:?}") };
             assert_eq!(text, format!("log log: record {n}"));
         }
     }
-    let mut cut = damaged(&store, "log.00000001.log", record(10));
+    let mut cut = corrupted_copy(&store, "log.00000001.log", record(10));
     assert_eq!(cut.bounds("log").unwrap().next, 10);
     assert_eq!(cut.append("log", 1, 0, b"again"), Ok(10));
 }
@@ -48,7 +49,8 @@ fn corruption_in_the_middle_of_a_log_identifies_the_record() {
 #[test]
 fn a_damaged_segment_header_is_corrupt() {
     for offset in [0, 8, 12, 30, 64] {
-        let error = damaged(&log_of_ten(), "log.00000001.log", offset).bounds("log");
+        let error =
+            corrupted_copy(&store_with_ten_records(), "log.00000001.log", offset).bounds("log");
         assert!(matches!(error, Err(DiskError::Corrupt(_))), "{offset} {error:?}");
     }
 }
@@ -69,7 +71,7 @@ fn a_missing_old_segment_is_corrupt() {
 
 #[test]
 fn corruption_after_opening_is_detected_on_read() {
-    let mut store = log_of_ten();
+    let mut store = store_with_ten_records();
     store.device_mut().damage("log.00000001.log", 72 + 4 * 56 + 50, &[9]);
     let mut seen = Vec::new();
     let error = store.read("log", 1, 11, &mut |record| seen.push(record.index));
@@ -88,12 +90,12 @@ fn cell_survives_one_damaged_copy_but_not_two() {
         let newest = usize::from((puts + 1) % 2) * 2 * 4096;
         for copy in [newest, newest + 4096] {
             for offset in [0, 4, 12, 20, 60] {
-                let mut one = damaged(&store, "vote.12.cell", copy + offset);
+                let mut one = corrupted_copy(&store, "vote.12.cell", copy + offset);
                 assert_eq!(one.get("vote"), Ok(Some(vec![puts; 100])));
             }
         }
-        let one = damaged(&store, "vote.12.cell", newest + 50);
-        let error = damaged(&one, "vote.12.cell", newest + 4096 + 50).get("vote");
+        let one = corrupted_copy(&store, "vote.12.cell", newest + 50);
+        let error = corrupted_copy(&one, "vote.12.cell", newest + 4096 + 50).get("vote");
         match puts {
             // Only one generation was ever written, so there is no older value to fall back to.
             1 => assert!(matches!(error, Err(DiskError::Corrupt(_))), "{error:?}"),

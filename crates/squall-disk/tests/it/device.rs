@@ -3,7 +3,7 @@
 use squall_disk::{Device, MemoryDevice};
 use squall_node::DiskError;
 
-fn content(device: &mut MemoryDevice, name: &str) -> Option<Vec<u8>> {
+fn read_file(device: &mut MemoryDevice, name: &str) -> Option<Vec<u8>> {
     if !device.names().unwrap().iter().any(|it| it == name) {
         return None;
     }
@@ -31,7 +31,7 @@ fn power_loss_keeps_any_subset_of_sectors_and_tears_the_last() {
         assert!(device.is_dirty());
         device.power_loss(key);
         assert!(!device.is_dirty());
-        let bytes = content(&mut device, "a").unwrap();
+        let bytes = read_file(&mut device, "a").unwrap();
         assert_eq!(bytes.len() % 512, 0);
         let sectors: Vec<_> = bytes.chunks(4096).map(|it| it.len() == 4096 && it[0] == 7).collect();
         holes += usize::from(sectors.first() == Some(&false) && sectors.len() > 1);
@@ -54,13 +54,13 @@ fn crash_during_a_sync_may_lose_its_writes() {
         device.write_at(file, 6, b"after").unwrap();
         let mut ended = device.clone();
         device.power_loss(key);
-        match content(&mut device, "a").unwrap().starts_with(b"before") {
+        match read_file(&mut device, "a").unwrap().starts_with(b"before") {
             true => kept += 1,
             false => lost += 1,
         }
         ended.end_sync(mark).unwrap();
         ended.power_loss(key);
-        assert!(content(&mut ended, "a").unwrap().starts_with(b"before"));
+        assert!(read_file(&mut ended, "a").unwrap().starts_with(b"before"));
     }
     assert!(kept > 10 && lost > 10);
 }
@@ -75,10 +75,10 @@ fn file_creation_and_removal_need_a_sync() {
         sync(&mut device);
         device.remove(old).unwrap();
         assert_eq!(device.open("new").unwrap(), device.open("new").unwrap());
-        assert_eq!(content(&mut device, "old"), None);
+        assert_eq!(read_file(&mut device, "old"), None);
         device.power_loss(key);
-        created += usize::from(content(&mut device, "new").is_some());
-        match content(&mut device, "old") {
+        created += usize::from(read_file(&mut device, "new").is_some());
+        match read_file(&mut device, "old") {
             Some(bytes) => assert_eq!(bytes, b"x"),
             None => removed += 1,
         }
@@ -92,7 +92,7 @@ fn a_write_beyond_the_capacity_changes_nothing() {
     let file = device.open("a").unwrap();
     device.write_at(file, 0, b"12345678").unwrap();
     assert_eq!(device.write_at(file, 6, b"abcde"), Err(DiskError::Full));
-    assert_eq!(content(&mut device, "a").unwrap(), b"12345678");
+    assert_eq!(read_file(&mut device, "a").unwrap(), b"12345678");
     device.write_at(file, 6, b"abcd").unwrap();
     assert_eq!(device.used_bytes(), 10);
     let other = device.open("b").unwrap();

@@ -6,18 +6,18 @@ use squall_disk::{Device, FileDevice, Store};
 use squall_node::{Bounds, Disk};
 
 /// An empty temporary directory that is removed on drop.
-pub(crate) struct Directory(
+pub(crate) struct TestDir(
     pub(crate) PathBuf,
     #[expect(dead_code, reason = "removed on drop")] tempfile::TempDir,
 );
 
-impl Directory {
+impl TestDir {
     pub(crate) fn new(name: &str) -> Self {
         let scratch = tempfile::TempDir::with_prefix(name).unwrap();
         Self(scratch.path().join("files"), scratch)
     }
 
-    pub(crate) fn store(&self) -> Store<FileDevice> {
+    pub(crate) fn open_store(&self) -> Store<FileDevice> {
         Store::new(FileDevice::open(&self.0).unwrap())
     }
 }
@@ -29,8 +29,8 @@ pub(crate) fn sync(store: &mut Store<FileDevice>) {
 
 #[test]
 fn data_survives_reopening() {
-    let directory = Directory::new("lives");
-    let mut store = directory.store();
+    let directory = TestDir::new("lives");
+    let mut store = directory.open_store();
     assert!(!store.is_dirty());
     store.put("vote", b"n1").unwrap();
     store.append("log", 3, 7, b"hello").unwrap();
@@ -39,7 +39,7 @@ fn data_survives_reopening() {
     assert!(!store.is_dirty());
     drop(store);
 
-    let mut store = directory.store();
+    let mut store = directory.open_store();
     assert!(store.is_dirty(), "nothing tells whether the former life has synced");
     assert_eq!(store.get("vote"), Ok(Some(b"n1".to_vec())));
     assert_eq!(store.append("log", 4, 8, b"world"), Ok(2));
@@ -48,7 +48,7 @@ fn data_survives_reopening() {
     assert!(!store.is_dirty());
     drop(store);
 
-    let mut store = directory.store();
+    let mut store = directory.open_store();
     let mut seen = Vec::new();
     let next =
         store.read("log", 1, 9, &mut |it| seen.push((it.term, it.kind, it.payload.to_vec())));
@@ -59,8 +59,8 @@ fn data_survives_reopening() {
 
 #[test]
 fn segments_are_created_and_deleted() {
-    let directory = Directory::new("segments");
-    let mut store = directory.store();
+    let directory = TestDir::new("segments");
+    let mut store = directory.open_store();
     for _ in 0..40 {
         store.append("log", 1, 0, &[1; 800_000]).unwrap();
     }
@@ -72,12 +72,12 @@ fn segments_are_created_and_deleted() {
     // Each sync deletes some of the compacted segments, and dropping the store deletes the rest.
     drop(store);
     assert_eq!(device.names().unwrap().len(), 1);
-    assert_eq!(directory.store().bounds("log"), Ok(Bounds { first: 40, next: 41 }));
+    assert_eq!(directory.open_store().bounds("log"), Ok(Bounds { first: 40, next: 41 }));
 }
 
 #[test]
 fn failure_to_create_the_directory_is_an_error() {
-    let directory = Directory::new("refused");
+    let directory = TestDir::new("refused");
     std::fs::create_dir_all(&directory.0).unwrap();
     let file = directory.0.join("file");
     std::fs::write(&file, b"").unwrap();
@@ -86,14 +86,14 @@ fn failure_to_create_the_directory_is_an_error() {
 
 #[test]
 fn interrupted_rename_is_recovered() {
-    let directory = Directory::new("renewed");
-    let mut store = directory.store();
+    let directory = TestDir::new("renewed");
+    let mut store = directory.open_store();
     store.append("log", 1, 0, b"kept").unwrap();
     sync(&mut store);
     drop(store);
     let name = directory.0.join("log.00000001.log");
     std::fs::rename(&name, directory.0.join("log.00000001.log.renewed")).unwrap();
-    let mut store = directory.store();
+    let mut store = directory.open_store();
     assert_eq!(store.bounds("log"), Ok(Bounds { first: 1, next: 2 }));
     sync(&mut store);
     assert!(name.exists());
@@ -101,11 +101,11 @@ fn interrupted_rename_is_recovered() {
 
 #[test]
 fn cell_does_not_grow_with_each_restart() {
-    let directory = Directory::new("grown");
-    for life in 0..40 {
-        let mut store = directory.store();
-        assert_eq!(store.count_life(), Ok(life));
-        store.remember().unwrap();
+    let directory = TestDir::new("grown");
+    for incarnation in 0..40 {
+        let mut store = directory.open_store();
+        assert_eq!(store.next_incarnation(), Ok(incarnation));
+        store.persist_durability_marks().unwrap();
         sync(&mut store);
     }
     let cell = directory.0.join("incarnation.12.cell");
@@ -114,10 +114,10 @@ fn cell_does_not_grow_with_each_restart() {
 
 #[test]
 fn data_written_without_fsync_survives_the_process() {
-    let directory = Directory::new("only-written");
-    let mut store = Store::new(FileDevice::open(&directory.0).unwrap().only_writing());
+    let directory = TestDir::new("only-written");
+    let mut store = Store::new(FileDevice::open(&directory.0).unwrap().without_fsync());
     store.put("vote", b"n1").unwrap();
     sync(&mut store);
     drop(store);
-    assert_eq!(directory.store().get("vote").unwrap().as_deref(), Some(&b"n1"[..]));
+    assert_eq!(directory.open_store().get("vote").unwrap().as_deref(), Some(&b"n1"[..]));
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use squall_disk::{FileDevice, Store};
 use squall_node::Disk;
 
-use crate::files::{Directory, sync};
+use crate::files::{TestDir, sync};
 
 const LOGS: [&str; 4] = ["a", "b", "c", "d"];
 
@@ -19,21 +19,21 @@ fn append(store: &mut Store<FileDevice>, mark: u8, bytes: usize) {
 }
 
 /// Returns the log files with their current contents.
-fn logs(directory: &Directory) -> Vec<(PathBuf, Vec<u8>)> {
+fn read_log_files(directory: &TestDir) -> Vec<(PathBuf, Vec<u8>)> {
     let paths = fs::read_dir(&directory.0).unwrap().map(|entry| entry.unwrap().path());
     let logs = paths.filter(|path| path.extension().is_some_and(|it| it == "log"));
     logs.map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
 /// Simulates a power loss by reverting the log files to their last directly synced contents.
-fn put_back(logs: &[(PathBuf, Vec<u8>)]) {
+fn restore_log_files(logs: &[(PathBuf, Vec<u8>)]) {
     assert_eq!(logs.len(), LOGS.len());
     logs.iter().for_each(|(path, bytes)| fs::write(path, bytes).unwrap());
 }
 
 /// Reopens the store and returns the marks of the records, which must be the same in every log.
-fn marks(directory: &Directory) -> Vec<u8> {
-    let mut store = directory.store();
+fn recover_marks(directory: &TestDir) -> Vec<u8> {
+    let mut store = directory.open_store();
     let found = LOGS.map(|log| {
         let mut marks = Vec::new();
         let (mut next, end) = (1, store.bounds(log).unwrap().next);
@@ -49,13 +49,13 @@ fn marks(directory: &Directory) -> Vec<u8> {
 #[test]
 fn journal_is_replayed_up_to_a_torn_record() {
     for is_torn in [false, true] {
-        let directory = Directory::new("journal");
-        let mut store = directory.store();
+        let directory = TestDir::new("journal");
+        let mut store = directory.open_store();
         append(&mut store, 1, 100);
-        let synced = logs(&directory);
+        let synced = read_log_files(&directory);
         (2..=4).for_each(|mark| append(&mut store, mark, 100));
         drop(store);
-        put_back(&synced);
+        restore_log_files(&synced);
         let path = directory.0.join("JOURNAL");
         if is_torn {
             // The sync of a torn record never completed, so nothing marks it as durable.
@@ -66,29 +66,29 @@ fn journal_is_replayed_up_to_a_torn_record() {
             fs::write(&path, journal).unwrap();
         }
         let whole: &[u8] = if is_torn { &[1, 2, 3] } else { &[1, 2, 3, 4] };
-        assert_eq!(marks(&directory), whole);
+        assert_eq!(recover_marks(&directory), whole);
         assert!(!path.exists());
-        assert_eq!(marks(&directory), whole, "the logs have it themselves now");
+        assert_eq!(recover_marks(&directory), whole, "the logs have it themselves now");
     }
 }
 
 #[test]
 fn full_journal_is_reused_after_a_checkpoint() {
-    let directory = Directory::new("laps");
-    let mut store = directory.store();
+    let directory = TestDir::new("laps");
+    let mut store = directory.open_store();
     // The first sync creates the journal. Ten records fill it, so the next sync is a checkpoint.
     (1..=12).for_each(|mark| append(&mut store, mark, 100_000));
-    let synced = logs(&directory);
+    let synced = read_log_files(&directory);
     (13..=14).for_each(|mark| append(&mut store, mark, 100_000));
     drop(store);
-    put_back(&synced);
-    assert_eq!(marks(&directory), (1..=14).collect::<Vec<u8>>());
+    restore_log_files(&synced);
+    assert_eq!(recover_marks(&directory), (1..=14).collect::<Vec<u8>>());
 }
 
 #[test]
 fn one_log_needs_no_journal() {
-    let directory = Directory::new("no-journal");
-    let mut store = directory.store();
+    let directory = TestDir::new("no-journal");
+    let mut store = directory.open_store();
     for _ in 0..3 {
         store.append("log", 1, 0, b"entry").unwrap();
         store.put("vote", b"n1").unwrap();

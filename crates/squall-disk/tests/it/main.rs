@@ -4,9 +4,9 @@
 
 mod damage;
 mod device;
+mod fault_matrix;
 mod files;
 mod journal;
-mod matrix;
 mod model;
 mod page_cache;
 mod store;

@@ -23,7 +23,7 @@ enum Op {
 const LOGS: [&str; 2] = ["raft", "raft-2"];
 const CELLS: [&str; 2] = ["vote", "raft"];
 
-fn op() -> impl Strategy<Value = Op> {
+fn arb_op() -> impl Strategy<Value = Op> {
     let size = prop_oneof![8 => 0..100_usize, 4 => 100..5000_usize, 2 => Just(400_000_usize)];
     let cell_size = prop_oneof![8 => 0..100_usize, 2 => 3900..4200_usize, 1 => Just(20_000_usize)];
     prop_oneof![
@@ -40,33 +40,33 @@ fn op() -> impl Strategy<Value = Op> {
 
 /// The states of one file, starting with the oldest one that a power loss could revert it to.
 #[derive(Clone, Debug)]
-struct History<T> {
+struct FileHistory<T> {
     states: Vec<T>,
     syncing: usize,
 }
 
-impl<T: Clone + PartialEq + std::fmt::Debug> History<T> {
+impl<T: Clone + PartialEq + std::fmt::Debug> FileHistory<T> {
     fn new(state: T) -> Self {
         Self { states: vec![state], syncing: 0 }
     }
 
-    fn now(&self) -> &T {
+    fn current(&self) -> &T {
         self.states.last().unwrap()
     }
 
-    fn synced(&mut self) {
+    fn mark_synced(&mut self) {
         self.states.drain(..std::mem::take(&mut self.syncing));
     }
 
     /// Checks the recovered state. A kill must preserve the latest state, while a power loss may
     /// revert to any state since the last sync.
-    fn restarted(&mut self, found: &T, power: bool) {
+    fn check_recovered(&mut self, found: &T, power: bool) {
         self.syncing = 0;
         if power {
             assert!(self.states.contains(found), "{found:?} is none of {:?}", self.states);
             self.states = vec![found.clone()];
         } else {
-            assert_eq!(self.now(), found, "a kill loses nothing");
+            assert_eq!(self.current(), found, "a kill loses nothing");
         }
     }
 }
@@ -93,8 +93,8 @@ fn log_state(store: &mut Store<MemoryDevice>, log: &str) -> LogState {
 
 struct Model {
     store: Store<MemoryDevice>,
-    logs: Vec<History<LogState>>,
-    cells: Vec<History<Option<Vec<u8>>>>,
+    logs: Vec<FileHistory<LogState>>,
+    cells: Vec<FileHistory<Option<Vec<u8>>>>,
     mark: Option<SyncMark>,
     counter: u64,
 }
@@ -104,15 +104,15 @@ impl Model {
         let empty = LogState { first: 1, records: Vec::new() };
         Self {
             store: Store::new(MemoryDevice::new()),
-            logs: vec![History::new(empty); LOGS.len()],
-            cells: vec![History::new(None); CELLS.len()],
+            logs: vec![FileHistory::new(empty); LOGS.len()],
+            cells: vec![FileHistory::new(None); CELLS.len()],
             mark: None,
             counter: 0,
         }
     }
 
     /// Returns a payload that is unique to this write.
-    fn bytes(&mut self, size: usize) -> Vec<u8> {
+    fn unique_payload(&mut self, size: usize) -> Vec<u8> {
         self.counter += 1;
         let mut bytes = vec![self.counter.to_le_bytes()[0] | 1; size];
         let head = size.min(8);
@@ -123,8 +123,8 @@ impl Model {
     fn apply(&mut self, op: &Op) {
         match *op {
             Op::Append { log, size } => {
-                let payload = self.bytes(size);
-                let mut state = self.logs[log].now().clone();
+                let payload = self.unique_payload(size);
+                let mut state = self.logs[log].current().clone();
                 let (term, kind) = (self.counter, payload.len().to_le_bytes()[0]);
                 let index = self.store.append(LOGS[log], term, kind, &payload).unwrap();
                 assert_eq!(index, state.first + state.records.len() as u64);
@@ -132,7 +132,7 @@ impl Model {
                 self.logs[log].states.push(state);
             }
             Op::Truncate { log, back } => {
-                let mut state = self.logs[log].now().clone();
+                let mut state = self.logs[log].current().clone();
                 let next = state.first + state.records.len() as u64;
                 let from = next.saturating_sub(back).max(state.first);
                 self.store.truncate_from(LOGS[log], from).unwrap();
@@ -140,7 +140,7 @@ impl Model {
                 self.logs[log].states.push(state);
             }
             Op::Compact { log, ahead } => {
-                let mut state = self.logs[log].now().clone();
+                let mut state = self.logs[log].current().clone();
                 let upto = state.first + ahead;
                 self.store.compact(LOGS[log], upto).unwrap();
                 let gone = usize::try_from(ahead + 1).unwrap().min(state.records.len());
@@ -149,7 +149,7 @@ impl Model {
                 self.logs[log].states.push(state);
             }
             Op::Put { cell, size } => {
-                let value = self.bytes(size);
+                let value = self.unique_payload(size);
                 self.store.put(CELLS[cell], &value).unwrap();
                 self.cells[cell].states.push(Some(value));
             }
@@ -160,28 +160,28 @@ impl Model {
             }
             Op::EndSync if self.mark.is_some() => {
                 self.store.end_sync(self.mark.take().unwrap()).unwrap();
-                self.logs.iter_mut().for_each(History::synced);
-                self.cells.iter_mut().for_each(History::synced);
+                self.logs.iter_mut().for_each(FileHistory::mark_synced);
+                self.cells.iter_mut().for_each(FileHistory::mark_synced);
             }
             Op::BeginSync | Op::EndSync => {}
             Op::Kill => {
                 self.store.restart();
-                self.compare(false);
+                self.check_against_store(false);
             }
             Op::PowerLoss(key) => {
                 self.store.power_loss(key);
-                self.compare(true);
+                self.check_against_store(true);
             }
         }
     }
 
-    fn compare(&mut self, power: bool) {
+    fn check_against_store(&mut self, power: bool) {
         self.mark = None;
         for (log, history) in LOGS.iter().zip(&mut self.logs) {
-            history.restarted(&log_state(&mut self.store, log), power);
+            history.check_recovered(&log_state(&mut self.store, log), power);
         }
         for (cell, history) in CELLS.iter().zip(&mut self.cells) {
-            history.restarted(&self.store.get(cell).unwrap(), power);
+            history.check_recovered(&self.store.get(cell).unwrap(), power);
         }
     }
 }
@@ -191,7 +191,7 @@ proptest! {
 
     #[test]
     fn synced_data_survives_and_nothing_else_appears(
-        ops in prop::collection::vec(op(), 0..80)
+        ops in prop::collection::vec(arb_op(), 0..80)
     ) {
         let mut model = Model::new();
         for op in &ops {

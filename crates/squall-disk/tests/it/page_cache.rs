@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use squall_disk::{Harm, MemoryDevice, Store};
+use squall_disk::{DiskFault, MemoryDevice, Store};
 use squall_node::{Bounds, Disk, Random, draw_key};
 
 /// The readable contents of a store.
@@ -18,7 +18,7 @@ struct Contents {
 const LOGS: [&str; 2] = ["raft", "snapshot"];
 const CELLS: [&str; 2] = ["vote", "group"];
 
-fn contents(store: &mut Store<MemoryDevice>) -> Contents {
+fn read_contents(store: &mut Store<MemoryDevice>) -> Contents {
     let log = |store: &mut Store<MemoryDevice>, name| {
         let Bounds { first, next } = store.bounds(name).unwrap();
         let (mut found, mut at) = (Vec::new(), first);
@@ -33,7 +33,7 @@ fn contents(store: &mut Store<MemoryDevice>) -> Contents {
 }
 
 /// Performs a random write to a random log or cell.
-fn write(store: &mut Store<MemoryDevice>, random: &mut Random, number: u64) {
+fn write_random(store: &mut Store<MemoryDevice>, random: &mut Random, number: u64) {
     let at = usize::try_from(random.below(2)).unwrap();
     let length = if random.below(20) == 0 { 9_000_000 } else { 10 << random.below(11) };
     let bytes = [&number.to_le_bytes()[..], &vec![7; length]].concat();
@@ -56,7 +56,7 @@ fn data_lost_by_a_failed_sync_is_rewritten_after_a_restart() {
     for seed in 0..150 {
         let mut random = Random::new(draw_key(seed, 0, 0, 0));
         let mut device = MemoryDevice::new();
-        device.cache_lost();
+        device.enable_page_cache();
         let (mut store, mut number) = (Store::new(device), 0);
         for _ in 0..2 + random.below(4) {
             // Some incarnations sync before they read anything, and some are killed before their
@@ -67,10 +67,10 @@ fn data_lost_by_a_failed_sync_is_rewritten_after_a_restart() {
             for _ in 0..random.below(4) {
                 for _ in 0..random.below(6) {
                     number += 1;
-                    write(&mut store, &mut random, number);
+                    write_random(&mut store, &mut random, number);
                 }
                 if random.below(3) == 0 {
-                    store.device_mut().harm(Harm::FailingSyncs, 0);
+                    store.device_mut().inject_fault(DiskFault::FailingSyncs, 0);
                     store.sync().unwrap_err();
                     store.device_mut().heal();
                     failures += 1;
@@ -78,15 +78,15 @@ fn data_lost_by_a_failed_sync_is_rewritten_after_a_restart() {
                 }
                 store.sync().unwrap();
             }
-            let before = contents(&mut store);
+            let before = read_contents(&mut store);
             store.restart();
-            assert!(contents(&mut store) == before, "a kill loses nothing, seed {seed}");
+            assert!(read_contents(&mut store) == before, "a kill loses nothing, seed {seed}");
         }
         store.restart();
         store.sync().unwrap();
-        let last = contents(&mut store);
+        let last = read_contents(&mut store);
         store.power_loss(seed);
-        assert!(contents(&mut store) == last, "seed {seed}");
+        assert!(read_contents(&mut store) == last, "seed {seed}");
     }
     assert!(failures > 50, "{failures}");
 }
@@ -95,14 +95,14 @@ fn data_lost_by_a_failed_sync_is_rewritten_after_a_restart() {
 #[test]
 fn restart_after_a_clean_shutdown_writes_almost_nothing() {
     let mut device = MemoryDevice::new();
-    device.cache_lost();
+    device.enable_page_cache();
     let mut store = Store::new(device);
     for _ in 0..20 {
         store.append("raft", 1, 0, &[1; 500_000]).unwrap();
         store.put("vote", &[1; 10_000]).unwrap();
         store.sync().unwrap();
     }
-    store.remember().unwrap();
+    store.persist_durability_marks().unwrap();
     store.sync().unwrap();
     store.restart();
     store.bounds("raft").unwrap();

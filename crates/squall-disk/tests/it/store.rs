@@ -8,7 +8,7 @@ fn sync<D: Device>(store: &mut Store<D>) {
     store.end_sync(mark).unwrap();
 }
 
-fn payloads(store: &mut impl Disk, log: &str) -> Vec<Vec<u8>> {
+fn read_payloads(store: &mut impl Disk, log: &str) -> Vec<Vec<u8>> {
     let Bounds { first, next } = store.bounds(log).unwrap();
     let (mut found, mut at) = (Vec::new(), first);
     while at < next {
@@ -54,10 +54,10 @@ fn write_to_a_full_disk_changes_nothing() {
     assert_eq!(store.append("log", 1, 0, &[0; 40_000]), Err(DiskError::Full));
     assert_eq!(store.put("vote", &[0; 20_000]), Err(DiskError::Full));
     assert_eq!(store.put("vote", &vec![0; CELL_BYTES_MAX + 1]), Err(DiskError::Full));
-    for life in 0..3 {
+    for incarnation in 0..3 {
         assert_eq!(store.get("vote"), Ok(Some(b"one".to_vec())));
-        assert_eq!(payloads(&mut store, "log"), [b"one"]);
-        store.power_loss(life);
+        assert_eq!(read_payloads(&mut store, "log"), [b"one"]);
+        store.power_loss(incarnation);
     }
     assert_eq!(store.append("log", 1, 0, b"two"), Ok(2));
     store.put("vote", b"two").unwrap();
@@ -80,7 +80,7 @@ fn compaction_frees_space_once_it_is_durable() {
     assert!(store.device().used_bytes() < 2 * SEGMENT_BYTES_MAX);
     store.power_loss(1);
     assert_eq!(store.bounds("log"), Ok(Bounds { first: 49, next: 51 }));
-    assert_eq!(payloads(&mut store, "log"), [&record[..], &record[..]]);
+    assert_eq!(read_payloads(&mut store, "log"), [&record[..], &record[..]]);
     // Compact beyond the end of the log, as after receiving a snapshot.
     store.compact("log", 99).unwrap();
     assert_eq!(store.append("log", 1, 0, b"x"), Ok(100));
@@ -114,7 +114,7 @@ fn records_of_a_truncated_tail_never_reappear() {
             store.append("log", 1, 0, &[n; 300]).unwrap();
         }
         store.power_loss(key);
-        let kept = payloads(&mut store, "log");
+        let kept = read_payloads(&mut store, "log");
         // Records of the same size are written where remnants of the old ones may be.
         for _ in 0..3 {
             store.append("log", 2, 0, &[200; 300]).unwrap();
@@ -122,7 +122,7 @@ fn records_of_a_truncated_tail_never_reappear() {
         sync(&mut store);
         store.power_loss(key + 1);
         let expected = [&kept[..], &[vec![200; 300], vec![200; 300], vec![200; 300]]].concat();
-        assert_eq!(payloads(&mut store, "log"), expected);
+        assert_eq!(read_payloads(&mut store, "log"), expected);
     }
 }
 
@@ -137,13 +137,13 @@ fn segments_after_a_lost_one_are_discarded() {
             store.append("log", 1, 0, &[1; 100_000]).unwrap();
         }
         store.power_loss(key);
-        let kept = payloads(&mut store, "log").len();
+        let kept = read_payloads(&mut store, "log").len();
         assert!((1..=36).contains(&kept));
         shorter += usize::from(kept < 36);
         whole += usize::from(kept == 36);
         assert_eq!(store.append("log", 1, 0, b"x"), Ok(kept as u64 + 1));
         store.restart();
-        assert_eq!(payloads(&mut store, "log").len(), kept + 1);
+        assert_eq!(read_payloads(&mut store, "log").len(), kept + 1);
     }
     assert!(shorter > 0, "{shorter} {whole}");
 }

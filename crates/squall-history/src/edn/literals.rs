@@ -12,7 +12,7 @@ const DIGITS_MAX: usize = 1_000;
 const NO_NUMBER: &str = "invalid number";
 
 /// Parses a token that starts with a digit, after an optional sign.
-pub(super) fn number(token: &str) -> Result<Value, &'static str> {
+pub(super) fn parse_number(token: &str) -> Result<Value, &'static str> {
     let (sign, digits) = match token.as_bytes().first() {
         Some(b'-') => ("-", &token[1..]),
         Some(b'+') => ("", &token[1..]),
@@ -25,14 +25,14 @@ pub(super) fn number(token: &str) -> Result<Value, &'static str> {
         return Ok(Value::Int(int));
     }
     if let Some((numerator, denominator)) = digits.split_once('/') {
-        return ratio(sign, numerator, denominator);
+        return reduce_ratio(sign, numerator, denominator);
     }
-    let integer = match in_base(digits)? {
+    let integer = match parse_radix_integer(digits)? {
         Some(integer) => integer,
         None if is_digits(digits.strip_suffix('N').unwrap_or(digits)) => {
             digits.strip_suffix('N').unwrap_or(digits).to_owned()
         }
-        None => return fraction(sign, digits),
+        None => return parse_decimal(sign, digits),
     };
     Value::number(&format!("{sign}{integer}")).ok_or(NO_NUMBER)
 }
@@ -43,7 +43,7 @@ fn is_digits(text: &str) -> bool {
 
 /// Converts an integer such as `0x1F`, `017` or `2r101` to decimal. Returns `None` if the token has
 /// no base prefix.
-fn in_base(token: &str) -> Result<Option<String>, &'static str> {
+fn parse_radix_integer(token: &str) -> Result<Option<String>, &'static str> {
     let integer = token.strip_suffix('N').unwrap_or(token);
     let (digits, base) = if let Some(digits) = integer.strip_prefix("0x") {
         (digits, 16)
@@ -61,7 +61,7 @@ fn in_base(token: &str) -> Result<Option<String>, &'static str> {
     if digits.len() > DIGITS_MAX {
         return Err("a non-decimal number may have at most 1,000 digits");
     }
-    let decimal = decimal(digits, base).filter(|_| !digits.is_empty());
+    let decimal = radix_to_decimal(digits, base).filter(|_| !digits.is_empty());
     decimal.map(Some).ok_or(match base {
         8 => "a number that starts with 0 is octal, and cannot contain 8 or 9",
         _ => "invalid digit for the number's base",
@@ -69,7 +69,7 @@ fn in_base(token: &str) -> Result<Option<String>, &'static str> {
 }
 
 /// Converts digits in `base` to decimal.
-fn decimal(digits: &str, base: u32) -> Option<String> {
+fn radix_to_decimal(digits: &str, base: u32) -> Option<String> {
     /// Each part holds nine decimal digits. The least significant part comes first.
     const PART: u64 = 1_000_000_000;
     let mut parts = vec![0];
@@ -89,7 +89,7 @@ fn decimal(digits: &str, base: u32) -> Option<String> {
 }
 
 /// Reduces a ratio to lowest terms, or to an integer if possible.
-fn ratio(sign: &str, numerator: &str, denominator: &str) -> Result<Value, &'static str> {
+fn reduce_ratio(sign: &str, numerator: &str, denominator: &str) -> Result<Value, &'static str> {
     if !is_digits(numerator) || !is_digits(denominator) {
         return Err(NO_NUMBER);
     }
@@ -111,7 +111,7 @@ fn ratio(sign: &str, numerator: &str, denominator: &str) -> Result<Value, &'stat
 }
 
 /// Parses `1.5`, `1.`, `2e9`, and exact decimals such as `1.5M` and `2M`.
-fn fraction(sign: &str, token: &str) -> Result<Value, &'static str> {
+fn parse_decimal(sign: &str, token: &str) -> Result<Value, &'static str> {
     let (number, is_exact) = match token.strip_suffix('M') {
         Some(number) => (number, true),
         None => (token, false),
@@ -127,7 +127,7 @@ fn fraction(sign: &str, token: &str) -> Result<Value, &'static str> {
 }
 
 /// Parses a character name, given without its backslash.
-pub(super) fn character(name: &str) -> Result<Value, &'static str> {
+pub(super) fn parse_character(name: &str) -> Result<Value, &'static str> {
     const UNKNOWN: &str = "unknown character name";
     let code = |digits: &str, base, count| {
         let is_code = digits.len() <= count && digits.chars().all(|c| c.is_digit(base));
@@ -168,12 +168,12 @@ const NAMED: [(char, &str); 6] = [
 ///
 /// A map keeps its tag as its first key, since a record differs from a plain map. Tags on lists and
 /// sets only describe their representation and are dropped, as is the tag of Jepsen's events.
-pub(super) fn tagged(tag: &str, form: Value) -> Result<Value, &'static str> {
+pub(super) fn parse_tagged(tag: &str, form: Value) -> Result<Value, &'static str> {
     let symbol = |text: String| Ok(Value::Symbol(text.into()));
     match (tag, &form) {
-        ("inst", Value::Str(text)) => symbol(instant(text).ok_or(NO_INSTANT)?),
+        ("inst", Value::Str(text)) => symbol(canonical_instant(text).ok_or(NO_INSTANT)?),
         ("inst", _) => Err(NO_INSTANT),
-        ("uuid", Value::Str(text)) => symbol(uuid(text).ok_or(NO_UUID)?),
+        ("uuid", Value::Str(text)) => symbol(canonical_uuid(text).ok_or(NO_UUID)?),
         ("uuid", _) => Err(NO_UUID),
         // A Java object has a class, an address and a string form. The address is dropped, since it
         // differs between equal objects.
@@ -202,21 +202,22 @@ pub(crate) fn is_tag((key, value): &(Value, Value)) -> bool {
 const NO_INSTANT: &str = "#inst needs a date and time such as \"2020-01-31T23:59:59.000Z\"";
 
 /// Returns a timestamp in its canonical spelling.
-fn instant(text: &str) -> Option<String> {
-    let (seconds, nanoseconds) = point_in_time(text)?;
-    written(seconds, nanoseconds)
+fn canonical_instant(text: &str) -> Option<String> {
+    let (seconds, nanoseconds) = parse_timestamp(text)?;
+    format_timestamp(seconds, nanoseconds)
 }
 
 /// Parses a timestamp as nanoseconds since 1970.
-pub(crate) fn unix_time(text: &str) -> Option<u64> {
-    let (seconds, nanoseconds) = point_in_time(text).or_else(|| point_in_time(&as_inst(text)?))?;
-    let seconds = u64::try_from(seconds - days_before(1970, 1) * 86_400).ok()?;
+pub(crate) fn parse_unix_nanos(text: &str) -> Option<u64> {
+    let (seconds, nanoseconds) =
+        parse_timestamp(text).or_else(|| parse_timestamp(&normalize_iso8601(text)?))?;
+    let seconds = u64::try_from(seconds - days_before_month(1970, 1) * 86_400).ok()?;
     seconds.checked_mul(1_000_000_000)?.checked_add(nanoseconds.into())
 }
 
 /// Converts other ISO 8601 spellings to EDN's: offsets such as `+0100` or `+01`, and a decimal
 /// comma.
-fn as_inst(text: &str) -> Option<String> {
+fn normalize_iso8601(text: &str) -> Option<String> {
     let (date, time) = text.split_once('T')?;
     let (time, offset) = time.split_at(time.find(['+', '-']).unwrap_or(time.len()));
     let colon = match offset.len() {
@@ -229,7 +230,7 @@ fn as_inst(text: &str) -> Option<String> {
 
 /// Parses a timestamp as seconds and nanoseconds since the start of year 0 (UTC). Accepts any
 /// precision from `2020` to `2020-01-31T23:59:59.5+01:00`.
-fn point_in_time(text: &str) -> Option<(i64, u32)> {
+fn parse_timestamp(text: &str) -> Option<(i64, u32)> {
     let (time, offset) = match text.strip_suffix('Z') {
         Some(time) => (time, 0),
         None => split_offset(text)?,
@@ -252,7 +253,7 @@ fn point_in_time(text: &str) -> Option<(i64, u32)> {
     };
     let year = part("", 4, 0).filter(|_| !time.is_empty())?;
     let month = part("-", 2, 1).filter(|month| (1..=12).contains(month))?;
-    let day = part("-", 2, 1).filter(|day| (1..=days_in(year, month)).contains(day))?;
+    let day = part("-", 2, 1).filter(|day| (1..=days_in_month(year, month)).contains(day))?;
     let hour = part("T", 2, 0).filter(|hour| *hour < 24)?;
     let minute = part(":", 2, 0).filter(|minute| *minute < 60)?;
     let second_max = if minute == 59 { 60 } else { 59 };
@@ -260,7 +261,8 @@ fn point_in_time(text: &str) -> Option<(i64, u32)> {
     if !rest.is_empty() {
         return None;
     }
-    let seconds = ((days_before(year, month) + day - 1) * 24 + hour) * 3600 + minute * 60 + second;
+    let seconds =
+        ((days_before_month(year, month) + day - 1) * 24 + hour) * 3600 + minute * 60 + second;
     Some((seconds - offset, nanoseconds))
 }
 
@@ -285,39 +287,39 @@ fn split_offset(text: &str) -> Option<(&str, i64)> {
     Some((&text[..at], sign * (hours * 3600 + minutes * 60)))
 }
 
-fn is_leap(year: i64) -> bool {
+fn is_leap_year(year: i64) -> bool {
     year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
 }
 
-fn days_in(year: i64, month: i64) -> i64 {
+fn days_in_month(year: i64, month: i64) -> i64 {
     match month {
-        2 => 28 + i64::from(is_leap(year)),
+        2 => 28 + i64::from(is_leap_year(year)),
         4 | 6 | 9 | 11 => 30,
         _ => 31,
     }
 }
 
 /// Returns the number of days from the start of year 0 to the start of a month.
-fn days_before(year: i64, month: i64) -> i64 {
+fn days_before_month(year: i64, month: i64) -> i64 {
     let leap_days =
         if year > 0 { (year - 1) / 4 - (year - 1) / 100 + (year - 1) / 400 + 1 } else { 0 };
-    year * 365 + leap_days + (1..month).map(|month| days_in(year, month)).sum::<i64>()
+    year * 365 + leap_days + (1..month).map(|month| days_in_month(year, month)).sum::<i64>()
 }
 
 /// Formats seconds since the start of year 0 as Clojure does.
-fn written(seconds: i64, nanoseconds: u32) -> Option<String> {
+fn format_timestamp(seconds: i64, nanoseconds: u32) -> Option<String> {
     let (mut days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
     let mut year = days.div_euclid(366);
-    while days_before(year + 1, 1) <= days {
+    while days_before_month(year + 1, 1) <= days {
         year += 1;
     }
     if !(0..=9999).contains(&year) {
         return None;
     }
-    days -= days_before(year, 1);
+    days -= days_before_month(year, 1);
     let mut month = 1;
-    while days >= days_in(year, month) {
-        days -= days_in(year, month);
+    while days >= days_in_month(year, month) {
+        days -= days_in_month(year, month);
         month += 1;
     }
     let fraction = match nanoseconds % 1_000_000 {
@@ -334,7 +336,7 @@ fn written(seconds: i64, nanoseconds: u32) -> Option<String> {
 const NO_UUID: &str = "#uuid needs a string such as \"f81d4fae-7dec-11d0-a765-00a0c91e6bf6\"";
 
 /// Returns a UUID in its canonical spelling: zero-padded and in lower case.
-fn uuid(text: &str) -> Option<String> {
+fn canonical_uuid(text: &str) -> Option<String> {
     const SIZES: [usize; 5] = [8, 4, 4, 4, 12];
     let parts: Vec<&str> = text.split('-').collect();
     let is_part = |(part, size): (&&str, usize)| {

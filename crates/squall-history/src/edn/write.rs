@@ -2,7 +2,7 @@
 
 use super::literals::is_tag;
 use crate::json::{push_display, push_integer};
-use crate::lookalikes::non_ascii_space;
+use crate::lookalikes::non_ascii_space_len;
 use crate::value::Value;
 
 /// Target line width of the pretty printer.
@@ -33,9 +33,9 @@ impl Value {
             Self::Keyword(name) => write_name(name, out),
             Self::Symbol(name) => out.push_str(name),
             Self::List(items) => write_items("[", items.iter(), "]", out),
-            Self::Set(items) => write_items("#{", sorted(items).into_iter(), "}", out),
+            Self::Set(items) => write_items("#{", sorted_refs(items).into_iter(), "}", out),
             Self::Map(pairs) => {
-                let pairs = open_map(pairs, out);
+                let pairs = write_map_start(pairs, out);
                 for (i, (key, value)) in pairs.iter().enumerate() {
                     if i > 0 {
                         out.push_str(", ");
@@ -72,21 +72,23 @@ fn write_pretty(value: &Value, indent: usize, closing: usize, out: &mut String) 
             let items: Vec<&Value> = items.iter().collect();
             write_pretty_items("[", &items, "]", (indent, closing), out);
         }
-        Value::Set(items) => write_pretty_items("#{", &sorted(items), "}", (indent, closing), out),
+        Value::Set(items) => {
+            write_pretty_items("#{", &sorted_refs(items), "}", (indent, closing), out);
+        }
         Value::Map(pairs) => {
             let before = out.len();
-            let pairs = open_map(pairs, out);
+            let pairs = write_map_start(pairs, out);
             let indent = indent + out.len() - before - 1;
             for (i, (key, value)) in pairs.iter().enumerate() {
                 if i > 0 {
-                    new_line(",", indent + 1, out);
+                    write_newline(",", indent + 1, out);
                 }
                 let key = key.to_edn();
                 out.push_str(&key);
                 let rest = if i + 1 == pairs.len() { closing + 1 } else { 1 };
                 let after_key = indent + 2 + key.chars().count();
-                if is_long_for(value, after_key, rest) {
-                    new_line("", indent + 2, out);
+                if needs_own_line(value, after_key, rest) {
+                    write_newline("", indent + 2, out);
                     write_pretty(value, indent + 2, rest, out);
                 } else {
                     out.push(' ');
@@ -100,7 +102,7 @@ fn write_pretty(value: &Value, indent: usize, closing: usize, out: &mut String) 
 }
 
 /// Writes a map's tags and opening bracket. Returns the remaining pairs.
-fn open_map<'p>(pairs: &'p [(Value, Value)], out: &mut String) -> &'p [(Value, Value)] {
+fn write_map_start<'p>(pairs: &'p [(Value, Value)], out: &mut String) -> &'p [(Value, Value)] {
     let tags_count = pairs.iter().take_while(|pair| is_tag(pair)).count();
     let (tags, rest) = pairs.split_at(tags_count);
     for (at, (tag, _)) in tags.iter().enumerate() {
@@ -114,7 +116,7 @@ fn open_map<'p>(pairs: &'p [(Value, Value)], out: &mut String) -> &'p [(Value, V
 }
 
 /// Returns whether `value` is a collection that is too long to follow its key on the same line.
-fn is_long_for(value: &Value, column: usize, closing: usize) -> bool {
+fn needs_own_line(value: &Value, column: usize, closing: usize) -> bool {
     let is_collection = matches!(value, Value::List(_) | Value::Set(_) | Value::Map(_));
     is_collection && column + value.to_edn().chars().count() + closing > WIDTH
 }
@@ -130,7 +132,7 @@ fn write_pretty_items(
     let indent = indent + open.len();
     for (i, item) in items.iter().enumerate() {
         if i > 0 {
-            new_line("", indent, out);
+            write_newline("", indent, out);
         }
         let closing = if i + 1 == items.len() { closing + 1 } else { 0 };
         write_pretty(item, indent, closing, out);
@@ -138,7 +140,7 @@ fn write_pretty_items(
     out.push_str(close);
 }
 
-fn new_line(before: &str, indent: usize, out: &mut String) {
+fn write_newline(before: &str, indent: usize, out: &mut String) {
     out.push_str(before);
     out.push('\n');
     out.extend(std::iter::repeat_n(' ', indent));
@@ -160,7 +162,7 @@ fn write_items<'v>(
     out.push_str(close);
 }
 
-fn sorted(items: &[Value]) -> Vec<&Value> {
+fn sorted_refs(items: &[Value]) -> Vec<&Value> {
     let mut items: Vec<&Value> = items.iter().collect();
     items.sort();
     items
@@ -199,7 +201,9 @@ pub(crate) fn write_name(name: &str, out: &mut String) {
 pub(crate) fn is_keyword_name(name: &str) -> bool {
     let has_odd_space = || {
         !name.is_ascii()
-            && name.char_indices().any(|(at, _)| non_ascii_space(&name.as_bytes()[at..]).is_some())
+            && name
+                .char_indices()
+                .any(|(at, _)| non_ascii_space_len(&name.as_bytes()[at..]).is_some())
     };
     !name.is_empty()
         && !name.starts_with(':')

@@ -7,10 +7,10 @@
 //! | `cas` with `"expected":1,"value":2` | `"value":[1,2]` |
 //! | `dequeue` that got `"item":1` | `"output":1` |
 
-use super::answers::{ANSWERS, ARGUMENTS};
-use super::asked::ASKING;
-use super::endings::{Objection, is_called};
-use super::keys::{has_keys, inner, set_inner};
+use super::invocations::ASKING;
+use super::keys::{has_keys, set_unkeyed_value, unkeyed_value};
+use super::outcomes::{FailureField, matches_name};
+use super::results::{ANSWERS, ARGUMENTS};
 use crate::event::{Event, History, Kind};
 use crate::value::Value;
 
@@ -31,12 +31,12 @@ const EXPECTED: [&str; 9] =
 /// Field names for the new value of a compare-and-set.
 const NEW: [&str; 7] = ["new", "newvalue", "to", "after", "desired", "swap", "next"];
 
-/// A temporary field that marks a missing value until [`take`] removes it.
+/// A temporary field that marks a missing value until [`normalize_arguments`] removes it.
 const MISSING: &str = "no value";
 
 /// Marks a single-line operation that has no `value` field. The program may have omitted a zero or
 /// empty value.
-pub(crate) fn mark_missing(event: &mut Event) {
+pub(crate) fn mark_missing_value(event: &mut Event) {
     event.other.insert(0, (MISSING.into(), Value::Nil));
 }
 
@@ -44,11 +44,11 @@ pub(crate) fn mark_missing(event: &mut Event) {
 ///
 /// # Errors
 /// Returns the position of the first operation that needs an argument but has none.
-pub(super) fn take(history: &mut History) -> Result<(), usize> {
+pub(super) fn normalize_arguments(history: &mut History) -> Result<(), usize> {
     let are_keyed = has_keys(history);
     let mut clients = history.events.iter().filter(|event| event.process.is_client());
     let are_whole = clients.next().is_some_and(|event| event.kind != Kind::Invoke);
-    let is_value = value_field(&history.events, are_keyed);
+    let is_value = value_field_predicate(&history.events, are_keyed);
     let clients = history.events.iter_mut().filter(|event| event.process.is_client());
     let is_asked = |event: &Event| event.kind == Kind::Invoke || are_whole;
     for event in clients.filter(|it| is_asked(it) || ASKING.contains(&&*it.f)) {
@@ -56,11 +56,11 @@ pub(super) fn take(history: &mut History) -> Result<(), usize> {
             continue;
         }
         if ASKING.contains(&&*event.f) {
-            name_answer(event, are_keyed, is_value);
+            rename_result_field(event, are_keyed, is_value);
         } else if event.f == "cas" {
-            pair_compared(event, are_keyed);
-        } else if TAKING.contains(&&*event.f) && inner(event, are_keyed).is_nil() {
-            name_value(event, is_value);
+            pair_cas_arguments(event, are_keyed);
+        } else if TAKING.contains(&&*event.f) && unkeyed_value(event, are_keyed).is_nil() {
+            rename_argument_field(event, is_value);
         }
     }
     let mut first = None;
@@ -70,44 +70,44 @@ pub(super) fn take(history: &mut History) -> Result<(), usize> {
         }
         event.other.remove(0);
         let is_given = event.other.iter().any(|(name, _)| ARGUMENTS.contains(&&**name));
-        if TAKING.contains(&&*event.f) && !is_given && Objection::of(event).is_none() {
+        if TAKING.contains(&&*event.f) && !is_given && FailureField::find(event).is_none() {
             first.get_or_insert(place);
         }
     }
     first.map_or(Ok(()), Err)
 }
 
-fn place(event: &Event, names: &[&str]) -> Option<usize> {
-    event.other.iter().position(|(name, _)| is_called(name, names))
+fn find_field(event: &Event, names: &[&str]) -> Option<usize> {
+    event.other.iter().position(|(name, _)| matches_name(name, names))
 }
 
 /// Returns a predicate for the fields that hold values. If any operation has a separate value next
 /// to a field such as `item`, that field is treated as a key throughout.
-fn value_field(events: &[Event], are_keyed: bool) -> fn(&str) -> bool {
+fn value_field_predicate(events: &[Event], are_keyed: bool) -> fn(&str) -> bool {
     let has_object = |event: &Event| {
         let is_other: fn(&str) -> bool = match &*event.f {
-            "write" | "w" | "set" | "put" | "append" => is_plain_value,
-            "add" => |name| is_called(name, &["amount", "delta"]),
+            "write" | "w" | "set" | "put" | "append" => is_value_only_field,
+            "add" => |name| matches_name(name, &["amount", "delta"]),
             _ => return false,
         };
-        let is_given = event.f != "add" && !inner(event, are_keyed).is_nil();
-        place(event, &OBJECTS).is_some()
+        let is_given = event.f != "add" && !unkeyed_value(event, are_keyed).is_nil();
+        find_field(event, &OBJECTS).is_some()
             && (is_given || event.other.iter().any(|(name, _)| is_other(name)))
     };
     let mut clients = events.iter().filter(|event| event.process.is_client());
     if clients.any(has_object) {
-        is_plain_value
+        is_value_only_field
     } else {
-        |name| is_plain_value(name) || is_called(name, &OBJECTS)
+        |name| is_value_only_field(name) || matches_name(name, &OBJECTS)
     }
 }
 
 /// Returns whether a field always holds a value, never a key.
-fn is_plain_value(name: &str) -> bool {
-    is_called(name, &VALUES)
+fn is_value_only_field(name: &str) -> bool {
+    matches_name(name, &VALUES)
 }
 
-fn name_value(event: &mut Event, is_value: fn(&str) -> bool) {
+fn rename_argument_field(event: &mut Event, is_value: fn(&str) -> bool) {
     let is_named = event.other.iter().any(|(name, _)| ARGUMENTS.contains(&&**name));
     let value = event.other.iter().position(|(name, _)| is_value(name));
     if let Some(at) = value.filter(|_| !is_named) {
@@ -116,33 +116,33 @@ fn name_value(event: &mut Event, is_value: fn(&str) -> bool) {
 }
 
 /// Recognizes a read's result under the field names that writes use for their arguments.
-fn name_answer(event: &mut Event, are_keyed: bool, is_value: fn(&str) -> bool) {
-    if event.kind != Kind::Ok || !inner(event, are_keyed).is_nil() {
+fn rename_result_field(event: &mut Event, are_keyed: bool, is_value: fn(&str) -> bool) {
+    if event.kind != Kind::Ok || !unkeyed_value(event, are_keyed).is_nil() {
         return;
     }
     let is_named = event.other.iter().any(|(name, _)| ANSWERS.contains(&&**name));
-    let is_answer = |name: &str| is_value(name) && !is_called(name, &["message"]);
+    let is_answer = |name: &str| is_value(name) && !matches_name(name, &["message"]);
     let value = event.other.iter().position(|(name, _)| is_answer(name));
     if let Some(at) = value.filter(|_| !is_named) {
         event.other[at].0 = "output".into();
     }
 }
 
-fn pair_compared(event: &mut Event, are_keyed: bool) {
-    let Some(at) = place(event, &EXPECTED) else { return };
-    let given = inner(event, are_keyed).clone();
-    let new = place(event, &NEW);
+fn pair_cas_arguments(event: &mut Event, are_keyed: bool) {
+    let Some(at) = find_field(event, &EXPECTED) else { return };
+    let given = unkeyed_value(event, are_keyed).clone();
+    let new = find_field(event, &NEW);
     let new = match new {
         Some(new) => event.other[new].1.clone(),
         None if given.is_nil() || given.as_pair().is_some() => return,
         None => given,
     };
     let both = Value::list([event.other[at].1.clone(), new]);
-    set_inner(event, are_keyed, both);
-    event.other.retain(|(name, _)| !is_compared(name));
+    set_unkeyed_value(event, are_keyed, both);
+    event.other.retain(|(name, _)| !is_cas_field(name));
 }
 
 /// Returns whether a field holds the expected or new value of a compare-and-set.
-pub(super) fn is_compared(name: &str) -> bool {
-    is_called(name, &EXPECTED) || is_called(name, &NEW)
+pub(super) fn is_cas_field(name: &str) -> bool {
+    matches_name(name, &EXPECTED) || matches_name(name, &NEW)
 }

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::endings::{Ending, letters};
+use super::outcomes::{LoggedOutcome, normalize_name};
 use crate::event::{Event, History, Kind, Name};
-use crate::jsonl::pair_with;
-use crate::record::is_step;
+use crate::event_fields::is_transaction_step;
+use crate::jsonl::pair_value_with;
 use crate::value::Value;
 
 /// Field names for the key of an operation.
@@ -15,13 +15,13 @@ pub(super) const KEYS: [&str; 11] = [
 ];
 
 /// Pairs each value with its key, taken from a nonstandard field or from the value itself.
-pub(super) fn take(history: &mut History) {
+pub(super) fn normalize_keys(history: &mut History) {
     if !history.header.check.is_nil() {
         return;
     }
-    let is_taken = unpack(&mut history.events)
-        || key_field(&history.events).is_some_and(|name| {
-            pair(&mut history.events, name);
+    let is_taken = unpack_key_value_objects(&mut history.events)
+        || find_key_field(&history.events).is_some_and(|name| {
+            pair_values_with_keys(&mut history.events, name);
             true
         });
     if is_taken {
@@ -35,12 +35,12 @@ pub(super) fn has_keys(history: &History) -> bool {
 }
 
 /// Returns an event's value without its key.
-pub(super) fn inner(event: &Event, are_keyed: bool) -> &Value {
+pub(super) fn unkeyed_value(event: &Event, are_keyed: bool) -> &Value {
     event.value.as_pair().filter(|_| are_keyed).map_or(&event.value, |(_, inner)| inner)
 }
 
 /// Replaces an event's value, keeping its key.
-pub(super) fn set_inner(event: &mut Event, are_keyed: bool, inner: Value) {
+pub(super) fn set_unkeyed_value(event: &mut Event, are_keyed: bool, inner: Value) {
     event.value = match event.value.as_pair().filter(|_| are_keyed) {
         Some((key, _)) => Value::list([key.clone(), inner]),
         None => inner,
@@ -103,28 +103,28 @@ const NO_KEYS: [&str; 18] = [
 /// Finds a field that may hold keys. Returns its name and a copy of the history keyed by it, or
 /// `None` if there is no such field.
 #[must_use]
-pub fn by_other_field(history: &History) -> Option<(Name, History)> {
-    by_field(history, |_| true)
+pub fn keyed_by_any_field(history: &History) -> Option<(Name, History)> {
+    keyed_by_field(history, |_| true)
 }
 
-/// Like [`by_other_field`], but considers only field names that usually hold keys.
+/// Like [`keyed_by_any_field`], but considers only field names that usually hold keys.
 #[must_use]
-pub fn by_usual_field(history: &History) -> Option<(Name, History)> {
-    by_field(history, |name| MAYBE_KEYS.contains(&name))
+pub fn keyed_by_common_field(history: &History) -> Option<(Name, History)> {
+    keyed_by_field(history, |name| MAYBE_KEYS.contains(&name))
 }
 
-fn by_field(history: &History, is_it: fn(&str) -> bool) -> Option<(Name, History)> {
+fn keyed_by_field(history: &History, is_it: fn(&str) -> bool) -> Option<(Name, History)> {
     let asked = |event: &&Event| event.kind == Kind::Invoke && event.process.is_client();
     let first = history.events.iter().find(asked)?;
     let mut names = first.other.iter().map(|(name, _)| name).filter(|name| is_it(name));
-    let name = names.find(|name| is_about_objects(&history.events, name))?.clone();
+    let name = names.find(|name| is_likely_key_field(&history.events, name))?.clone();
     let mut history = history.clone();
-    pair(&mut history.events, &name);
+    pair_values_with_keys(&mut history.events, &name);
     history.header.check = Value::map([("independent".into(), true.into())]);
     Some((name, history))
 }
 
-fn is_about_objects(events: &[Event], name: &str) -> bool {
+fn is_likely_key_field(events: &[Event], name: &str) -> bool {
     let asked = || events.iter().filter(|it| it.kind == Kind::Invoke && it.process.is_client());
     let object = |event: &'_ Event| {
         event.other.iter().find(|(field, _)| field == name).map(|(_, value)| value.clone())
@@ -142,22 +142,22 @@ fn is_about_objects(events: &[Event], name: &str) -> bool {
     let by_client: BTreeSet<_> = asked().map(|event| &event.process).zip(&objects).collect();
     let clients: BTreeSet<_> = asked().map(|event| &event.process).collect();
     let names = || different.iter().all(|object| object.as_text().is_some());
-    let is_named_so = ["id", "key", "name"].iter().any(|end| letters(name).ends_with(end));
+    let is_named_so = ["id", "key", "name"].iter().any(|end| normalize_name(name).ends_with(end));
     by_client.len() > clients.len()
         && (is_named_so || names())
         && !NO_KEYS.contains(&name)
-        && Ending::of_field(name, &Value::Nil).is_none()
+        && LoggedOutcome::from_field(name, &Value::Nil).is_none()
 }
 
 /// Returns the field that holds the keys. Some value must repeat, since a field with unique values
 /// is a request ID.
-fn key_field(events: &[Event]) -> Option<&'static str> {
+fn find_key_field(events: &[Event]) -> Option<&'static str> {
     let invocations =
         events.iter().filter(|event| event.kind == Kind::Invoke && event.process.is_client());
     let mut fields = KEYS.map(|name| (name, 0, BTreeSet::new()));
     for event in invocations {
         let steps = event.value.as_list().unwrap_or_default();
-        if event.f == "txn" || !steps.is_empty() && steps.iter().all(is_step) {
+        if event.f == "txn" || !steps.is_empty() && steps.iter().all(is_transaction_step) {
             return None;
         }
         for (name, count, different) in &mut fields {
@@ -171,17 +171,17 @@ fn key_field(events: &[Event]) -> Option<&'static str> {
     fields.find(|(_, count, different)| *count > different.len()).map(|(name, ..)| name)
 }
 
-fn pair(events: &mut [Event], name: &str) {
+fn pair_values_with_keys(events: &mut [Event], name: &str) {
     for event in events.iter_mut().filter(|event| event.process.is_client()) {
         if let Some(at) = event.other.iter().position(|(field, _)| *field == name) {
             let (_, key) = event.other.remove(at);
-            pair_with(event, key);
+            pair_value_with(event, key);
         }
     }
 }
 
 /// Converts values such as `{"key":"x","value":1}` to pairs, if all invocations have that shape.
-fn unpack(events: &mut [Event]) -> bool {
+fn unpack_key_value_objects(events: &mut [Event]) -> bool {
     let parts = |value: &Value| -> Option<(Value, Value)> {
         let pairs: BTreeMap<&str, &Value> = value
             .as_pairs()?
@@ -203,7 +203,7 @@ fn unpack(events: &mut [Event]) -> bool {
     for event in events.iter_mut().filter(|event| event.process.is_client()) {
         if let Some((key, value)) = parts(&event.value) {
             event.value = value;
-            pair_with(event, key);
+            pair_value_with(event, key);
         }
     }
     true

@@ -8,11 +8,11 @@
 //!
 //! The client is taken from `process`, or from the object if `process` is missing.
 
-use super::answers::TOKENS;
 use super::keys::KEYS;
+use super::results::TOKENS;
 use crate::event::{Event, History, Kind, Process};
-use crate::jsonl::pair_with;
-use crate::record::{self, CLIENTS};
+use crate::event_fields::{self, CLIENTS};
+use crate::jsonl::pair_value_with;
 use crate::value::Value;
 
 /// Field names for the duration of a lease.
@@ -28,7 +28,7 @@ struct LockFields {
 
 impl LockFields {
     /// Parses the object. Returns `None` if it has any other field.
-    fn of(value: &Value) -> Option<Self> {
+    fn from_value(value: &Value) -> Option<Self> {
         let Value::Map(members) = value else { return None };
         let mut given = Self::default();
         for (name, value) in members.iter() {
@@ -53,7 +53,7 @@ impl LockFields {
 }
 
 /// Replaces each object with the lock's name and token.
-pub(super) fn take(history: &mut History) {
+pub(super) fn normalize_locks(history: &mut History) {
     let is_lock = |event: &Event| {
         event.process.is_client() && matches!(&*event.f, "acquire" | "release" | "try-acquire")
     };
@@ -63,23 +63,24 @@ pub(super) fn take(history: &mut History) {
         return;
     }
     let all = history.events.iter().filter(|event| is_lock(event) && has_object(event));
-    let Some(all) = all.map(|event| LockFields::of(&event.value)).collect::<Option<Vec<_>>>()
+    let Some(all) =
+        all.map(|event| LockFields::from_value(&event.value)).collect::<Option<Vec<_>>>()
     else {
         return;
     };
     let has_names = all.iter().any(|given| given.lock.is_some());
     for event in history.events.iter_mut().filter(|event| is_lock(event)) {
-        let Some(LockFields { lock, client, token }) = LockFields::of(&event.value) else {
+        let Some(LockFields { lock, client, token }) = LockFields::from_value(&event.value) else {
             continue;
         };
         if event.process == Process::Missing
-            && let Some(client) = client.as_ref().and_then(record::process)
+            && let Some(client) = client.as_ref().and_then(event_fields::parse_process)
         {
             event.process = client;
         }
         event.value = token.filter(|_| event.kind == Kind::Ok).unwrap_or_default();
         if has_names {
-            pair_with(event, lock.unwrap_or_default());
+            pair_value_with(event, lock.unwrap_or_default());
         }
     }
     if has_names {

@@ -9,64 +9,66 @@
 //! | `{"read":{"x":1}}`, `{"op":"r","key":"x","value":1}` | `["r","x",1]` |
 //! | `"start":10,"end":25` and no `type` | two events |
 
-mod answers;
 pub(crate) mod arguments;
-mod asked;
-mod endings;
-mod found;
+mod existence;
+mod invocations;
 mod keys;
 mod locks;
 mod objects;
-mod short;
+mod omitted_steps;
+mod outcomes;
+mod results;
 pub(crate) mod spans;
 mod transactions;
 
-pub use answers::{is_known_field, returns_beside_argument, unread_answer};
-pub use endings::{Ending, Objection, doubt_success, letters, says_error};
-pub use keys::{by_other_field, by_usual_field};
+pub use keys::{keyed_by_any_field, keyed_by_common_field};
+pub use outcomes::{
+    FailureField, LoggedOutcome, downgrade_ok_on_error, indicates_error, normalize_name,
+};
+pub use results::{is_known_field, returns_argument_and_result, unused_result};
 
 use std::collections::BTreeMap;
 
 use crate::event::{Event, Kind, Name, Process};
-use crate::jsonl::Read;
+use crate::jsonl::ParsedHistory;
 use crate::problem::{Problem, ProblemCode};
 
-impl Read {
+impl ParsedHistory {
     /// Fills in each event from its nonstandard fields.
     ///
     /// # Errors
     /// Fails on the first operation whose times or argument cannot be determined.
-    pub(crate) fn take_fields(mut self) -> Result<Self, Problem> {
-        objects::take(&mut self.history);
-        if let Err(place) = arguments::take(&mut self.history) {
-            let (event, position) = (&self.history.events[place], self.lines.of(place));
+    pub(crate) fn normalize_fields(mut self) -> Result<Self, Problem> {
+        objects::flatten_objects(&mut self.history);
+        if let Err(place) = arguments::normalize_arguments(&mut self.history) {
+            let (event, position) = (&self.history.events[place], self.lines.position(place));
             let f = &event.f;
             let hint = format!("this `{f}` has no `value`: add its argument");
             let code = ProblemCode::E02;
-            let text = event.text();
+            let text = event.summary();
             return Err(Problem::new(code, position.unwrap_or_default(), text.as_bytes(), &hint));
         }
-        found::take(&mut self.history);
+        existence::normalize_existence_flags(&mut self.history);
         let has_invocation =
             |read: &Self| read.history.events.iter().any(|event| event.kind == Kind::Invoke);
         let is_whole = has_invocation(&self);
         let mut read = self.split_operations()?;
-        name_completions(&mut read.history.events);
-        answers::take_arguments(&mut read.history);
-        locks::take(&mut read.history);
-        keys::take(&mut read.history);
-        answers::take(&mut read.history);
-        transactions::take(&mut read.history);
-        short::take(&mut read.history);
+        fill_completion_functions(&mut read.history.events);
+        results::move_arguments_to_values(&mut read.history);
+        locks::normalize_locks(&mut read.history);
+        keys::normalize_keys(&mut read.history);
+        results::move_results_to_values(&mut read.history);
+        transactions::normalize_transactions(&mut read.history);
+        omitted_steps::fill_omitted_steps(&mut read.history);
         if !is_whole && has_invocation(&read) {
-            read.history.order_by_time();
+            read.history.mark_sorted_by_time();
         }
         Ok(read)
     }
 }
 
 /// Copies a missing function name from each completion's invocation.
-fn name_completions(events: &mut [Event]) {
+fn fill_completion_functions(events: &mut [Event]) {
     let is_unnamed = |event: &Event| event.f.is_empty() && event.kind != Kind::Invoke;
     if !events.iter().any(is_unnamed) || events.iter().all(|event| event.f.is_empty()) {
         return;

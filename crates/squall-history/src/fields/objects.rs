@@ -8,14 +8,14 @@
 //!
 //! An object with any other field is left unchanged, since it may be the value itself.
 
-use super::answers::{ANSWERS, ARGUMENTS, TOKENS};
-use super::arguments::is_compared;
-use super::asked::ASKING;
-use super::endings::Ending;
-use super::found::is_flag;
-use super::keys::{KEYS, has_keys, inner};
+use super::arguments::is_cas_field;
+use super::existence::is_existence_flag;
+use super::invocations::ASKING;
+use super::keys::{KEYS, has_keys, unkeyed_value};
+use super::outcomes::LoggedOutcome;
+use super::results::{ANSWERS, ARGUMENTS, TOKENS};
 use crate::event::{self, Event, History, Name};
-use crate::jsonl::pair_with;
+use crate::jsonl::pair_value_with;
 use crate::value::Value;
 
 /// Field names for a request object. A number in such a field is a request ID instead.
@@ -28,16 +28,16 @@ const IDS: [&str; 3] = ["id", "uuid", "uid"];
 
 /// The fields of an object, sorted by role.
 #[derive(Default)]
-struct Members {
+struct ObjectFields {
     key: Option<Value>,
     value: Option<Value>,
     others: Vec<(Name, Value)>,
 }
 
-impl Members {
+impl ObjectFields {
     /// Classifies an object's fields, or returns `None` if one is unrecognized. A response may have
     /// unrecognized fields next to its value, unless the history's values are themselves objects.
-    fn of(object: &Value, (f, is_answer, are_maps): (&str, bool, bool)) -> Option<Self> {
+    fn classify(object: &Value, (f, is_answer, are_maps): (&str, bool, bool)) -> Option<Self> {
         let Value::Map(pairs) = object else { return None };
         let gives_id = is_answer && ["generate", "next"].contains(&f);
         let is_value = |name: &str| VALUES.contains(&name) || gives_id && IDS.contains(&name);
@@ -52,13 +52,13 @@ impl Members {
             } else if is_value(name) {
                 &mut members.value
             } else if is_open
-                || !is_answer && is_compared(name)
+                || !is_answer && is_cas_field(name)
                 || is_answer
-                    && (Ending::of_field(name, value).is_some()
+                    && (LoggedOutcome::from_field(name, value).is_some()
                         || TOKENS.contains(&name)
-                        || is_flag(name))
+                        || is_existence_flag(name))
             {
-                members.others.push((event::name(name), value.clone()));
+                members.others.push((event::to_name(name), value.clone()));
                 continue;
             } else {
                 return None;
@@ -72,15 +72,15 @@ impl Members {
 }
 
 /// Flattens the request and response objects of all events.
-pub(super) fn take(history: &mut History) {
+pub(super) fn flatten_objects(history: &mut History) {
     let mut are_keyed = has_keys(history);
     let writes_map = |event: &Event| {
         let is_map = |value: &Value| matches!(value, Value::Map(_));
-        !ASKING.contains(&&*event.f) && is_map(inner(event, are_keyed))
+        !ASKING.contains(&&*event.f) && is_map(unkeyed_value(event, are_keyed))
     };
     let are_maps = history.events.iter().any(writes_map);
     for event in history.events.iter_mut().filter(|event| event.process.is_client()) {
-        are_keyed |= take_one(event, are_keyed, are_maps);
+        are_keyed |= flatten_event(event, are_keyed, are_maps);
     }
     if are_keyed && history.header.check.is_nil() {
         history.header.check = Value::map([("independent".into(), true.into())]);
@@ -88,7 +88,7 @@ pub(super) fn take(history: &mut History) {
 }
 
 /// Flattens the objects of one event. Returns whether one of them contained the key.
-fn take_one(event: &mut Event, are_keyed: bool, are_maps: bool) -> bool {
+fn flatten_event(event: &mut Event, are_keyed: bool, are_maps: bool) -> bool {
     let mut has_key = false;
     for at in (0..event.other.len()).rev() {
         let (name, object) = &event.other[at];
@@ -96,15 +96,15 @@ fn take_one(event: &mut Event, are_keyed: bool, are_maps: bool) -> bool {
         if !is_answer && !REQUESTS.contains(&&**name) && !ARGUMENTS.contains(&&**name) {
             continue;
         }
-        let members = Members::of(object, (&event.f, is_answer, are_maps));
-        let Some(Members { key, value, others }) = members else { continue };
+        let members = ObjectFields::classify(object, (&event.f, is_answer, are_maps));
+        let Some(ObjectFields { key, value, others }) = members else { continue };
         let name = if is_answer { "output" } else { "input" };
         let value = value.map(|value| (Name::from(name), value));
         // Splice in place, since the last field may be a marker; see `spans::mark_untyped`.
         event.other.splice(at..=at, others.into_iter().chain(value));
         let is_paired = are_keyed && event.value.as_pair().is_some();
         if let Some(key) = key.filter(|_| !is_answer && !is_paired && !has_key) {
-            has_key = pair_with(event, key);
+            has_key = pair_value_with(event, key);
         }
     }
     has_key

@@ -16,16 +16,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::edn::unix_time;
+use crate::edn::parse_unix_nanos;
 use crate::event::{Event, Kind, Name, Process};
-use crate::jsonl::Read;
+use crate::event_fields::parse_nanoseconds;
+use crate::jsonl::ParsedHistory;
 use crate::lines::Position;
 use crate::problem::{Problem, ProblemCode};
-use crate::record::nanoseconds;
 use crate::value::Value;
 
-use super::asked::Asked;
-use super::endings::doubt_success;
+use super::invocations::ValueConventions;
+use super::outcomes::downgrade_ok_on_error;
 
 /// Field names for the start time, without suffixes such as `time` or a unit.
 const BEGINS: [&str; 10] = [
@@ -81,7 +81,7 @@ const NEVER: i64 = 9_000_000_000_000_000_000;
 const OWNED: [&str; 3] = ["acquire", "release", "try-acquire"];
 
 /// Classifies a field name as a start (`true`) or end (`false`) time, with its unit if it has one.
-fn side(name: &str) -> Option<(bool, Option<String>)> {
+fn classify_time_field(name: &str) -> Option<(bool, Option<String>)> {
     let mut words: Vec<String> = vec![String::new()];
     for c in name.chars() {
         let is_break = !c.is_alphanumeric();
@@ -101,23 +101,25 @@ fn side(name: &str) -> Option<(bool, Option<String>)> {
 
 /// The names of the fields that hold an operation's start and end times.
 #[derive(Clone, Debug, Default)]
-struct Names {
+struct TimeFields {
     begin: Name,
     end: Name,
 }
 
-impl Names {
+impl TimeFields {
     /// Finds the time fields of a line. Returns `None` if there are none, or an error if they are
     /// ambiguous.
-    fn of(fields: &[(Name, Value)]) -> Result<Option<Self>, String> {
+    fn find(fields: &[(Name, Value)]) -> Result<Option<Self>, String> {
         let (mut begins, mut ends) = (Vec::new(), Vec::new());
         for (name, value) in fields {
             let is_unclear = || UNCLEAR.contains(&name.to_lowercase().as_str());
             let may_be_time = match value {
                 Value::Nil | Value::Int(_) | Value::Number(_) => true,
-                value => value.as_text().is_some() && !(is_unclear() && moment(value).is_none()),
+                value => {
+                    value.as_text().is_some() && !(is_unclear() && parse_time(value).is_none())
+                }
             };
-            if let Some((is_begin, unit)) = side(name).filter(|_| may_be_time) {
+            if let Some((is_begin, unit)) = classify_time_field(name).filter(|_| may_be_time) {
                 if is_begin { &mut begins } else { &mut ends }.push((name, unit));
             }
         }
@@ -141,11 +143,11 @@ impl Names {
 
 /// Returns whether a line without a `type` is a complete operation. Fails if it has only a start
 /// time, or if its time fields are ambiguous.
-pub(crate) fn is_whole_operation(fields: &[(Name, Value)]) -> Result<bool, String> {
-    if Names::of(fields)?.is_some() {
+pub(crate) fn is_complete_operation(fields: &[(Name, Value)]) -> Result<bool, String> {
+    if TimeFields::find(fields)?.is_some() {
         return Ok(true);
     }
-    match fields.iter().find_map(|(name, _)| Some((name, side(name)?.0))) {
+    match fields.iter().find_map(|(name, _)| Some((name, classify_time_field(name)?.0))) {
         Some((begin, true)) => Err(format!(
             "`type` is missing; if this line is a complete operation, it needs an end time as \
              well as `{begin}`, or \"end\":null if it never ended"
@@ -166,21 +168,21 @@ pub(crate) fn is_untyped(event: &Event) -> bool {
 
 /// Returns the problem for a line without a `type`. It is withdrawn if all lines are complete
 /// operations.
-pub(crate) fn untyped(position: Position, raw: &[u8]) -> Problem {
+pub(crate) fn missing_type_problem(position: Position, raw: &[u8]) -> Problem {
     Problem::new(ProblemCode::E02, position, raw, "`type` is missing, but other lines have it")
 }
 
 /// Returns a time as a number, and whether it was a date. Dates are converted to nanoseconds.
-fn moment(value: &Value) -> Option<(Value, bool)> {
+fn parse_time(value: &Value) -> Option<(Value, bool)> {
     if let Value::Int(_) | Value::Number(_) = value {
         return Some((value.clone(), false));
     }
     let text = value.as_text()?;
-    let date = || unix_time(&text.replacen(' ', "T", 1)).map(|ns| (Value::uint(ns), true));
+    let date = || parse_unix_nanos(&text.replacen(' ', "T", 1)).map(|ns| (Value::uint(ns), true));
     Value::number(text).map(|number| (number, false)).or_else(date)
 }
 
-impl Read {
+impl ParsedHistory {
     /// Splits each single-line operation into an invocation and a completion.
     ///
     /// # Errors
@@ -190,11 +192,11 @@ impl Read {
         let mut clients = self.history.events.iter().filter(|event| event.process.is_client());
         // The first event is almost always enough to rule out single-line operations.
         let first = clients.next().filter(|event| event.kind != Kind::Invoke);
-        let names = first.and_then(|event| Names::of(&event.other).ok().flatten());
-        match (names, untyped) {
-            (Some(names), _) if clients.all(|event| event.kind != Kind::Invoke) => {
+        let time_fields = first.and_then(|event| TimeFields::find(&event.other).ok().flatten());
+        match (time_fields, untyped) {
+            (Some(time_fields), _) if clients.all(|event| event.kind != Kind::Invoke) => {
                 untyped.map(|at| self.problems.remove(at));
-                Spans { names, ..Spans::default() }.split(self)
+                SpanSplitter { time_fields, ..SpanSplitter::default() }.split(self)
             }
             (_, Some(untyped)) => Err(self.problems.swap_remove(untyped)),
             (_, None) => Ok(self),
@@ -208,88 +210,88 @@ struct Span {
     /// `None` if no response was received.
     end: Option<Value>,
     /// The operation's position in the input.
-    place: usize,
+    position: usize,
 }
 
 /// The state of one sequential client.
 #[derive(Default)]
-struct Lane {
+struct ClientLane {
     /// The end time of the last operation, and its tie-breaking rank at that time.
     last: Option<(Value, u32)>,
     /// The index of the last operation's span.
-    at: usize,
+    last_span: usize,
     /// Whether the last operation's outcome is unknown.
-    is_lost: bool,
+    is_outcome_unknown: bool,
 }
 
 /// The state used while splitting a history's operations.
 #[derive(Default)]
-struct Spans {
-    names: Names,
+struct SpanSplitter {
+    time_fields: TimeFields,
     /// The lanes of each process. Threads that share a name become separate clients.
-    lanes: BTreeMap<Process, Vec<Lane>>,
+    lanes: BTreeMap<Process, Vec<ClientLane>>,
     /// Per operation: whether it ended at the same time as its client started the next one.
-    followed: Vec<bool>,
+    touches_next: Vec<bool>,
 }
 
-impl Spans {
-    fn split(mut self, read: Read) -> Result<Read, Problem> {
-        let Read { mut history, lines, problems, lines_skipped } = read;
+impl SpanSplitter {
+    fn split(mut self, read: ParsedHistory) -> Result<ParsedHistory, Problem> {
+        let ParsedHistory { mut history, lines, problems, lines_skipped } = read;
         let refused = |place: usize, event: &Event, hint: &str| {
-            let position = lines.of(place).unwrap_or_default();
-            Problem::new(ProblemCode::E02, position, event.text().as_bytes(), hint)
+            let position = lines.position(place).unwrap_or_default();
+            Problem::new(ProblemCode::E02, position, event.summary().as_bytes(), hint)
         };
         let mut spans = Vec::with_capacity(history.events.len());
         let mut is_date = None;
         for (place, event) in history.events.iter_mut().enumerate() {
-            let span = self.names.take_span(event, &mut is_date);
+            let span = self.time_fields.take_span(event, &mut is_date);
             let (begin, end) = span.map_err(|hint| refused(place, event, &hint))?;
-            spans.push(Span { begin, end, place });
+            spans.push(Span { begin, end, position: place });
         }
-        if let Some(hint) = self.names.unit_mismatch_hint(&spans) {
+        if let Some(hint) = self.time_fields.unit_mismatch_hint(&spans) {
             return Err(refused(0, &history.events[0], &hint));
         }
-        self.followed = vec![false; spans.len()];
+        self.touches_next = vec![false; spans.len()];
         spans.sort_by(|a, b| (&a.begin, &a.end).cmp(&(&b.begin, &b.end)));
         let has_keys = history.header.check.get("independent").is_some();
-        let asked = Asked::of(&history.events, has_keys)
+        let asked = ValueConventions::infer(&history.events, has_keys)
             .map_err(|(place, hint)| refused(place, &history.events[place], &hint))?;
         // Each entry holds a time, a tie-breaking rank, a span's index, and whether it is the
         // span's end.
         let mut moments: Vec<(&Value, u32, usize, bool)> = Vec::with_capacity(2 * spans.len());
         for (at, span) in spans.iter().enumerate() {
-            let (begin, end) = self.turns(at, span, &mut history.events[span.place]);
+            let (begin, end) = self.tie_break_ranks(at, span, &mut history.events[span.position]);
             moments.push((&span.begin, begin, at, false));
             moments.extend(span.end.as_ref().map(|time| (time, end, at, true)));
-            let event = &mut history.events[span.place];
+            let event = &mut history.events[span.position];
             if span.end.is_none() && OWNED.contains(&&*event.f) {
                 // The client keeps its name, so end the operation with an unknown outcome.
                 event.kind = Kind::Info;
-                self.followed[at] = true;
+                self.touches_next[at] = true;
                 moments.push((&span.begin, begin + 1, at, true));
             }
         }
         // Where possible, order an end after all starts at the same time.
         for (_, turn, at, is_end) in &mut moments {
-            if *is_end && !self.followed[*at] {
+            if *is_end && !self.touches_next[*at] {
                 *turn = u32::MAX;
             }
         }
         moments.sort_by(|a, b| (a.0, a.1).cmp(&(b.0, b.1)));
         // If any time has a fraction, whole numbers are in seconds too.
         let are_seconds = moments.iter().any(|(time, ..)| matches!(time, Value::Number(_)));
-        let mut split = Read { problems, lines_skipped, ..Read::default() };
+        let mut split = ParsedHistory { problems, lines_skipped, ..ParsedHistory::default() };
         split.history.header = history.header;
         for (time, _, at, is_end) in moments {
-            let place = spans[at].place;
+            let place = spans[at].position;
             let event = &history.events[place];
-            let event = if is_end { event.clone() } else { asked.invocation(event) };
+            let event = if is_end { event.clone() } else { asked.reconstruct_invocation(event) };
             let time = match time {
                 Value::Int(seconds) if are_seconds => seconds.saturating_mul(1_000_000_000).into(),
                 time => (*time).clone(),
             };
-            let event = Event { time: nanoseconds(&time).unwrap_or(0), ..event };
-            split.lines.add(split.history.events.len(), lines.of(place).unwrap_or_default());
+            let event = Event { time: parse_nanoseconds(&time).unwrap_or(0), ..event };
+            split.lines.add(split.history.events.len(), lines.position(place).unwrap_or_default());
             split.history.push(event);
         }
         Ok(split)
@@ -297,43 +299,43 @@ impl Spans {
 
     /// Returns the tie-breaking ranks of an operation's start and end. Renames the process if it
     /// already has an operation in progress.
-    fn turns(&mut self, at: usize, span: &Span, event: &mut Event) -> (u32, u32) {
+    fn tie_break_ranks(&mut self, at: usize, span: &Span, event: &mut Event) -> (u32, u32) {
         let lanes = self.lanes.entry(event.process.clone()).or_default();
-        let is_free = |lane: &Lane| {
-            !lane.is_lost && lane.last.as_ref().is_none_or(|(end, _)| *end <= span.begin)
+        let is_free = |lane: &ClientLane| {
+            !lane.is_outcome_unknown && lane.last.as_ref().is_none_or(|(end, _)| *end <= span.begin)
         };
         let free = lanes.iter().position(is_free).unwrap_or(lanes.len());
         // A lock's owner keeps its name, even if its operations overlap.
         let number = if OWNED.contains(&&*event.f) { 0 } else { free };
         if number == lanes.len() {
-            lanes.push(Lane::default());
+            lanes.push(ClientLane::default());
         }
         if number > 0 {
             event.process = match &event.process {
                 Process::Missing => Process::Client(i64::try_from(number).unwrap_or(i64::MAX)),
                 Process::Client(own) => Process::Named(format!("{own}/{}", number + 1).into()),
                 Process::Named(name) | Process::Nemesis(name) => {
-                    Process::of_name(&format!("{name}/{}", number + 1))
+                    Process::from_name(&format!("{name}/{}", number + 1))
                 }
             };
         }
         let lane = &mut lanes[number];
         let begin = match &lane.last {
             Some((time, turn)) if *time == span.begin => {
-                self.followed[lane.at] = true;
+                self.touches_next[lane.last_span] = true;
                 turn + 1
             }
             _ => 0,
         };
-        lane.at = at;
+        lane.last_span = at;
         let end = if span.end.as_ref() == Some(&span.begin) { begin + 1 } else { 1 };
         lane.last = span.end.clone().map(|time| (time, end));
-        lane.is_lost = span.end.is_none() || event.kind == Kind::Info;
+        lane.is_outcome_unknown = span.end.is_none() || event.kind == Kind::Info;
         (begin, end)
     }
 }
 
-impl Names {
+impl TimeFields {
     /// Removes and returns an event's start and end times, and infers its outcome if it has no
     /// type. `is_date` tracks whether earlier times were dates.
     fn take_span(
@@ -347,7 +349,7 @@ impl Names {
             let at = event.other.iter().position(|(other, _)| other == name);
             let told = at.map(|at| event.other.remove(at).1).filter(|told| !told.is_nil());
             let Some(told) = told else { return Ok(None) };
-            let (time, of_date) = moment(&told)
+            let (time, of_date) = parse_time(&told)
                 .ok_or_else(|| format!("`{name}` is neither a number nor a timestamp"))?;
             if *is_date.get_or_insert(of_date) != of_date {
                 return Err(format!("`{name}` mixes dates and numbers"));
@@ -363,7 +365,7 @@ impl Names {
             return Err(format!("`{}` is before `{}`", self.end, self.begin));
         }
         if is_untyped {
-            doubt_success(event);
+            downgrade_ok_on_error(event);
         } else if event.kind == Kind::Ok && end.is_none() {
             return Err(format!("this operation is `ok`, but `{}` is missing", self.end));
         }

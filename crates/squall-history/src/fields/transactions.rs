@@ -33,7 +33,7 @@ const STEPS: [&str; 6] = ["ops", "operations", "steps", "mops", "txn", "transact
 /// format.
 const EVENTS_LOOKED_AT: usize = 100;
 
-fn function(word: &str) -> Option<&'static str> {
+fn parse_function(word: &str) -> Option<&'static str> {
     let is_it = |words: &&[&str]| words.iter().any(|other| other.eq_ignore_ascii_case(word));
     FUNCTIONS.iter().find(|(_, words)| is_it(words)).map(|(name, _)| *name)
 }
@@ -46,15 +46,15 @@ struct Step {
     /// `None` if the step has no value field.
     value: Option<Value>,
     /// Whether the key came from an object's field name, and is therefore a string.
-    is_name: bool,
+    is_key_from_name: bool,
 }
 
 impl Step {
-    fn reads(&self) -> bool {
+    fn is_read(&self) -> bool {
         self.f == "r"
     }
 
-    fn is_of(&self, other: &Self) -> bool {
+    fn has_same_function_and_key(&self, other: &Self) -> bool {
         self.f == other.f && self.key == other.key
     }
 
@@ -64,7 +64,7 @@ impl Step {
             ("append", Some(list)) => list.last(),
             _ => Some(value),
         });
-        !self.reads() && self.key == read.key && met.flatten() == self.value.as_ref()
+        !self.is_read() && self.key == read.key && met.flatten() == self.value.as_ref()
     }
 
     fn into_value(self) -> Value {
@@ -74,20 +74,20 @@ impl Step {
 }
 
 /// Converts every transaction to a list of steps, if any is written with objects.
-pub(super) fn take(history: &mut History) {
+pub(super) fn normalize_transactions(history: &mut History) {
     let clients = || history.events.iter().filter(|event| event.process.is_client());
     if !clients().take(EVENTS_LOOKED_AT).any(has_object) {
         return;
     }
     // A two-element list in a read is a key and value if writes use that shape, and otherwise two
     // keys.
-    let has_pairs = clients().any(|event| writes_pair(&event.value));
-    let steps = |event: &Event| match given(event) {
+    let has_pairs = clients().any(|event| has_pair_write(&event.value));
+    let steps = |event: &Event| match steps_value(event) {
         Value::Nil => Some(Vec::new()),
-        value => Reader { has_pairs }.all(&value),
+        value => StepParser { has_pairs }.parse_steps(&value),
     };
     let Some(mut all) = clients().map(steps).collect::<Option<Vec<_>>>() else { return };
-    name_as_numbers(&mut all);
+    convert_numeric_keys(&mut all);
     // The position of each process's last invocation.
     let mut asked: BTreeMap<&Process, usize> = BTreeMap::new();
     for (at, event) in clients().enumerate() {
@@ -95,18 +95,18 @@ pub(super) fn take(history: &mut History) {
             asked.insert(&event.process, at);
         } else if let Some(&begun) = asked.get(&event.process) {
             let (before, rest) = all.split_at_mut(at);
-            fit(&mut before[begun], &mut rest[0]);
+            align_steps(&mut before[begun], &mut rest[0]);
         }
     }
     let events = history.events.iter_mut().filter(|event| event.process.is_client());
     for (event, mut steps) in events.zip(all).filter(|(_, steps)| !steps.is_empty()) {
         if event.kind == Kind::Invoke {
-            for step in steps.iter_mut().filter(|step| step.reads()) {
+            for step in steps.iter_mut().filter(|step| step.is_read()) {
                 step.value = Some(Value::Nil);
             }
         }
         if fields_with_steps(event).next().is_some() {
-            event.other.retain(|(name, _)| !is_of_steps(name));
+            event.other.retain(|(name, _)| !is_steps_field(name));
         }
         event.value = steps.into_iter().map(Step::into_value).collect();
     }
@@ -123,26 +123,26 @@ fn has_object(event: &Event) -> bool {
 /// Returns the fields that hold the steps of a transaction without a value.
 fn fields_with_steps(event: &Event) -> impl Iterator<Item = &(Name, Value)> {
     let is_transaction = event.value.is_nil() && matches!(&*event.f, "txn" | "transaction");
-    event.other.iter().filter(move |(name, _)| is_transaction && is_of_steps(name))
+    event.other.iter().filter(move |(name, _)| is_transaction && is_steps_field(name))
 }
 
-fn is_of_steps(name: &str) -> bool {
-    STEPS.contains(&name) || function(name).is_some()
+fn is_steps_field(name: &str) -> bool {
+    STEPS.contains(&name) || parse_function(name).is_some()
 }
 
 /// Returns an event's value, or an object made of its step fields.
-fn given(event: &Event) -> Value {
+fn steps_value(event: &Event) -> Value {
     let fields = fields_with_steps(event);
     let fields: Vec<_> = fields.map(|(name, value)| (Value::str(&**name), value.clone())).collect();
     if fields.is_empty() { event.value.clone() } else { Value::map(fields) }
 }
 
 /// Returns whether `value` contains a write of the shape `{"w":["x",1]}`.
-fn writes_pair(value: &Value) -> bool {
+fn has_pair_write(value: &Value) -> bool {
     match value {
-        Value::List(steps) => steps.iter().any(writes_pair),
+        Value::List(steps) => steps.iter().any(has_pair_write),
         Value::Map(members) => members.iter().any(|(name, given)| {
-            let f = name.as_text().and_then(function);
+            let f = name.as_text().and_then(parse_function);
             f.is_some_and(|f| f != "r")
                 && given.as_pair().is_some_and(|(key, _)| key.as_list().is_none())
         }),
@@ -151,56 +151,58 @@ fn writes_pair(value: &Value) -> bool {
 }
 
 /// A parser for steps. Its methods return `None` for anything that is not a step.
-struct Reader {
+struct StepParser {
     has_pairs: bool,
 }
 
-impl Reader {
-    fn all(&self, value: &Value) -> Option<Vec<Step>> {
+impl StepParser {
+    fn parse_steps(&self, value: &Value) -> Option<Vec<Step>> {
         match value {
             Value::List(steps) => {
-                let steps: Option<Vec<_>> = steps.iter().map(|step| self.one(step)).collect();
+                let steps: Option<Vec<_>> =
+                    steps.iter().map(|step| self.parse_step_group(step)).collect();
                 Some(steps?.into_iter().flatten().collect())
             }
             Value::Map(members) => match &members[..] {
                 [(name, steps)] if name.as_text().is_some_and(|name| STEPS.contains(&name)) => {
-                    self.all(steps)
+                    self.parse_steps(steps)
                 }
-                _ => self.one(value),
+                _ => self.parse_step_group(value),
             },
             _ => None,
         }
     }
 
     /// Parses one step, or an unordered group of steps.
-    fn one(&self, value: &Value) -> Option<Vec<Step>> {
+    fn parse_step_group(&self, value: &Value) -> Option<Vec<Step>> {
         if let Some([f, key, rest @ ..]) = value.as_list() {
-            let f =
-                function(f.as_text()?).filter(|f| rest.len() == 1 || *f == "r" && rest.is_empty());
+            let f = parse_function(f.as_text()?)
+                .filter(|f| rest.len() == 1 || *f == "r" && rest.is_empty());
             let (key, value) = (key.clone(), rest.first().cloned());
-            return Some(vec![Step { f: f?, key, value, is_name: false }]);
+            return Some(vec![Step { f: f?, key, value, is_key_from_name: false }]);
         }
         let Value::Map(members) = value else { return None };
-        if let Some(step) = described(members) {
+        if let Some(step) = parse_step_object(members) {
             return Some(vec![step]);
         }
         let mut steps = Vec::new();
         for (name, given) in members.iter() {
-            steps.extend(self.of_function(function(name.as_text()?)?, given)?);
+            steps.extend(self.parse_arguments(parse_function(name.as_text()?)?, given)?);
         }
-        steps.sort_by_key(|step| !step.reads());
+        steps.sort_by_key(|step| !step.is_read());
         Some(steps)
     }
 
     /// Parses the arguments of one function: `{"x":1}`, `["x",1]`, `[["x",1]]`, or only keys.
-    fn of_function(&self, f: &'static str, given: &Value) -> Option<Vec<Step>> {
-        let step = |(key, value): (&Value, &Value), is_name| Step {
+    fn parse_arguments(&self, f: &'static str, given: &Value) -> Option<Vec<Step>> {
+        let step = |(key, value): (&Value, &Value), is_key_from_name| Step {
             f,
             key: key.clone(),
             value: Some(value.clone()),
-            is_name,
+            is_key_from_name,
         };
-        let only_key = |key: &Value| Step { f, key: key.clone(), value: None, is_name: false };
+        let only_key =
+            |key: &Value| Step { f, key: key.clone(), value: None, is_key_from_name: false };
         match (given, given.as_pair()) {
             (Value::Nil, _) => Some(Vec::new()),
             (Value::Map(pairs), _) => {
@@ -225,7 +227,7 @@ impl Reader {
 }
 
 /// Parses an object with separate fields for the function, key and value.
-fn described(members: &[(Value, Value)]) -> Option<Step> {
+fn parse_step_object(members: &[(Value, Value)]) -> Option<Step> {
     let (mut f, mut key, mut value) = (None, None, None);
     for (name, told) in members {
         let name = name.as_text()?;
@@ -242,18 +244,18 @@ fn described(members: &[(Value, Value)]) -> Option<Step> {
             return None;
         }
     }
-    let f = function(f?.as_text()?)?;
+    let f = parse_function(f?.as_text()?)?;
     let is_whole = f == "r" || value.is_some();
-    is_whole.then_some(Step { f, key: key?, value, is_name: false })
+    is_whole.then_some(Step { f, key: key?, value, is_key_from_name: false })
 }
 
 /// Converts keys that came from field names to numbers, if other keys are numbers.
-fn name_as_numbers(all: &mut [Vec<Step>]) {
-    let others = || all.iter().flatten().filter(|step| !step.is_name);
+fn convert_numeric_keys(all: &mut [Vec<Step>]) {
+    let others = || all.iter().flatten().filter(|step| !step.is_key_from_name);
     if !others().any(|step| step.key.as_int().is_some()) {
         return;
     }
-    for step in all.iter_mut().flatten().filter(|step| step.is_name) {
+    for step in all.iter_mut().flatten().filter(|step| step.is_key_from_name) {
         if let Some(number) = step.key.as_text().and_then(|text| text.parse().ok()) {
             step.key = Value::Int(number);
         }
@@ -261,18 +263,23 @@ fn name_as_numbers(all: &mut [Vec<Step>]) {
 }
 
 /// Aligns the steps of a transaction's request and response, so that both have the same order.
-fn fit(asked: &mut Vec<Step>, answered: &mut Vec<Step>) {
+fn align_steps(asked: &mut Vec<Step>, answered: &mut Vec<Step>) {
     if answered.is_empty() {
         return;
     }
     let is_same = asked.len() == answered.len()
-        && asked.iter().zip(answered.iter()).all(|(asked, told)| asked.is_of(told));
+        && asked
+            .iter()
+            .zip(answered.iter())
+            .all(|(asked, told)| asked.has_same_function_and_key(told));
     if !is_same {
         // A response may contain only the reads.
-        let told = |step: &Step| answered.iter().find(|told| told.is_of(step)).cloned();
-        let is_asked = |told: &Step| asked.iter().any(|step| step.is_of(told));
+        let told = |step: &Step| {
+            answered.iter().find(|told| told.has_same_function_and_key(step)).cloned()
+        };
+        let is_asked = |told: &Step| asked.iter().any(|step| step.has_same_function_and_key(told));
         let steps = asked.iter().map(|step| match told(step) {
-            None if !step.reads() => Some(step.clone()),
+            None if !step.is_read() => Some(step.clone()),
             told => told,
         });
         match steps.collect::<Option<Vec<_>>>().filter(|_| answered.iter().all(is_asked)) {
@@ -282,7 +289,9 @@ fn fit(asked: &mut Vec<Step>, answered: &mut Vec<Step>) {
     }
     // Reorder only reads that came from objects, since lists are already ordered.
     let is_own = |step: &Step| {
-        step.is_name && step.reads() && answered.iter().any(|other| other.is_observed_by(step))
+        step.is_key_from_name
+            && step.is_read()
+            && answered.iter().any(|other| other.is_observed_by(step))
     };
     let own: Vec<bool> = answered.iter().map(is_own).collect();
     for steps in [asked, answered] {

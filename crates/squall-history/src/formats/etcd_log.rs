@@ -14,14 +14,14 @@ use std::collections::BTreeMap;
 
 use super::jepsen_log;
 use crate::event::Kind;
-use crate::jsonl::Read;
+use crate::jsonl::ParsedHistory;
 use crate::problem::Problem;
 use crate::value::Value;
 
 /// Returns whether one of the first lines of `text` is an event in this format.
 #[must_use]
-pub fn looks_like(text: &[u8]) -> bool {
-    jepsen_log::has_event(text, place_of_event)
+pub fn matches_format(text: &[u8]) -> bool {
+    jepsen_log::has_event(text, event_offset)
 }
 
 /// The words that precede an event.
@@ -30,20 +30,20 @@ const MARK: [&str; 3] = ["INFO", "jepsen.util", "-"];
 const TIME_WORDS_MAX: usize = 3;
 
 /// Returns the offset of the event in a line, if it has one.
-fn place_of_event(line: &str) -> Option<usize> {
+fn event_offset(line: &str) -> Option<usize> {
     let mut words = line.split_ascii_whitespace().enumerate().skip_while(|(at, word)| {
         *at < TIME_WORDS_MAX && word.starts_with(|c: char| c.is_ascii_digit())
     });
     let is_marked = MARK.iter().all(|mark| words.next().is_some_and(|(_, word)| word == *mark));
-    is_marked.then(|| jepsen_log::place_of_event(line)).flatten()
+    is_marked.then(|| jepsen_log::event_offset(line)).flatten()
 }
 
 /// Parses a log. Lines that do not start like an event are skipped and counted.
 ///
 /// # Errors
 /// Fails on a line that starts like an event but is invalid (E01, E02).
-pub fn read(text: &[u8]) -> Result<Read, Problem> {
-    let mut read = jepsen_log::read_lines(text, place_of_event)?;
+pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
+    let mut read = jepsen_log::read_lines(text, event_offset)?;
     // The argument of the last invocation of each process.
     let mut arguments = BTreeMap::new();
     for event in read.history.events.iter_mut().filter(|event| event.process.is_client()) {
@@ -59,3 +59,8 @@ pub fn read(text: &[u8]) -> Result<Read, Problem> {
     }
     Ok(read)
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::matches_format as looks_like;

@@ -7,10 +7,10 @@
 //! INFO [2020-05-06 07:08:09,002] jepsen worker 0 - jepsen.util 0   :ok   :write   3
 //! ```
 
-use crate::json::utf8;
-use crate::jsonl::Read;
-use crate::lines::{RawLine, has_open_end, raw_lines, trimmed};
-use crate::printed;
+use crate::event_text;
+use crate::json::decode_utf8;
+use crate::jsonl::ParsedHistory;
+use crate::lines::{RawLine, may_be_truncated, raw_lines, trim_with_column};
 use crate::problem::{Problem, ProblemCode};
 
 /// The name of the Jepsen logger that prints events.
@@ -20,11 +20,11 @@ const LINES_LOOKED_AT: usize = 1_000;
 
 /// Returns whether one of the first lines of `text` is an event in this format.
 #[must_use]
-pub fn looks_like(text: &[u8]) -> bool {
-    has_event(text, place_of_event)
+pub fn matches_format(text: &[u8]) -> bool {
+    has_event(text, event_offset)
 }
 
-/// Returns whether `place_of_event` finds an event in one of the first lines.
+/// Returns whether `event_offset` finds an event in one of the first lines.
 pub(super) fn has_event(text: &[u8], place_of_event: fn(&str) -> Option<usize>) -> bool {
     let mut lines = raw_lines(text).take(LINES_LOOKED_AT);
     lines.any(|line| std::str::from_utf8(line.text).is_ok_and(|it| place_of_event(it).is_some()))
@@ -32,7 +32,7 @@ pub(super) fn has_event(text: &[u8], place_of_event: fn(&str) -> Option<usize>) 
 
 /// Returns the offset of the event in a line, after the logger's name and an optional colon or
 /// dash. Returns `None` for the logger's other messages.
-pub(super) fn place_of_event(line: &str) -> Option<usize> {
+pub(super) fn event_offset(line: &str) -> Option<usize> {
     let places = line.match_indices(LOGGER).map(|(at, _)| at + LOGGER.len());
     let is_end = |c: char| c == ':' || c.is_whitespace();
     places.filter(|&at| line[at..].starts_with(is_end)).find_map(|at| {
@@ -51,35 +51,37 @@ pub(super) fn place_of_event(line: &str) -> Option<usize> {
 ///
 /// # Errors
 /// Fails on a line that starts like an event but is invalid (E01, E02).
-pub fn read(text: &[u8]) -> Result<Read, Problem> {
-    read_lines(text, place_of_event)
+pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
+    read_lines(text, event_offset)
 }
 
-/// Parses the lines in which `place_of_event` finds an event.
+/// Parses the lines in which `event_offset` finds an event.
 pub(super) fn read_lines(
     text: &[u8],
     place_of_event: fn(&str) -> Option<usize>,
-) -> Result<Read, Problem> {
-    let mut read = Read::default();
+) -> Result<ParsedHistory, Problem> {
+    let mut read = ParsedHistory::default();
     for RawLine { number, text: line, may_be_cut } in raw_lines(text) {
-        let (column, line) = trimmed(line);
+        let (column, line) = trim_with_column(line);
         // Node output in the log may be invalid UTF-8.
         let words = String::from_utf8_lossy(line);
         let Some(at) = place_of_event(&words) else {
             read.lines_skipped += 1;
             continue;
         };
-        let event = utf8(line).map_err(Into::into).and_then(|line| printed::event(&line[at..]));
+        let event = decode_utf8(line)
+            .map_err(Into::into)
+            .and_then(|line| event_text::parse_event(&line[at..]));
         match event {
             Ok(event) => {
                 read.lines.add(read.history.events.len(), (number, column));
                 read.history.push(event);
-                if may_be_cut && has_open_end(line) {
-                    read.problems.push(Problem::without_newline((number, column), line));
+                if may_be_cut && may_be_truncated(line) {
+                    read.problems.push(Problem::missing_newline((number, column), line));
                 }
             }
             Err(_) if may_be_cut => {
-                read.problems.push(Problem::cut_off((number, column), line));
+                read.problems.push(Problem::truncated_line((number, column), line));
             }
             // The nemesis may log values that are not valid EDN.
             Err(wrong) if words[at..].starts_with(":nemesis") && wrong.code == ProblemCode::E01 => {
@@ -93,3 +95,8 @@ pub(super) fn read_lines(
     }
     Ok(read)
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::matches_format as looks_like;

@@ -8,18 +8,18 @@
 //! ```
 
 use super::dbcop;
-use crate::json::Exact;
-use crate::jsonl::{Objects, Read, is_object};
-use crate::lines::{LineCount, behind_comments, without_mark};
+use crate::json::JsonFragment;
+use crate::jsonl::{ParsedHistory, ParsedObjects, is_object};
+use crate::lines::{LineCounter, skip_comments, strip_bom};
 use crate::problem::{ParseError, Problem, ProblemCode};
 
 /// Returns whether `text` appears to be in this format.
 #[must_use]
-pub fn looks_like(text: &[u8]) -> bool {
+pub fn matches_format(text: &[u8]) -> bool {
     // Skip comments here, so that the parser can report them as errors.
-    let text = behind_comments(text);
+    let text = skip_comments(text);
     let Some(rest) = text.strip_prefix(b"[") else {
-        return text.starts_with(b"{") && is_object(text) && !dbcop::looks_like(text);
+        return text.starts_with(b"{") && is_object(text) && !dbcop::matches_format(text);
     };
     let Some(rest) = rest.trim_ascii_start().strip_prefix(b"{") else { return false };
     rest.trim_ascii_start().starts_with(b"\"")
@@ -29,28 +29,28 @@ pub fn looks_like(text: &[u8]) -> bool {
 ///
 /// # Errors
 /// Fails on invalid JSON (E01), or on an element that is not an event (E02).
-pub fn read(text: &[u8]) -> Result<Read, Problem> {
-    let is_array = without_mark(text).trim_ascii_start().starts_with(b"[");
+pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
+    let is_array = strip_bom(text).trim_ascii_start().starts_with(b"[");
     let parts = if is_array {
-        Exact::whole(text).and_then(|whole| whole.items())
+        JsonFragment::from_input(text).and_then(|whole| whole.items())
     } else {
-        Exact::sequence(text)
+        JsonFragment::split_values(text)
     };
-    let parts = parts.map_err(|error| not_json(text, &error))?;
-    let mut lines = LineCount::of(text);
-    let mut objects = Objects::default();
+    let parts = parts.map_err(|error| syntax_problem(text, &error))?;
+    let mut lines = LineCounter::new(text);
+    let mut objects = ParsedObjects::default();
     for part in parts {
-        objects.add(part.text().as_bytes(), lines.at(part.offset()))?;
+        objects.parse_object(part.source_text().as_bytes(), lines.position_at(part.offset()))?;
     }
-    let mut read = Read::default();
-    objects.move_into(&mut read, 0);
-    read.take_fields().map(Read::compare_times)
+    let mut read = ParsedHistory::default();
+    objects.drain_into(&mut read, 0);
+    read.normalize_fields().map(ParsedHistory::check_timestamps)
 }
 
 /// Parses an array with one event per line as JSON lines, ignoring the brackets and commas. Invalid
 /// lines are reported as problems.
-pub(super) fn read_apart(text: &[u8]) -> Option<Read> {
-    let mut lines = without_mark(text).to_vec();
+pub(super) fn read_as_json_lines(text: &[u8]) -> Option<ParsedHistory> {
+    let mut lines = strip_bom(text).to_vec();
     let first = lines.iter_mut().find(|b| !b.is_ascii_whitespace());
     *first.filter(|b| **b == b'[')? = b' ';
     for line in lines.split_mut(|&b| b == b'\n') {
@@ -63,7 +63,12 @@ pub(super) fn read_apart(text: &[u8]) -> Option<Read> {
     own.read_without_bad_lines(&lines).ok().filter(|read| !read.history.events.is_empty())
 }
 
-pub(super) fn not_json(text: &[u8], error: &ParseError) -> Problem {
+pub(super) fn syntax_problem(text: &[u8], error: &ParseError) -> Problem {
     let raw = &text[error.offset.min(text.len())..];
     Problem::new(ProblemCode::E01, (error.line, error.column), raw, &error.message)
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::matches_format as looks_like;

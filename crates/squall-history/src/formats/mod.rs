@@ -2,7 +2,7 @@
 //!
 //! Each format is one module and one entry in [`FORMATS`], with a detector and a parser. All
 //! formats produce the same events and values, so checkers need not know where a history came from.
-//! A format's implicit conventions are in its [`Facts`].
+//! A format's implicit conventions are in its [`FormatConventions`].
 
 pub mod awdit;
 pub mod dbcop;
@@ -15,7 +15,7 @@ pub mod porcupine_kv;
 
 mod sessions;
 
-use crate::jsonl::{self, Read};
+use crate::jsonl::{self, ParsedHistory};
 use crate::problem::Problem;
 use crate::text;
 
@@ -29,21 +29,21 @@ pub struct Format {
     /// Returns whether a non-empty input appears to be in this format.
     pub looks_like: fn(&[u8]) -> bool,
     /// Parses a history.
-    pub read: fn(&[u8]) -> Result<Read, Problem>,
+    pub read: fn(&[u8]) -> Result<ParsedHistory, Problem>,
     /// The format's implicit conventions.
-    pub facts: Facts,
+    pub facts: FormatConventions,
     /// The strategy for skipping invalid lines.
-    bad_lines: BadLines,
+    bad_lines: BadLineStrategy,
 }
 
 /// A strategy for isolating the invalid lines of a file.
 #[derive(Clone, Copy, Debug)]
-enum BadLines {
+enum BadLineStrategy {
     /// Each line can be validated independently.
     Alone,
     /// Events may span lines. The function parses them one at a time and reports invalid ones as
     /// problems. It returns `None` if events do not start on their own lines.
-    Apart(fn(&[u8]) -> Option<Read>),
+    Apart(fn(&[u8]) -> Option<ParsedHistory>),
     /// An invalid line may be detected only at the end of the input.
     Together,
 }
@@ -57,8 +57,8 @@ impl Format {
     ///
     /// # Errors
     /// Fails if more than 1,000 lines are invalid, or if skipping lines does not resolve the error.
-    pub fn read_without_bad_lines(&self, text: &[u8]) -> Result<Read, Problem> {
-        if let BadLines::Apart(read) = self.bad_lines
+    pub fn read_without_bad_lines(&self, text: &[u8]) -> Result<ParsedHistory, Problem> {
+        if let BadLineStrategy::Apart(read) = self.bad_lines
             && let Some(mut read) = read(text)
         {
             return if read.lines_skipped <= BAD_LINES_MAX {
@@ -67,7 +67,7 @@ impl Format {
                 Err(read.problems.swap_remove(BAD_LINES_MAX))
             };
         }
-        let is_by_line = matches!(self.bad_lines, BadLines::Alone);
+        let is_by_line = matches!(self.bad_lines, BadLineStrategy::Alone);
         let mut text = text.to_vec();
         let mut bad = Vec::new();
         // The offset and line count of the prefix that is known to be valid.
@@ -81,14 +81,14 @@ impl Format {
                     return Ok(read);
                 }
                 Err(mut problem) => {
-                    let emptied = blank(&mut text[start..], problem.line);
+                    let emptied = blank_line(&mut text[start..], problem.line);
                     let lines_right = problem.line - 1;
                     problem.line += lines_before;
                     let Some(emptied) = emptied.filter(|_| bad.len() < BAD_LINES_MAX) else {
                         return Err(problem);
                     };
                     if is_by_line {
-                        start += emptied.place;
+                        start += emptied.offset;
                         lines_before += lines_right;
                     }
                     bad.push(Problem { hides_operations: emptied.may_be_event, ..problem });
@@ -101,19 +101,19 @@ impl Format {
 /// A line that was blanked out.
 struct BlankedLine {
     /// The offset of the line.
-    place: usize,
+    offset: usize,
     may_be_event: bool,
 }
 
 /// Overwrites a line (1-based) with spaces. Returns `None` if it was already blank.
-fn blank(text: &mut [u8], line: usize) -> Option<BlankedLine> {
+fn blank_line(text: &mut [u8], line: usize) -> Option<BlankedLine> {
     let before = text.split_inclusive(|&b| b == b'\n').take(line - 1);
-    let place = before.map(<[u8]>::len).sum();
-    let line = text[place..].split_mut(|&b| b == b'\n').next()?;
+    let offset = before.map(<[u8]>::len).sum();
+    let line = text[offset..].split_mut(|&b| b == b'\n').next()?;
     let is_blank = line.trim_ascii().is_empty();
     let may_be_event = may_be_event(line);
     line.fill(b' ');
-    (!is_blank).then_some(BlankedLine { place, may_be_event })
+    (!is_blank).then_some(BlankedLine { offset, may_be_event })
 }
 
 /// Returns whether an invalid line may have been an event that others depend on. An event contains
@@ -125,7 +125,7 @@ fn may_be_event(line: &[u8]) -> bool {
 
 /// The conventions that apply to every history in a format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Facts {
+pub struct FormatConventions {
     /// Whether a nil read means that nothing has been written yet. Otherwise its result is unknown.
     pub is_nil_initial: bool,
     /// Whether a failed compare-and-set is known to have found a different value.
@@ -135,7 +135,7 @@ pub struct Facts {
     pub has_real_time: bool,
 }
 
-impl Facts {
+impl FormatConventions {
     /// The conventions of Jepsen's histories.
     const JEPSEN: Self =
         Self { is_nil_initial: false, is_failed_cas_observed: false, has_real_time: true };
@@ -149,82 +149,86 @@ pub static FORMATS: &[Format] = &[
     Format {
         name: "jsonl",
         title: "squall's own history format (JSON lines)",
-        looks_like: jsonl::looks_like,
+        looks_like: jsonl::matches_format,
         read: jsonl::read,
-        facts: Facts::JEPSEN,
-        bad_lines: BadLines::Alone,
+        facts: FormatConventions::JEPSEN,
+        bad_lines: BadLineStrategy::Alone,
     },
     Format {
         name: "json",
         title: "a JSON array of events",
-        looks_like: json_array::looks_like,
+        looks_like: json_array::matches_format,
         read: json_array::read,
-        facts: Facts::JEPSEN,
-        bad_lines: BadLines::Apart(json_array::read_apart),
+        facts: FormatConventions::JEPSEN,
+        bad_lines: BadLineStrategy::Apart(json_array::read_as_json_lines),
     },
     Format {
         name: "dbcop",
         title: "dbcop's JSON",
-        looks_like: dbcop::looks_like,
+        looks_like: dbcop::matches_format,
         read: dbcop::read,
-        facts: Facts::SESSIONS,
-        bad_lines: BadLines::Together,
+        facts: FormatConventions::SESSIONS,
+        bad_lines: BadLineStrategy::Together,
     },
     Format {
         name: "porcupine-kv",
         title: "Porcupine's key-value log",
-        looks_like: porcupine_kv::looks_like,
+        looks_like: porcupine_kv::matches_format,
         read: edn::read,
-        facts: Facts { is_nil_initial: true, ..Facts::JEPSEN },
-        bad_lines: BadLines::Apart(edn::read_apart),
+        facts: FormatConventions { is_nil_initial: true, ..FormatConventions::JEPSEN },
+        bad_lines: BadLineStrategy::Apart(edn::read_each_event),
     },
     Format {
         name: "edn",
         title: "an EDN history, as used by Jepsen, Knossos or Elle",
-        looks_like: edn::looks_like,
+        looks_like: edn::matches_format,
         read: edn::read,
-        facts: Facts::JEPSEN,
-        bad_lines: BadLines::Apart(edn::read_apart),
+        facts: FormatConventions::JEPSEN,
+        bad_lines: BadLineStrategy::Apart(edn::read_each_event),
     },
     Format {
         name: "etcd-log",
         title: "Porcupine's etcd register log",
-        looks_like: etcd_log::looks_like,
+        looks_like: etcd_log::matches_format,
         read: etcd_log::read,
-        facts: Facts { is_nil_initial: true, is_failed_cas_observed: true, ..Facts::JEPSEN },
-        bad_lines: BadLines::Alone,
+        facts: FormatConventions {
+            is_nil_initial: true,
+            is_failed_cas_observed: true,
+            ..FormatConventions::JEPSEN
+        },
+        bad_lines: BadLineStrategy::Alone,
     },
     Format {
         name: "jepsen-log",
         title: "a Jepsen or Maelstrom log",
-        looks_like: jepsen_log::looks_like,
+        looks_like: jepsen_log::matches_format,
         read: jepsen_log::read,
-        facts: Facts::JEPSEN,
-        bad_lines: BadLines::Alone,
+        facts: FormatConventions::JEPSEN,
+        bad_lines: BadLineStrategy::Alone,
     },
     Format {
         name: "plume",
         title: "Plume's transaction format",
-        looks_like: plume::looks_like,
+        looks_like: plume::matches_format,
         read: plume::read,
-        facts: Facts::SESSIONS,
-        bad_lines: BadLines::Alone,
+        facts: FormatConventions::SESSIONS,
+        bad_lines: BadLineStrategy::Alone,
     },
     Format {
         name: "awdit",
         title: "AWDIT's transaction test format",
-        looks_like: awdit::looks_like,
+        looks_like: awdit::matches_format,
         read: awdit::read,
-        facts: Facts::SESSIONS,
-        bad_lines: BadLines::Alone,
+        facts: FormatConventions::SESSIONS,
+        bad_lines: BadLineStrategy::Alone,
     },
     Format {
         name: "history-txt",
         title: "history.txt",
-        looks_like: text::looks_like,
+        looks_like: text::matches_format,
         read: text::read,
-        facts: Facts::JEPSEN,
-        bad_lines: BadLines::Alone,
+        facts: FormatConventions::JEPSEN,
+        bad_lines: BadLineStrategy::Alone,
     },
 ];
 
@@ -237,16 +241,16 @@ pub fn detect(text: &[u8]) -> Option<&'static Format> {
 
 /// Detects the format of `text`, skipping leading lines until events can be parsed.
 #[must_use]
-pub fn detect_behind_bad_lines(text: &[u8]) -> Option<&'static Format> {
+pub fn detect_skipping_bad_lines(text: &[u8]) -> Option<&'static Format> {
     /// Maximum number of lines to skip, and the number parsed to confirm a format.
     const LINES_MAX: usize = 100;
     let mut seen = None;
     let mut rest = text;
     for _ in 0..LINES_MAX {
         if let Some(format) = detect(rest) {
-            let some = &rest[..size_of_lines(rest, LINES_MAX)];
-            let begins_well = |read: Read| {
-                let first = read.lines.of(0).map(|(line, _)| line);
+            let some = &rest[..first_lines_len(rest, LINES_MAX)];
+            let begins_well = |read: ParsedHistory| {
+                let first = read.lines.position(0).map(|(line, _)| line);
                 let is_later = |problem: &Problem| Some(problem.line) > first;
                 !read.history.events.is_empty() && read.problems.iter().all(is_later)
             };
@@ -255,13 +259,13 @@ pub fn detect_behind_bad_lines(text: &[u8]) -> Option<&'static Format> {
             }
             seen = seen.or(Some(format));
         }
-        rest = &rest[size_of_lines(rest, 1)..];
+        rest = &rest[first_lines_len(rest, 1)..];
     }
     seen
 }
 
 /// Returns the size in bytes of the first `count` lines.
-fn size_of_lines(text: &[u8], count: usize) -> usize {
+fn first_lines_len(text: &[u8], count: usize) -> usize {
     text.split_inclusive(|&b| b == b'\n').take(count).map(<[u8]>::len).sum()
 }
 
@@ -270,3 +274,8 @@ fn size_of_lines(text: &[u8], count: usize) -> usize {
 pub fn find(name: &str) -> Option<&'static Format> {
     FORMATS.iter().find(|format| format.name == name)
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{FormatConventions as Facts, detect_skipping_bad_lines as detect_behind_bad_lines};

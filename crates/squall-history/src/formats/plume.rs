@@ -13,8 +13,8 @@
 use std::borrow::Cow;
 
 use super::sessions::Sessions;
-use crate::jsonl::Read;
-use crate::lines::{RawLine, behind_comments, is_comment, raw_lines, trimmed};
+use crate::jsonl::ParsedHistory;
+use crate::lines::{RawLine, is_comment, raw_lines, skip_comments, trim_with_column};
 use crate::problem::{Problem, ProblemCode};
 use crate::value::Value;
 
@@ -23,8 +23,8 @@ const ABORTED: i64 = -1;
 
 /// Returns whether `text` appears to be in this format.
 #[must_use]
-pub fn looks_like(text: &[u8]) -> bool {
-    let line = behind_comments(text);
+pub fn matches_format(text: &[u8]) -> bool {
+    let line = skip_comments(text);
     let is_op = line.starts_with(b"r(") || line.starts_with(b"w(");
     is_op && line.get(2).is_some_and(|b| b.is_ascii_digit())
 }
@@ -33,37 +33,37 @@ pub fn looks_like(text: &[u8]) -> bool {
 ///
 /// # Errors
 /// Fails on the first line that is not a read or write with four integers (E01).
-pub fn read(text: &[u8]) -> Result<Read, Problem> {
+pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
     let mut sessions = Sessions::default();
     for RawLine { number, text: line, may_be_cut } in raw_lines(text) {
-        let (start, line) = trimmed(line);
+        let (start, line) = trim_with_column(line);
         if is_comment(line) {
             sessions.comments_count += 1;
             continue;
         }
         if may_be_cut && !line.ends_with(b")") {
-            sessions.cut_off((number, start), line);
+            sessions.report_truncated_line((number, start), line);
             continue;
         }
         let wrong = |(column, hint): (usize, Cow<'_, str>)| {
             Problem::new(ProblemCode::E01, (number, start + column - 1), line, &hint)
         };
-        let (is_read, [key, value, session, transaction]) = op(line).map_err(wrong)?;
+        let (is_read, [key, value, session, transaction]) = parse_op(line).map_err(wrong)?;
         let is_aborted = transaction == ABORTED;
-        let transaction = sessions.transaction(session, transaction, (number, start));
+        let transaction = sessions.get_or_insert_transaction(session, transaction, (number, start));
         transaction.is_aborted = is_aborted;
         let written = if value == 0 { Value::Nil } else { Value::Int(value) };
         if is_read {
-            transaction.read(Value::Int(key), written);
+            transaction.push_read(Value::Int(key), written);
         } else {
-            transaction.write(Value::Int(key), written);
+            transaction.push_write(Value::Int(key), written);
         }
     }
-    Ok(sessions.into_read())
+    Ok(sessions.into_parsed_history())
 }
 
 /// Parses a line such as `r(1,7,1,3)`. An error holds the column and a hint.
-fn op(line: &[u8]) -> Result<(bool, [i64; 4]), (usize, Cow<'static, str>)> {
+fn parse_op(line: &[u8]) -> Result<(bool, [i64; 4]), (usize, Cow<'static, str>)> {
     let is_read = match line.first() {
         Some(b'r') => true,
         Some(b'w') => false,
@@ -87,3 +87,8 @@ fn op(line: &[u8]) -> Result<(bool, [i64; 4]), (usize, Cow<'static, str>)> {
         Some(_) => Err((column, "expected four integers, found more".into())),
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::matches_format as looks_like;

@@ -8,13 +8,13 @@
 //! They are parsed as ordinary EDN, and each value is paired with its key. A missing key reads as
 //! the empty string, which is every key's initial value.
 
-use crate::lines::without_mark;
+use crate::lines::strip_bom;
 use crate::value::Value;
 
 /// Returns whether `text` appears to be in this format.
 #[must_use]
-pub fn looks_like(text: &[u8]) -> bool {
-    let text = without_mark(text).trim_ascii_start();
+pub fn matches_format(text: &[u8]) -> bool {
+    let text = strip_bom(text).trim_ascii_start();
     let line = text.split(|&b| b == b'\n').next().unwrap_or_default();
     // Avoid parsing a vector, which may hold an entire large history on one line.
     if !line.starts_with(b"{") && !line.starts_with(b"#") {
@@ -28,3 +28,8 @@ pub fn looks_like(text: &[u8]) -> bool {
     let is_store = function.is_some_and(|f| ["get", "put", "append"].contains(&f));
     get("type").is_some() && get("key").is_some() && is_store
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::matches_format as looks_like;

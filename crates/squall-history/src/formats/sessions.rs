@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::event::{Event, Kind, Process};
-use crate::jsonl::Read;
+use crate::jsonl::ParsedHistory;
 use crate::lines::Position;
 use crate::problem::Problem;
 use crate::value::Value;
@@ -19,11 +19,11 @@ pub(super) struct Transaction {
 }
 
 impl Transaction {
-    pub(super) fn read(&mut self, key: Value, value: Value) {
+    pub(super) fn push_read(&mut self, key: Value, value: Value) {
         self.ops.push(Value::list(["r".into(), key, value]));
     }
 
-    pub(super) fn write(&mut self, key: Value, value: Value) {
+    pub(super) fn push_write(&mut self, key: Value, value: Value) {
         self.ops.push(Value::list(["w".into(), key, value]));
     }
 }
@@ -31,22 +31,22 @@ impl Transaction {
 /// The transactions in order of first appearance, each with its session.
 #[derive(Default)]
 pub(super) struct Sessions {
-    list: Vec<(i64, Transaction)>,
-    places: BTreeMap<(i64, i64), usize>,
+    transactions: Vec<(i64, Transaction)>,
+    indices: BTreeMap<(i64, i64), usize>,
     problems: Vec<Problem>,
     pub(super) comments_count: usize,
 }
 
 impl Sessions {
     /// Returns the given transaction of a session, creating it at `position` if it is new.
-    pub(super) fn transaction(
+    pub(super) fn get_or_insert_transaction(
         &mut self,
         session: i64,
         number: i64,
         position: Position,
     ) -> &mut Transaction {
-        let list = &mut self.list;
-        let place = *self.places.entry((session, number)).or_insert_with(|| {
+        let list = &mut self.transactions;
+        let place = *self.indices.entry((session, number)).or_insert_with(|| {
             list.push((session, Transaction { position, ..Transaction::default() }));
             list.len() - 1
         });
@@ -55,22 +55,23 @@ impl Sessions {
 
     /// Reports a truncated last line. Other sessions may have read its write, since the lines are
     /// not in time order.
-    pub(super) fn cut_off(&mut self, position: Position, line: &[u8]) {
-        self.problems.push(Problem { hides_operations: true, ..Problem::cut_off(position, line) });
+    pub(super) fn report_truncated_line(&mut self, position: Position, line: &[u8]) {
+        self.problems
+            .push(Problem { hides_operations: true, ..Problem::truncated_line(position, line) });
     }
 
     /// Reports that the last line has no newline and was used as is.
-    pub(super) fn without_newline(&mut self, position: Position, line: &[u8]) {
-        self.problems.push(Problem::without_newline(position, line));
+    pub(super) fn report_missing_newline(&mut self, position: Position, line: &[u8]) {
+        self.problems.push(Problem::missing_newline(position, line));
     }
 
     /// Converts the transactions to a history in order of first appearance, which does not imply a
     /// real-time order.
-    pub(super) fn into_read(self) -> Read {
+    pub(super) fn into_parsed_history(self) -> ParsedHistory {
         let (problems, lines_skipped) = (self.problems, self.comments_count);
-        let mut read = Read { problems, lines_skipped, ..Read::default() };
-        for (session, transaction) in self.list {
-            let asked = Value::list(transaction.ops.iter().map(asked));
+        let mut read = ParsedHistory { problems, lines_skipped, ..ParsedHistory::default() };
+        for (session, transaction) in self.transactions {
+            let asked = Value::list(transaction.ops.iter().map(without_result));
             let done = if transaction.is_aborted { Kind::Fail } else { Kind::Ok };
             let value = Value::list(transaction.ops);
             let process = Process::Client(session);
@@ -84,7 +85,7 @@ impl Sessions {
 }
 
 /// Returns an operation as it was invoked, without a read's result.
-fn asked(op: &Value) -> Value {
+fn without_result(op: &Value) -> Value {
     match op.as_list() {
         Some([f, key, _]) if f.as_text() == Some("r") => {
             Value::list([f.clone(), key.clone(), Value::Nil])

@@ -3,7 +3,7 @@
 use squall_history::formats::edn;
 use squall_history::{ProblemCode, Value};
 
-fn value(text: &str) -> Value {
+fn parse_edn(text: &str) -> Value {
     Value::from_edn(text).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
@@ -63,12 +63,16 @@ const SAME: &[&[&str]] = &[
 #[test]
 fn equal_values_are_equal_in_every_spelling() {
     let rows: Vec<Vec<Value>> =
-        SAME.iter().map(|row| row.iter().map(|text| value(text)).collect()).collect();
+        SAME.iter().map(|row| row.iter().map(|text| parse_edn(text)).collect()).collect();
     for (at, row) in rows.iter().enumerate() {
         for (spelled, text) in row.iter().zip(SAME[at]) {
             assert_eq!(*spelled, row[0], "{text}");
-            assert_eq!(value(&spelled.to_edn()), *spelled, "{text} is written as another datum");
-            assert_eq!(value(&spelled.to_edn_pretty()), *spelled, "{text}");
+            assert_eq!(
+                parse_edn(&spelled.to_edn()),
+                *spelled,
+                "{text} is written as another datum"
+            );
+            assert_eq!(parse_edn(&spelled.to_edn_pretty()), *spelled, "{text}");
         }
         for other in &rows[..at] {
             assert_ne!(other[0], row[0]);
@@ -111,5 +115,5 @@ fn duplicate_key_is_reported_once() {
     let told: Vec<_> = read.problems.iter().map(|p| (p.code, p.line, &*p.hint)).collect();
     let hint = "`:a` occurs twice in one object; the last value was used";
     assert_eq!(told, [(ProblemCode::E06, 2, hint)]);
-    assert_eq!(read.history.events[1].value, value("{:b 2, :a 3}"));
+    assert_eq!(read.history.events[1].value, parse_edn("{:b 2, :a 3}"));
 }

@@ -54,7 +54,7 @@ fn only_known_formats_are_detected() {
     }
 }
 
-fn values(name: &str, text: &str) -> Vec<(Kind, i64, String)> {
+fn read_values(name: &str, text: &str) -> Vec<(Kind, i64, String)> {
     let format = formats::find(name).expect("a form");
     let history = (format.read)(text.as_bytes()).expect("a history").history;
     let row = |event: Event| {
@@ -74,19 +74,22 @@ fn sessions_become_processes_and_their_transactions_operations() {
     ];
     let expected = expected.map(|(kind, process, value)| (kind, process, value.to_owned()));
     // In Plume's format, the lines of two transactions may be interleaved.
-    assert_eq!(values("plume", "w(1,7,0,0)\nr(1,7,1,1)\nw(2,7,0,0)\n\nr(3,0,1,1)\n"), expected);
-    assert_eq!(values("awdit", "w 1 7\nw 2 7\n====\nr 1 7\nr 3 0"), expected);
+    assert_eq!(
+        read_values("plume", "w(1,7,0,0)\nr(1,7,1,1)\nw(2,7,0,0)\n\nr(3,0,1,1)\n"),
+        expected
+    );
+    assert_eq!(read_values("awdit", "w 1 7\nw 2 7\n====\nr 1 7\nr 3 0"), expected);
     let dbcop = r#"[[{"events":[{"Write":{"variable":1,"version":7}},
         {"Write":{"variable":2,"version":7}}],"committed":true}],
         [{"events":[{"Read":{"variable":1,"version":7}},{"Read":{"variable":3,"version":null}}],
         "committed":true}]]"#;
-    assert_eq!(values("dbcop", dbcop), expected);
+    assert_eq!(read_values("dbcop", dbcop), expected);
     // An aborted transaction is recorded as failed, and its session continues.
-    let aborted = values("plume", "w(1,7,0,-1)\nw(1,8,0,0)\n");
+    let aborted = read_values("plume", "w(1,7,0,-1)\nw(1,8,0,0)\n");
     let kinds: Vec<Kind> = aborted.into_iter().map(|(kind, ..)| kind).collect();
     assert_eq!(kinds, [Kind::Invoke, Kind::Fail, Kind::Invoke, Kind::Ok]);
     let aborted = r#"[[{"events":[{"Write":{"variable":1,"version":7}}],"committed":false}]]"#;
-    assert_eq!(values("dbcop", aborted)[1].0, Kind::Fail);
+    assert_eq!(read_values("dbcop", aborted)[1].0, Kind::Fail);
 }
 
 #[test]
@@ -97,10 +100,10 @@ fn porcupine_kv_values_become_pairs() {
         (Kind::Invoke, 3, "[\"a b\" nil]".to_owned()),
         (Kind::Ok, 3, "[\"a b\" \"x 1 y\"]".to_owned()),
     ];
-    assert_eq!(values("porcupine-kv", log), expected);
+    assert_eq!(read_values("porcupine-kv", log), expected);
     // If a key is duplicated, the last occurrence wins.
     let twice = "{:process 3, :type :invoke, :f :get, :key \"b\", key \"a b\", :value nil}";
-    assert_eq!(values("porcupine-kv", twice), expected[..1]);
+    assert_eq!(read_values("porcupine-kv", twice), expected[..1]);
     let history = edn::read(twice.as_bytes()).unwrap().history;
     let again = jsonl::read(jsonl::write(&history).as_bytes());
     assert_eq!(again.unwrap().history.events, history.events);
@@ -165,7 +168,7 @@ fn unclosed_event_is_reported_at_its_start() {
     let format = formats::find("edn").expect("a form");
     let read = format.read_without_bad_lines(text.as_bytes()).expect("the others");
     assert_eq!((read.history.events.len(), read.lines_skipped), (5, 1));
-    assert_eq!(read.lines.of(3), Some((7, 1)));
+    assert_eq!(read.lines.position(3), Some((7, 1)));
     // In a list, the brackets share a line with the first and last events.
     let bad = "[{:type :ok, :process 0}\n {:type :o\n {:type :ok, :process 1}\n {:type}]";
     let read = format.read_without_bad_lines(bad.as_bytes()).expect("the others");
@@ -186,12 +189,12 @@ fn leading_junk_does_not_prevent_format_detection() {
     };
     for (name, text) in TEXTS.iter().filter(has_events) {
         let behind = format!("started at noon\n-----\n# by hand\n{text}");
-        let format = formats::detect_behind_bad_lines(behind.as_bytes());
+        let format = formats::detect_skipping_bad_lines(behind.as_bytes());
         assert_eq!(format.map(|format| format.name), Some(*name), "{behind}");
-        let format = formats::detect_behind_bad_lines(text.as_bytes());
+        let format = formats::detect_skipping_bad_lines(text.as_bytes());
         assert_eq!(format.map(|format| format.name), Some(*name), "{text}");
     }
-    assert!(formats::detect_behind_bad_lines(b"hello\n<html>\n").is_none());
+    assert!(formats::detect_skipping_bad_lines(b"hello\n<html>\n").is_none());
 }
 
 #[test]

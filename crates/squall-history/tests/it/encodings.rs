@@ -6,34 +6,34 @@ use std::io::Read as _;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use squall_history::formats::{self, edn};
-use squall_history::{Event, History, Kind, Process, Value, decoded, jsonl, text};
+use squall_history::{Event, History, Kind, Process, Value, decoding_reader, jsonl, text};
 
 /// A function that encodes text as the bytes of a file.
-type Save = fn(&str) -> Vec<u8>;
+type EncodeFn = fn(&str) -> Vec<u8>;
 
-fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+fn encode_utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
     text.encode_utf16().flat_map(bytes).collect()
 }
 
-const WAYS: &[(&str, Save)] = &[
+const WAYS: &[(&str, EncodeFn)] = &[
     ("as it is", |text| text.into()),
     ("without the last newline", |text| text.trim_end().into()),
     ("with CRLF", |text| text.replace('\n', "\r\n").into()),
     ("with CR", |text| text.replace('\n', "\r").into()),
     ("with a mark", |text| format!("\u{feff}{text}").into()),
     ("with empty lines", |text| format!("\n{}\n\n", text.replace('\n', "\n \n")).into()),
-    ("as UTF-16 LE", |text| utf16(&format!("\u{feff}{text}"), u16::to_le_bytes)),
-    ("as UTF-16 BE", |text| utf16(&format!("\u{feff}{text}"), u16::to_be_bytes)),
+    ("as UTF-16 LE", |text| encode_utf16(&format!("\u{feff}{text}"), u16::to_le_bytes)),
+    ("as UTF-16 BE", |text| encode_utf16(&format!("\u{feff}{text}"), u16::to_be_bytes)),
     ("as UTF-16 LE with CRLF and no mark", |text| {
-        utf16(&text.replace('\n', "\r\n"), u16::to_le_bytes)
+        encode_utf16(&text.replace('\n', "\r\n"), u16::to_le_bytes)
     }),
-    ("as UTF-16 BE without a mark", |text| utf16(text, u16::to_be_bytes)),
+    ("as UTF-16 BE without a mark", |text| encode_utf16(text, u16::to_be_bytes)),
 ];
 
 /// A function that serializes a history.
-type Write = fn(&History) -> String;
+type WriteFn = fn(&History) -> String;
 
-fn objects(history: &History) -> impl Iterator<Item = String> {
+fn json_objects(history: &History) -> impl Iterator<Item = String> {
     let line = |event: &Event| {
         let mut line = String::new();
         jsonl::write_event(event, &mut line);
@@ -42,13 +42,13 @@ fn objects(history: &History) -> impl Iterator<Item = String> {
     history.events.iter().map(line)
 }
 
-const FORMS: &[(&str, Write)] = &[
+const FORMS: &[(&str, WriteFn)] = &[
     ("jsonl", jsonl::write),
-    ("json", |history| format!("[{}]\n", objects(history).collect::<Vec<_>>().join(",\n"))),
+    ("json", |history| format!("[{}]\n", json_objects(history).collect::<Vec<_>>().join(",\n"))),
     ("json", |history| {
         let spread =
             |line: String| line.replacen('{', "{\n  ", 1).replacen(",\"type", ",\n  \"type", 1);
-        objects(history).map(|line| spread(line) + "\n").collect()
+        json_objects(history).map(|line| spread(line) + "\n").collect()
     }),
     ("edn", edn::write),
     ("edn", |history| format!("[{}]\n", edn::write(history).trim_end())),
@@ -61,12 +61,12 @@ const FORMS: &[(&str, Write)] = &[
     }),
 ];
 
-fn history() -> impl Strategy<Value = History> {
+fn arb_history() -> impl Strategy<Value = History> {
     let kind = prop::sample::select(vec![Kind::Invoke, Kind::Ok, Kind::Fail, Kind::Info]);
     let process = prop_oneof![
         (0..9_i64).prop_map(Process::Client),
         Just(Process::NEMESIS),
-        "[a-m]{1,3} [0-9]".prop_map(|text| Process::of_name(&text)),
+        "[a-m]{1,3} [0-9]".prop_map(|text| Process::from_name(&text)),
     ];
     let value = prop_oneof![
         Just(Value::Nil),
@@ -87,12 +87,12 @@ proptest! {
         ..ProptestConfig::default()
     })]
     #[test]
-    fn events_are_the_same_in_every_format_and_encoding(history in history()) {
+    fn events_are_the_same_in_every_format_and_encoding(history in arb_history()) {
         for (name, write) in FORMS {
             let text = write(&history);
             for (way, save) in WAYS {
                 let mut read = Vec::new();
-                decoded(&*save(&text)).unwrap().read_to_end(&mut read).unwrap();
+                decoding_reader(&*save(&text)).unwrap().read_to_end(&mut read).unwrap();
                 let told = format!("{name} {way}: {text:?}");
                 let format = formats::detect(&read).map(|format| format.name);
                 prop_assert_eq!(format, Some(*name), "{}", told);
@@ -112,7 +112,7 @@ fn invalid_utf_16_is_reported_with_its_location() {
     let mut units: Vec<u16> = format!("{text}{text}").encode_utf16().collect();
     units[text.len() + 9] = 0xd83d;
     let saved: Vec<u8> = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
-    let read = jsonl::read_from(decoded(&*saved).unwrap()).unwrap();
+    let read = jsonl::read_from(decoding_reader(&*saved).unwrap()).unwrap();
     let problem = read.expect_err("half of a character");
     assert_eq!((problem.line, problem.column), (2, 10), "{problem}");
 }
@@ -121,9 +121,9 @@ fn invalid_utf_16_is_reported_with_its_location() {
 #[test]
 fn small_reads_give_the_same_history() {
     let text = "{\"type\":\"ok\",\"process\":0,\"f\":\"😀\"}\n".repeat(5_000);
-    let saved = utf16(&text, u16::to_be_bytes);
+    let saved = encode_utf16(&text, u16::to_be_bytes);
     let slow = std::io::BufReader::with_capacity(3, &*saved);
-    let read = jsonl::read_from(decoded(slow).unwrap()).unwrap().unwrap();
+    let read = jsonl::read_from(decoding_reader(slow).unwrap()).unwrap().unwrap();
     assert_eq!(read.history.events.len(), 5_000);
     assert!(read.history.events.iter().all(|event| event.f == "😀"));
 }

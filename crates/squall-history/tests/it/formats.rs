@@ -2,42 +2,43 @@
 
 use proptest::prelude::*;
 use squall_history::formats::{self, FORMATS, edn, etcd_log};
-use squall_history::{Event, History, Kind, ProblemCode, Process, Value, jsonl, name, text};
+use squall_history::{Event, History, Kind, ProblemCode, Process, Value, jsonl, text, to_name};
 
-use crate::values::json_value;
+use crate::values::arb_json_value;
 
-fn event() -> impl Strategy<Value = Event> {
+fn arb_event() -> impl Strategy<Value = Event> {
     let kind = prop::sample::select(vec![Kind::Invoke, Kind::Ok, Kind::Fail, Kind::Info]);
     let process = prop_oneof![
         any::<i64>().prop_map(Process::Client),
         Just(Process::NEMESIS),
         Just(Process::Missing),
-        "[a-m]{1,3}".prop_map(|text| Process::of_name(&text)),
+        "[a-m]{1,3}".prop_map(|text| Process::from_name(&text)),
     ];
     let some = prop::option::of;
-    let fields = (kind, process, "[a-z-]{1,5}", json_value(), some("[a-z]{1,3}"), any::<bool>());
+    let fields =
+        (kind, process, "[a-z-]{1,5}", arb_json_value(), some("[a-z]{1,3}"), any::<bool>());
     (fields, 0..=i64::MAX.unsigned_abs(), some("n[0-9]{1,2}")).prop_map(|(fields, time, node)| {
         let (kind, process, f, value, error, is_final) = fields;
-        let mut event = Event::new(kind, process, name(&f), value);
+        let mut event = Event::new(kind, process, to_name(&f), value);
         event.time = time;
         event.error = error.map(Value::from);
         event.is_final = is_final;
-        event.node = node.as_deref().map(name);
+        event.node = node.as_deref().map(to_name);
         event
     })
 }
 
 /// Removes the information that EDN does not preserve: the node, and the distinction between names
 /// and strings.
-fn as_edn_keeps(mut event: Event) -> Event {
+fn normalize_for_edn(mut event: Event) -> Event {
     event.node = None;
-    event.error = event.error.as_ref().map(squall_history::named_error);
+    event.error = event.error.as_ref().map(squall_history::keywordize_error);
     event
 }
 
 proptest! {
     #[test]
-    fn jsonl_round_trip(events in prop::collection::vec(event(), 0..8)) {
+    fn jsonl_round_trip(events in prop::collection::vec(arb_event(), 0..8)) {
         let mut history = History::new(events);
         history.header.workload = Some("lin-kv".into());
         history.header.concurrency = Some(10);
@@ -49,10 +50,10 @@ proptest! {
     }
 
     #[test]
-    fn edn_round_trip(events in prop::collection::vec(event(), 0..8)) {
+    fn edn_round_trip(events in prop::collection::vec(arb_event(), 0..8)) {
         let file = edn::write(&History::new(events.clone()));
         let read = edn::read(file.as_bytes()).expect("our own form");
-        prop_assert_eq!(read.history, History::new(events.into_iter().map(as_edn_keeps)));
+        prop_assert_eq!(read.history, History::new(events.into_iter().map(normalize_for_edn)));
     }
 
     #[test]
@@ -64,7 +65,7 @@ proptest! {
 
     #[test]
     fn readers_are_total_on_damaged_files(
-        events in prop::collection::vec(event(), 1..4),
+        events in prop::collection::vec(arb_event(), 1..4),
         at in any::<prop::sample::Index>(),
         byte in any::<u8>(),
     ) {
@@ -139,9 +140,9 @@ fn human_readable_text() {
 {:index 2, :time 0, :type :info, :process :nemesis, :f :start-partition, :value :majority}
 ";
     assert_eq!(edn::write(&history), expected);
-    assert_eq!(history.events[0].text(), "cas [1 2]");
+    assert_eq!(history.events[0].summary(), "cas [1 2]");
     let long = Event::new(Kind::Ok, Process::Client(0), "echo", "x".repeat(500).into());
-    assert_eq!(long.text().chars().count(), 119);
+    assert_eq!(long.summary().chars().count(), 119);
 }
 
 /// Two sample events for each format that is line-based or may span lines.
@@ -173,7 +174,7 @@ const LOGS: &[(&str, [&str; 2])] = &[
     ("awdit", ["w 1 7", "r 1 12"]),
 ];
 
-fn read_as(name: &str, text: &[u8]) -> jsonl::Read {
+fn read_as(name: &str, text: &[u8]) -> jsonl::ParsedHistory {
     let format = formats::find(name).expect("a form");
     (format.read)(text).unwrap_or_else(|problem| panic!("{name}: {problem}"))
 }

@@ -9,7 +9,7 @@ use squall_history::{Event, JsonReader, Name, ProblemCode, Value};
 /// Number of lines. At about 1 kB each, they total 12 MB.
 const LINES: usize = 12_000;
 
-fn text() -> String {
+fn large_history_text() -> String {
     let filler = "x".repeat(900);
     let mut text = String::from("{\"type\":\"history\",\"workload\":\"early\"}\n");
     for at in 0..LINES {
@@ -23,7 +23,7 @@ fn text() -> String {
 
 #[test]
 fn chunked_parsing_matches_sequential_parsing() {
-    let text = text() + "{\"type\":\"history\",\"workload\":\"late\"}";
+    let text = large_history_text() + "{\"type\":\"history\",\"workload\":\"late\"}";
     let read = jsonl::read(text.as_bytes()).expect("a history");
     assert!(read.problems.is_empty());
     assert_eq!(read.history.header.workload, Some(Name::from("late")));
@@ -40,7 +40,7 @@ fn chunked_parsing_matches_sequential_parsing() {
 
 #[test]
 fn bad_line_is_located_relative_to_the_whole_input() {
-    let text = text();
+    let text = large_history_text();
     let bad = LINES - 100;
     let at = text.split_inclusive('\n').take(bad - 1).map(str::len).sum();
     let mut broken = text.clone();

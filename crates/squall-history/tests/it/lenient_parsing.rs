@@ -4,7 +4,7 @@
 use squall_history::formats::{self, edn};
 use squall_history::{Event, ProblemCode, Process, Value, jsonl};
 
-fn events(text: &str) -> Vec<Event> {
+fn parse_events(text: &str) -> Vec<Event> {
     let format = formats::detect(text.as_bytes()).expect("a form");
     let read = (format.read)(text.as_bytes());
     read.unwrap_or_else(|problem| panic!("{text}: {problem}")).history.events
@@ -12,7 +12,8 @@ fn events(text: &str) -> Vec<Event> {
 
 #[test]
 fn other_spellings_of_the_same_event_are_read() {
-    let usual = events(r#"{"type":"ok","process":3,"f":"read","value":["x",1],"time":1500000000}"#);
+    let usual =
+        parse_events(r#"{"type":"ok","process":3,"f":"read","value":["x",1],"time":1500000000}"#);
     for text in [
         // A struct as serialized by Go.
         r#"{"Type":"ok","Process":3,"F":"read","Key":"x","Value":1,"Time":1500000000}"#,
@@ -36,22 +37,22 @@ fn other_spellings_of_the_same_event_are_read() {
          \"value\": 1, \"time\": 1500000000\n}\n",
         "{:type :OK, :process 3, :f :read, :value [\"x\" 1], :time 1.5}",
     ] {
-        assert_eq!(events(text), usual, "{text}");
+        assert_eq!(parse_events(text), usual, "{text}");
     }
     // An array may begin with the header.
     let array = r#"[{"type":"history","workload":"echo"}, {"type":"ok","process":3}]"#;
-    assert_eq!(events(array).len(), 1);
+    assert_eq!(parse_events(array).len(), 1);
 }
 
 #[test]
 fn processes_may_have_any_number() {
     for (text, process) in [
-        ("18446744073709551615", Process::of_name("18446744073709551615")),
+        ("18446744073709551615", Process::from_name("18446744073709551615")),
         ("-1", Process::Client(-1)),
         ("7.0", Process::Client(7)),
     ] {
         let line = format!(r#"{{"type":"ok","process":{text}}}"#);
-        assert_eq!(events(&line)[0].process, process);
+        assert_eq!(parse_events(&line)[0].process, process);
     }
     let half = jsonl::read(br#"{"type":"ok","process":0.5}"#).expect_err("no process");
     assert!(half.hint.contains("`process`"), "{half}");
@@ -134,7 +135,7 @@ fn typographic_quotes_are_rejected_in_edn_symbols() {
     assert_eq!((problem.line, problem.column), (1, 43), "{problem}");
     assert!(problem.hint.contains("typographic"), "{problem}");
     let text = "{:type :ok, :process 0, :f :write, :value \"\u{201c}a b\u{201d}\"}";
-    assert_eq!(events(text)[0].value, Value::from("\u{201c}a b\u{201d}"));
+    assert_eq!(parse_events(text)[0].value, Value::from("\u{201c}a b\u{201d}"));
 }
 
 /// Comment lines are skipped but counted, so that a commented-out event does not go unnoticed.
@@ -175,7 +176,7 @@ fn dbcop_versions_must_be_integers() {
 #[test]
 fn arguments_and_results_may_have_separate_fields() {
     let values = |lines: &[&str]| -> Vec<Value> {
-        events(&lines.join("\n")).into_iter().map(|event| event.value).collect()
+        parse_events(&lines.join("\n")).into_iter().map(|event| event.value).collect()
     };
     let write = r#"{"type":"invoke","process":0,"f":"write","input":3}"#;
     let stored = r#"{"type":"ok","process":0,"f":"write","input":3,"output":"stored"}"#;
@@ -202,7 +203,7 @@ fn arguments_and_results_may_have_separate_fields() {
 fn key_field_aliases_are_recognised() {
     let values = |lines: &[String]| -> Vec<String> {
         let lines = lines.join("\n");
-        events(&lines).into_iter().map(|event| event.value.to_edn()).collect()
+        parse_events(&lines).into_iter().map(|event| event.value.to_edn()).collect()
     };
     for name in ["k", "register", "account", "name"] {
         let line = |key: &str, value: i64| {
@@ -225,13 +226,13 @@ fn key_field_aliases_are_recognised() {
 fn completion_inherits_the_invoked_function() {
     let both = r#"{"type":"invoke","process":0,"f":"read"}
 {"type":"ok","process":0,"value":3}"#;
-    assert_eq!(&*events(both)[1].f, "read");
+    assert_eq!(&*parse_events(both)[1].f, "read");
 }
 
 #[test]
 fn result_is_paired_with_its_argument_if_both_matter() {
     let values = |lines: &[&str]| -> Vec<String> {
-        events(&lines.join("\n")).into_iter().map(|event| event.value.to_edn()).collect()
+        parse_events(&lines.join("\n")).into_iter().map(|event| event.value.to_edn()).collect()
     };
     let asked = r#"{"type":"invoke","process":0,"f":"put-if-absent","key":"y","value":2}"#;
     let said =

@@ -1,14 +1,14 @@
 //! Tests values, readers and writers: output must round-trip, and no input may cause a panic.
 
 mod clojure;
-mod damaged;
+mod corruption;
 mod detect;
 mod encodings;
 mod formats;
 mod jepsen_logs;
 mod large_inputs;
 mod lenient_parsing;
-mod merged;
+mod merge;
 mod operations;
 mod values;
 

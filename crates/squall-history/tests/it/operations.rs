@@ -1,12 +1,14 @@
 //! Pairing invocations with their completions.
 
-use squall_history::{Called, Event, History, Kind, Operation, ProblemCode, Process, Value, jsonl};
+use squall_history::{
+    Event, History, Kind, Operation, ProblemCode, Process, TimedCall, Value, jsonl,
+};
 
 fn event(kind: Kind, process: i64, value: i64) -> Event {
     Event::new(kind, Process::Client(process), "write", Value::Int(value))
 }
 
-fn codes(history: &History) -> Vec<ProblemCode> {
+fn problem_codes(history: &History) -> Vec<ProblemCode> {
     history.operations().problems.iter().map(|problem| problem.code).collect()
 }
 
@@ -39,39 +41,39 @@ fn intervals() {
 #[test]
 fn malformed_orders() {
     let completion = History::new([event(Kind::Ok, 0, 1)]);
-    assert_eq!(codes(&completion), [ProblemCode::E03]);
+    assert_eq!(problem_codes(&completion), [ProblemCode::E03]);
     let twice = History::new([event(Kind::Invoke, 0, 1), event(Kind::Invoke, 0, 2)]);
-    assert_eq!(codes(&twice), [ProblemCode::E04]);
+    assert_eq!(problem_codes(&twice), [ProblemCode::E04]);
     assert_eq!(twice.operations().list.len(), 2);
     let retired = History::new([
         event(Kind::Invoke, 0, 1),
         event(Kind::Info, 0, 1),
         event(Kind::Invoke, 0, 2),
     ]);
-    assert_eq!(codes(&retired), [ProblemCode::E07]);
+    assert_eq!(problem_codes(&retired), [ProblemCode::E07]);
     let mut order = History::new([event(Kind::Invoke, 0, 1), event(Kind::Ok, 0, 1)]);
     order.events[0].index = 9;
-    assert_eq!(codes(&order), [ProblemCode::E06]);
-    assert!(!ProblemCode::E06.caps_verdict());
+    assert_eq!(problem_codes(&order), [ProblemCode::E06]);
+    assert!(!ProblemCode::E06.downgrades_verdict());
 }
 
 /// A reported event number must identify the event in the order that was checked.
 #[test]
 fn events_are_numbered_in_checked_order() {
     let mut history = History::new((0..4).map(|value| event(Kind::Invoke, value, value)));
-    assert_eq!(history.index_by_place(), None);
+    assert_eq!(history.reindex_by_position(), None);
     for (event, index) in history.events.iter_mut().zip([3, 7, 5, 9]) {
         event.index = index;
     }
-    let problem = history.index_by_place().expect("5 comes after 7");
+    let problem = history.reindex_by_position().expect("5 comes after 7");
     assert_eq!((problem.code, problem.event), (ProblemCode::E06, Some(2)));
     let indices: Vec<u64> = history.events.iter().map(|event| event.index).collect();
     assert_eq!(indices, [0, 1, 2, 3]);
-    assert_eq!(history.index_by_place(), None);
+    assert_eq!(history.reindex_by_position(), None);
 }
 
 /// Returns the start, end, outcome and value of each operation.
-fn seen(history: &History) -> Vec<(usize, Option<usize>, Kind, i64)> {
+fn operation_summaries(history: &History) -> Vec<(usize, Option<usize>, Kind, i64)> {
     let row = |op: &Operation<'_>| {
         (op.start, op.end, op.outcome(), op.value().as_int().expect("an integer"))
     };
@@ -101,15 +103,15 @@ fn an_operation_without_invocation_may_have_begun_long_before() {
         (8, Some(9), Kind::Ok, 5),
         (11, Some(12), Kind::Ok, 7),
     ];
-    assert_eq!(seen(&history), expected);
-    assert_eq!(codes(&history), [ProblemCode::E03; 5]);
+    assert_eq!(operation_summaries(&history), expected);
+    assert_eq!(problem_codes(&history), [ProblemCode::E03; 5]);
 }
 
 #[test]
 fn response_completes_the_matching_invocation() {
     let of = |events: &[(Kind, i64)]| {
         let events = events.iter().map(|&(kind, value)| event(kind, 0, value));
-        seen(&History::new(events))
+        operation_summaries(&History::new(events))
     };
     let (invoke, ok) = (Kind::Invoke, Kind::Ok);
     // The first operation is abandoned when the second starts, whichever response arrives first.
@@ -162,7 +164,7 @@ fn partially_written_file_is_readable() {
 
 #[test]
 fn calls_become_events_in_time_order() {
-    let call = |process, from_ns, to_ns, answered: Option<i64>| Called {
+    let call = |process, from_ns, to_ns, answered: Option<i64>| TimedCall {
         process,
         f: "read",
         asked: Value::Nil,
@@ -173,7 +175,7 @@ fn calls_become_events_in_time_order() {
     // Calls may be given in any order. Calls that share a timestamp are concurrent, and a client
     // that continues after a timeout becomes a new process.
     let calls = vec![call(1, 10, 20, Some(2)), call(0, 0, 10, None), call(0, 10, 15, Some(1))];
-    let history = History::of_calls(calls);
+    let history = History::from_calls(calls);
     let operations = history.operations();
     assert!(operations.problems.is_empty(), "{:?}", operations.problems);
     let spans: Vec<_> = operations.list.iter().map(|op| (op.start, op.end, op.outcome())).collect();
@@ -184,7 +186,7 @@ fn calls_become_events_in_time_order() {
     };
     assert!(second < first_end && first < second, "{spans:?}");
     // Consecutive calls with zero duration.
-    let history = History::of_calls((0..3).map(|n| call(0, 7, 7, Some(n))));
+    let history = History::from_calls((0..3).map(|n| call(0, 7, 7, Some(n))));
     let values: Vec<_> = history.events.iter().map(|event| event.value.as_int()).collect();
     assert_eq!(values, [None, Some(0), None, Some(1), None, Some(2)]);
 }

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use squall_history::{EdnReader, Value};
 
 /// Generates numbers of arbitrary size and precision.
-fn number() -> impl Strategy<Value = Value> {
+fn arb_number() -> impl Strategy<Value = Value> {
     prop_oneof![
         any::<i64>().prop_map(Value::Int),
         (-5_i64..5).prop_map(Value::Int),
@@ -18,11 +18,11 @@ fn number() -> impl Strategy<Value = Value> {
 }
 
 /// Generates values that JSON can represent.
-pub(crate) fn json_value() -> impl Strategy<Value = Value> {
+pub(crate) fn arb_json_value() -> impl Strategy<Value = Value> {
     let leaf = prop_oneof![
         Just(Value::Nil),
         any::<bool>().prop_map(Value::Bool),
-        number(),
+        arb_number(),
         ".{0,6}".prop_map(Value::from),
     ];
     leaf.prop_recursive(4, 40, 5, |inner| {
@@ -35,12 +35,12 @@ pub(crate) fn json_value() -> impl Strategy<Value = Value> {
 }
 
 /// Generates values that EDN can represent.
-fn edn_value() -> impl Strategy<Value = Value> {
+fn arb_edn_value() -> impl Strategy<Value = Value> {
     let name = "[a-z][a-z0-9.?*-]{0,4}(/[a-z]{1,3})?";
     let leaf = prop_oneof![
         Just(Value::Nil),
         any::<bool>().prop_map(Value::Bool),
-        number(),
+        arb_number(),
         ".{0,6}".prop_map(Value::from),
         name.prop_map(Value::keyword),
         "s[a-z.]{0,4}".prop_map(|text| Value::Symbol(text.into())),
@@ -63,27 +63,27 @@ fn hash(value: &Value) -> u64 {
 }
 
 /// Returns the value with the entries of every map and set reversed.
-fn turned(value: &Value) -> Value {
+fn reverse_entries(value: &Value) -> Value {
     match value {
-        Value::List(items) => items.iter().map(turned).collect(),
-        Value::Set(items) => Value::Set(items.iter().rev().map(turned).collect()),
-        Value::Map(pairs) => {
-            Value::Map(pairs.iter().rev().map(|(k, v)| (turned(k), turned(v))).collect())
-        }
+        Value::List(items) => items.iter().map(reverse_entries).collect(),
+        Value::Set(items) => Value::Set(items.iter().rev().map(reverse_entries).collect()),
+        Value::Map(pairs) => Value::Map(
+            pairs.iter().rev().map(|(k, v)| (reverse_entries(k), reverse_entries(v))).collect(),
+        ),
         leaf => leaf.clone(),
     }
 }
 
 proptest! {
     #[test]
-    fn json_round_trip(value in json_value()) {
+    fn json_round_trip(value in arb_json_value()) {
         let text = value.to_json();
         prop_assert!(!text.contains('\n'));
         prop_assert_eq!(Value::from_json(&text).expect("our own JSON"), value);
     }
 
     #[test]
-    fn edn_round_trip(value in edn_value()) {
+    fn edn_round_trip(value in arb_edn_value()) {
         let line = value.to_edn();
         prop_assert_eq!(&Value::from_edn(&line).expect("our own EDN"), &value, "{}", line);
         let pretty = value.to_edn_pretty();
@@ -105,14 +105,14 @@ proptest! {
     }
 
     #[test]
-    fn maps_and_sets_have_no_order(value in edn_value()) {
-        let turned = turned(&value);
+    fn maps_and_sets_have_no_order(value in arb_edn_value()) {
+        let turned = reverse_entries(&value);
         prop_assert_eq!(&turned, &value);
         prop_assert_eq!(hash(&turned), hash(&value));
     }
 
     #[test]
-    fn the_order_is_total(a in edn_value(), b in edn_value(), c in edn_value()) {
+    fn the_order_is_total(a in arb_edn_value(), b in arb_edn_value(), c in arb_edn_value()) {
         prop_assert_eq!(a.cmp(&b), b.cmp(&a).reverse());
         if a <= b && b <= c {
             prop_assert!(a <= c);

@@ -8,23 +8,23 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use squall_commands::hunt::find_violation;
-use squall_commands::test::{Decisive, seed};
+use squall_commands::test::{DecidingRun, parse_seed_flag};
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{Paint, say};
+use squall_terminal::out::{Painter, print_stdout};
 use squall_terminal::stop;
-use squall_workbench::Word;
+use squall_workbench::RunVerdict;
 
-pub(crate) use self::star::parse_test;
+pub(crate) use self::star::parse_test_args;
 use crate::cli::LessonArgs;
 use crate::course::LessonMetadata;
-use crate::place::Place;
+use crate::from_scratch::{self, ExerciseCommands};
+use crate::location::LessonLocation;
 use crate::progress::DONE;
-use crate::project::{self, Options, Service};
+use crate::project::{self, RunOverrides, Service};
 use crate::rules::{self, Rules, Violation};
-use crate::scratch::{self, Commands};
-use crate::ticker::Ticker;
-use crate::watch::newest;
-use crate::{new, questions, storm};
+use crate::status_line::StatusTicker;
+use crate::watch::latest_modified_time;
+use crate::{new, questions, saved_faults};
 
 /// The star and seed that failed last, which are tried first next time.
 #[derive(Clone, Copy, Debug)]
@@ -38,17 +38,17 @@ const TRIAL_FLAGS: &str = "--node-count 3 --time-limit 0.1 --recovery 0 --seed 1
 
 /// Checks a lesson's program once.
 pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
-    let place = Place::find(args.lesson.as_deref())?;
-    let facts = place.lesson.facts();
+    let place = LessonLocation::find(args.lesson.as_deref())?;
+    let facts = place.lesson.metadata();
     if facts.star.is_empty() {
-        return questions::ask(&place, &facts);
+        return questions::run_quiz(&place, &facts);
     }
-    let grader = Grader { place: &place, facts: &facts, args };
+    let grader = Grader { location: &place, metadata: &facts, args };
     let result = match args.containers {
         true => project::check_containers(&grader),
-        false => grader.judge(&mut None, false),
+        false => grader.grade(&mut None, false),
     };
-    if stop::is_asked() { result.or(Ok(INTERRUPTED)) } else { result }
+    if stop::is_requested() { result.or(Ok(INTERRUPTED)) } else { result }
 }
 
 /// The code under test, ready to start.
@@ -59,9 +59,9 @@ enum Subject {
 }
 
 /// The outcome of a star's tests.
-enum Outcome {
+enum StarOutcome {
     /// The first run that did not hold, or else the main run.
-    Run(Box<Decisive>),
+    Run(Box<DecidingRun>),
     BrokenRule(Violation),
     /// The reason why the servers did not start.
     NotStarted(String),
@@ -69,8 +69,8 @@ enum Outcome {
 
 /// Awards stars to a lesson's program.
 pub(crate) struct Grader<'a> {
-    pub(crate) place: &'a Place,
-    pub(crate) facts: &'a LessonMetadata,
+    pub(crate) location: &'a LessonLocation,
+    pub(crate) metadata: &'a LessonMetadata,
     pub(crate) args: &'a LessonArgs,
 }
 
@@ -78,60 +78,68 @@ impl Grader<'_> {
     /// Tries each star in turn until one fails. Returns 0 if the lesson is complete, and otherwise
     /// the failed test's exit code. If a watched directory changes, the verdict is discarded,
     /// because nodes that started later ran a different program.
-    pub(crate) fn judge(
+    pub(crate) fn grade(
         &self,
         suspect: &mut Option<LastFailure>,
         is_watched: bool,
     ) -> Result<u8, Failure> {
-        let subject = self.subject()?;
+        let subject = self.prepare_subject()?;
         if self.args.rules {
             return self.check_only_rules(&subject);
         }
-        let seen = is_watched.then(|| newest(&self.place.folder));
-        let is_outdated = || seen.is_some_and(|seen| seen != newest(&self.place.folder));
+        let seen = is_watched.then(|| latest_modified_time(&self.location.dir));
+        let is_outdated =
+            || seen.is_some_and(|seen| seen != latest_modified_time(&self.location.dir));
         // Start with the star that failed last time.
         let first = *suspect;
-        let (mut held, mut missed) = (vec![false; self.facts.star.len()], None);
+        let (mut held, mut missed) = (vec![false; self.metadata.star.len()], None);
         let mut is_storm_missed = false;
-        for at in self.order(first) {
-            let star = &self.facts.star[at];
-            let ticker = Ticker::start(format!("{} {}", "★".repeat(at + 1), star.title));
+        for at in self.star_order(first) {
+            let star = &self.metadata.star[at];
+            let ticker = StatusTicker::start(format!("{} {}", "★".repeat(at + 1), star.title));
             let seed = first.filter(|it| it.star == at).map(|it| it.seed);
             let outcome = self.test_star(&subject, at, seed, &ticker);
             drop(ticker);
             let decisive = match outcome? {
-                Outcome::Run(decisive) => *decisive,
-                Outcome::BrokenRule(_) if is_outdated() || stop::is_asked() => {
+                StarOutcome::Run(decisive) => *decisive,
+                StarOutcome::BrokenRule(_) if is_outdated() || stop::is_requested() => {
                     return Ok(INTERRUPTED);
                 }
-                Outcome::BrokenRule(violation) => return self.broken_rule((at, &held), &violation),
-                Outcome::NotStarted(why) => return self.not_started((at, &held), &why),
+                StarOutcome::BrokenRule(violation) => {
+                    return self.report_broken_rule((at, &held), &violation);
+                }
+                StarOutcome::NotStarted(why) => {
+                    return self.report_start_failure((at, &held), &why);
+                }
             };
             if is_outdated() {
                 return Ok(INTERRUPTED);
             }
-            say(&self.line(("star", Some(at), &star.title), &decisive))?;
-            held[at] = decisive.judged.word == Word::Held;
-            if !held[at] || stop::is_asked() {
+            print_stdout(&self.format_result(("star", Some(at), &star.title), &decisive))?;
+            held[at] = decisive.judged.word == RunVerdict::Held;
+            if !held[at] || stop::is_requested() {
                 *suspect = Some(LastFailure { star: at, seed: decisive.plan.seed });
                 missed = Some((Some(at), decisive));
                 break;
             }
             *suspect = None;
-            let Some(storm) = self.storm_after(at, &subject)? else { continue };
+            let Some(storm) = self.run_saved_faults(at, &subject)? else { continue };
             if is_outdated() {
                 return Ok(INTERRUPTED);
             }
-            say(&self.line(("storm", None, "Your own faults"), &storm))?;
-            if storm.judged.word != Word::Held {
+            print_stdout(&self.format_result(("storm", None, "Your own faults"), &storm))?;
+            if storm.judged.word != RunVerdict::Held {
                 (missed, is_storm_missed) = (Some((None, storm)), true);
                 break;
             }
         }
-        let missed = missed.map(|(at, missed)| (missed.judged.word, self.explained(at, &missed)));
+        let missed =
+            missed.map(|(at, missed)| (missed.judged.word, self.explain_failure(at, &missed)));
         let exit = self.finish(&held, missed)?;
         if is_storm_missed && !self.args.json {
-            say("  The third star requires surviving your own faults (or deleting storm.json).")?;
+            print_stdout(
+                "  The third star requires surviving your own faults (or deleting storm.json).",
+            )?;
         }
         Ok(exit)
     }
@@ -142,147 +150,156 @@ impl Grader<'_> {
         subject: &Subject,
         at: usize,
         suspect: Option<u64>,
-        ticker: &Ticker,
-    ) -> Result<Outcome, Failure> {
-        let star = &self.facts.star[at];
+        ticker: &StatusTicker,
+    ) -> Result<StarOutcome, Failure> {
+        let star = &self.metadata.star[at];
         let (main, under_test) = match subject {
             Subject::Node(program) => {
-                let main = star.judge(self.facts, (program, suspect), ticker)?;
+                let main = star.evaluate(self.metadata, (program, suspect), ticker)?;
                 let plan = Arc::clone(&main.plan);
                 (main, rules::Subject::Node(plan))
             }
-            Subject::Service(service) => match service.judge((at, &star.run), ticker)? {
+            Subject::Service(service) => match service.evaluate_star((at, &star.run), ticker)? {
                 Ok(main) => (main, rules::Subject::Service(service.write_launcher()?)),
-                Err(why) => return Ok(Outcome::NotStarted(why)),
+                Err(why) => return Ok(StarOutcome::NotStarted(why)),
             },
         };
-        if main.judged.word != Word::Held {
-            return Ok(Outcome::Run(main.into()));
+        if main.judged.word != RunVerdict::Held {
+            return Ok(StarOutcome::Run(main.into()));
         }
-        if let Some(rules) = self.rules(at) {
-            ticker.begin("rules");
+        if let Some(rules) = self.star_rules(at) {
+            ticker.begin_step("rules");
             if let Some(violation) = rules.check(&under_test)? {
-                return Ok(Outcome::BrokenRule(violation));
+                return Ok(StarOutcome::BrokenRule(violation));
             }
         }
-        let Subject::Node(program) = subject else { return Ok(Outcome::Run(main.into())) };
-        for (index, flags) in star.hunt.iter().enumerate().take_while(|_| !stop::is_asked()) {
-            ticker.begin(&format!("search {} of {}", index + 1, star.hunt.len()));
-            let seed = self.seed()?.map(|seed| format!(" --seed {seed}")).unwrap_or_default();
-            let words = star.words(&format!("{flags}{seed}"), self.facts, program);
+        let Subject::Node(program) = subject else { return Ok(StarOutcome::Run(main.into())) };
+        for (index, flags) in star.hunt.iter().enumerate().take_while(|_| !stop::is_requested()) {
+            ticker.begin_step(&format!("search {} of {}", index + 1, star.hunt.len()));
+            let seed = self.parse_seed()?.map(|seed| format!(" --seed {seed}")).unwrap_or_default();
+            let words = star.command_args(&format!("{flags}{seed}"), self.metadata, program);
             if let Some(found) = find_violation(&words)? {
-                return Ok(Outcome::Run(found.into()));
+                return Ok(StarOutcome::Run(found.into()));
             }
         }
         // Tests that were cut short earn no star.
-        if stop::is_asked() {
+        if stop::is_requested() {
             return Err(Failure::environment("interrupted"));
         }
-        Ok(Outcome::Run(main.into()))
+        Ok(StarOutcome::Run(main.into()))
     }
 
     /// Returns the rules of the star at index `at`.
-    fn rules(&self, at: usize) -> Option<Rules<'static>> {
-        let is_strict = scratch::is_in(&self.place.folder);
-        Some(Rules { script: self.place.lesson.file(rules::FILE)?, star: at + 1, is_strict })
+    fn star_rules(&self, at: usize) -> Option<Rules<'static>> {
+        let is_strict = from_scratch::is_exercise_dir(&self.location.dir);
+        Some(Rules { script: self.location.lesson.file(rules::FILE)?, star: at + 1, is_strict })
     }
 
     /// `--rules`: checks the rules of each star, without its runs and searches.
     fn check_only_rules(&self, subject: &Subject) -> Result<u8, Failure> {
-        if self.rules(0).is_none() {
+        if self.star_rules(0).is_none() {
             return Err(Failure::usage("--rules: this lesson has no scripted peers"));
         }
         let under_test = match subject {
             Subject::Node(program) => {
-                let trial = self.facts.star[0].test(TRIAL_FLAGS, self.facts, program)?;
-                rules::Subject::Node(Decisive::find(&trial, None)?.plan)
+                let trial = self.metadata.star[0].test_args(TRIAL_FLAGS, self.metadata, program)?;
+                rules::Subject::Node(DecidingRun::find(&trial, None)?.plan)
             }
             Subject::Service(service) => rules::Subject::Service(service.write_launcher()?),
         };
-        for (at, rules) in self.order(None).into_iter().filter_map(|at| Some((at, self.rules(at)?)))
+        for (at, rules) in
+            self.star_order(None).into_iter().filter_map(|at| Some((at, self.star_rules(at)?)))
         {
             if let Some(violation) = rules.check(&under_test)? {
-                return self.broken_rule((at, &[]), &violation);
+                return self.report_broken_rule((at, &[]), &violation);
             }
         }
-        if stop::is_asked() {
+        if stop::is_requested() {
             return Ok(INTERRUPTED);
         }
-        self.rules_held()
+        self.report_rules_held()
     }
 
-    fn seed(&self) -> Result<Option<u64>, Failure> {
-        self.args.seed.as_deref().map(|text| seed("--seed", text)).transpose()
+    fn parse_seed(&self) -> Result<Option<u64>, Failure> {
+        self.args.seed.as_deref().map(|text| parse_seed_flag("--seed", text)).transpose()
     }
 
     /// Runs the learner's saved faults, if there are any and star `at` completes the lesson.
-    fn storm_after(&self, at: usize, subject: &Subject) -> Result<Option<Decisive>, Failure> {
+    fn run_saved_faults(
+        &self,
+        at: usize,
+        subject: &Subject,
+    ) -> Result<Option<DecidingRun>, Failure> {
         let Subject::Node(program) = subject else { return Ok(None) };
         if at + 1 != usize::from(DONE) || self.args.star.is_some() {
             return Ok(None);
         }
-        let Some(plan) = storm::kept(&self.place.folder, Path::new(&program[0]))? else {
+        let Some(plan) = saved_faults::load_saved_plan(&self.location.dir, Path::new(&program[0]))?
+        else {
             return Ok(None);
         };
-        let first = &self.facts.star[0];
-        Decisive::of_plan(&first.test(&first.flags, self.facts, program)?, &plan).map(Some)
+        let first = &self.metadata.star[0];
+        DecidingRun::from_plan(&first.test_args(&first.flags, self.metadata, program)?, &plan)
+            .map(Some)
     }
 
     /// Prints the heading, and builds the code. Changes to the lesson's directory, so that the runs
     /// are saved there.
-    fn subject(&self) -> Result<Subject, Failure> {
-        let folder = &self.place.folder;
-        if self.place.lesson.session.is_none() && self.args.bin.is_none() && scratch::is_in(folder)
+    fn prepare_subject(&self) -> Result<Subject, Failure> {
+        let dir = &self.location.dir;
+        if self.location.lesson.session.is_none()
+            && self.args.bin.is_none()
+            && from_scratch::is_exercise_dir(dir)
         {
-            env::set_current_dir(folder)?;
-            self.heading(Path::new("from scratch"))?;
-            let commands = Commands::prepare(folder)?;
-            return commands.map_or(Ok(Vec::new()), |it| it.node(folder)).map(Subject::Node);
-        } else if self.place.lesson.session.is_none() {
-            let main = self.main()?;
-            env::set_current_dir(&self.place.folder)?;
-            self.heading(&main)?;
+            env::set_current_dir(dir)?;
+            self.print_heading(Path::new("from scratch"))?;
+            let commands = ExerciseCommands::prepare(dir)?;
+            return commands.map_or(Ok(Vec::new()), |it| it.node_command(dir)).map(Subject::Node);
+        } else if self.location.lesson.session.is_none() {
+            let main = self.program_path()?;
+            env::set_current_dir(&self.location.dir)?;
+            self.print_heading(&main)?;
             return new::build(&main).map(|it| Subject::Node(vec![it.to_string_lossy().into()]));
         }
         if self.args.bin.is_some() {
             return Err(Failure::usage("--bin: a session always runs server.py or server.ts"));
         }
-        let options = Options { seed: self.seed()?, network: self.args.network.clone() };
-        let service = Service::prepare(self.place, &options)?;
-        self.heading(&service.main)?;
+        let options = RunOverrides { seed: self.parse_seed()?, network: self.args.network.clone() };
+        let service = Service::prepare(self.location, &options)?;
+        self.print_heading(&service.main_file)?;
         Ok(Subject::Service(service))
     }
 
     /// Prints the lesson's title and the name of the file under test.
-    pub(crate) fn heading(&self, file: &Path) -> Result<(), Failure> {
-        let title = self.place.lesson.text.lines().next().unwrap_or_default();
+    pub(crate) fn print_heading(&self, file: &Path) -> Result<(), Failure> {
+        let title = self.location.lesson.text.lines().next().unwrap_or_default();
         let name = file.file_name().unwrap_or_default().to_string_lossy();
-        let title = Paint::stdout().bold(title.trim_start_matches("# "));
-        if self.args.json { Ok(()) } else { say(&format!("{title}  {name}\n")) }
+        let title = Painter::stdout().bold(title.trim_start_matches("# "));
+        if self.args.json { Ok(()) } else { print_stdout(&format!("{title}  {name}\n")) }
     }
 
     /// Returns the program's path, made absolute because the current directory will change.
-    fn main(&self) -> Result<PathBuf, Failure> {
+    fn program_path(&self) -> Result<PathBuf, Failure> {
         if let Some(program) = &self.args.bin {
             return Ok(std::path::absolute(program)?);
         }
-        let (number, folder) = (self.place.lesson.number(), &self.place.folder);
-        new::main_in(folder).ok_or_else(|| {
+        let (number, dir) = (self.location.lesson.number(), &self.location.dir);
+        new::find_main_file(dir).ok_or_else(|| {
             Failure::no_input(format!(
                 "no program for lesson {number} in {}: create one with squall learn start \
                  {number}, or specify yours with --bin FILE",
-                folder.display()
+                dir.display()
             ))
         })
     }
 
     /// Returns the indices of the stars to try, in order.
-    fn order(&self, first: Option<LastFailure>) -> Vec<usize> {
+    fn star_order(&self, first: Option<LastFailure>) -> Vec<usize> {
         if let Some(only) = self.args.star {
             return vec![usize::from(only) - 1];
         }
         let first = first.map(|it| it.star);
-        let others = (0..self.facts.star.len()).filter(|at| Some(*at) != first);
+        let others = (0..self.metadata.star.len()).filter(|at| Some(*at) != first);
         first.into_iter().chain(others).collect()
     }
 }

@@ -1,18 +1,18 @@
 //! Prints the results of a check, and saves the stars.
 
 use serde_json::json;
-use squall_commands::test::{Decisive, report};
+use squall_commands::test::{DecidingRun, report};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{Paint, paragraph, plain, say};
-use squall_workbench::{Judged, Word, figure};
+use squall_terminal::out::{Painter, escape_for_display, print_stdout, write_paragraph};
+use squall_workbench::{CheckedRun, RunVerdict, metric_value};
 
 use super::Grader;
 use crate::course::sessions;
-use crate::hints::{self, hint, signs};
-use crate::map::stars_of;
+use crate::hints::{self, problem_names, select_hint};
+use crate::overview::format_stars;
 use crate::progress::{DONE, Progress};
 use crate::rules::Violation;
-use crate::{project, scratch};
+use crate::{from_scratch, project};
 
 /// The key of the hint for a server that exits before it opens its port.
 const NOT_STARTED: &str = "did not start";
@@ -25,37 +25,38 @@ const FINDINGS_MAX: usize = 3;
 impl Grader<'_> {
     /// Formats a result, given its type in JSON, the index of its star if it has one, and its
     /// title.
-    pub(crate) fn line(
+    pub(crate) fn format_result(
         &self,
         (kind, at, title): (&str, Option<usize>, &str),
-        decisive: &Decisive,
+        decisive: &DecidingRun,
     ) -> String {
         let judged = &decisive.judged;
         if self.args.json {
-            let hint = hint(self.facts, at, judged);
+            let hint = select_hint(self.metadata, at, judged);
             return json!({
                 "v": 1, "type": kind,
                 "star": at.map(|at| at + 1), "verdict": judged.word.as_str(),
-                "seed": format!("0x{:x}", decisive.plan.seed), "signs": signs(judged),
+                "seed": format!("0x{:x}", decisive.plan.seed), "signs": problem_names(judged),
                 "hint": hint.as_ref().map(|(_, text)| text), "hint-key": hint.map(|(key, _)| key),
-                "msgs-per-op": cost(judged), "why": judged.why(),
+                "msgs-per-op": messages_per_request(judged), "why": judged.explain_verdict(),
             })
             .to_string();
         }
-        let paint = Paint::stdout();
+        let paint = Painter::stdout();
         let word = match judged.word {
-            Word::Held => paint.good("✓ held"),
-            Word::Broken => paint.bad("✗ broken"),
-            Word::NodeError => paint.bad("! node error"),
-            Word::Unknown | Word::NotExercised => {
-                paint.doubtful(&format!("? {}", judged.word.as_str()))
+            RunVerdict::Held => paint.success("✓ held"),
+            RunVerdict::Broken => paint.failure("✗ broken"),
+            RunVerdict::NodeError => paint.failure("! node error"),
+            RunVerdict::Unknown | RunVerdict::NotExercised => {
+                paint.warning(&format!("? {}", judged.word.as_str()))
             }
         };
-        let cost = cost(judged).filter(|cost| judged.word == Word::Held && *cost > 0.0);
+        let cost = messages_per_request(judged)
+            .filter(|cost| judged.word == RunVerdict::Held && *cost > 0.0);
         let digits = |cost: f64| if cost < 0.1 { 3 } else { 1 };
         let cost = cost.map(|cost| format!("  {cost:.*} messages per request", digits(cost)));
         let mut cost = cost.unwrap_or_default();
-        if decisive.has_tried_one_of_many() {
+        if decisive.has_skipped_seeds() {
             cost.push_str("  in real time, one seed only");
         }
         let (stars, cost) = ("★".repeat(at.map_or(0, |at| at + 1)), paint.faint(&cost));
@@ -64,76 +65,77 @@ impl Grader<'_> {
             decisive.plan.has_servers().then(project::latest_exception).flatten()
         {
             text.push('\n');
-            paragraph(7, &format!("! {}", plain(&exception)), &mut text);
+            write_paragraph(7, &format!("! {}", escape_for_display(&exception)), &mut text);
             text.truncate(text.trim_end().len());
         }
         // A program can earn a star and still have findings.
-        let findings = judged.findings.iter().filter(|_| judged.word == Word::Held);
+        let findings = judged.findings.iter().filter(|_| judged.word == RunVerdict::Held);
         for (finding, _) in findings.take(FINDINGS_MAX) {
             text.push_str(&format!(
                 "\n       {} {}",
-                paint.doubtful("!"),
-                plain(&finding.to_string())
+                paint.warning("!"),
+                escape_for_display(&finding.to_string())
             ));
         }
         text
     }
 
     /// Reports that the servers for the star at index `at` did not start.
-    pub(super) fn not_started(
+    pub(super) fn report_start_failure(
         &self,
         (at, held): (usize, &[bool]),
         why: &str,
     ) -> Result<u8, Failure> {
-        let (word, hint) = (Word::NodeError, hints::get(self.facts, Some(at), NOT_STARTED));
+        let (word, hint) =
+            (RunVerdict::NodeError, hints::lookup_hint(self.metadata, Some(at), NOT_STARTED));
         let hint = hint.map_or("Fix the error above.", |(_, text)| text);
-        say(&if self.args.json {
+        print_stdout(&if self.args.json {
             let line = json!({
                 "v": 1, "type": "star", "star": at + 1, "verdict": word.as_str(),
                 "signs": [NOT_STARTED], "hint": hint, "hint-key": NOT_STARTED, "why": why,
             });
             line.to_string()
         } else {
-            let (stars, title) = ("★".repeat(at + 1), &self.facts.star[at].title);
-            format!("  {stars:<4} {title:<36} {}", Paint::stdout().bad("! did not start"))
+            let (stars, title) = ("★".repeat(at + 1), &self.metadata.star[at].title);
+            format!("  {stars:<4} {title:<36} {}", Painter::stdout().failure("! did not start"))
         })?;
         let mut text = format!("\n  {}\n\n", why.replace('\n', "\n  "));
-        paragraph(2, &format!("Hint: {hint}"), &mut text);
+        write_paragraph(2, &format!("Hint: {hint}"), &mut text);
         self.finish(held, Some((word, text)))
     }
 
     /// Reports that the program breaks a rule of the star at index `at`.
-    pub(super) fn broken_rule(
+    pub(super) fn report_broken_rule(
         &self,
         (at, held): (usize, &[bool]),
         violation: &Violation,
     ) -> Result<u8, Failure> {
-        let hint = hints::get(self.facts, Some(at), RULE).map(|(_, text)| text);
-        say(&if self.args.json {
+        let hint = hints::lookup_hint(self.metadata, Some(at), RULE).map(|(_, text)| text);
+        print_stdout(&if self.args.json {
             let line = json!({
-                "v": 1, "type": "star", "star": at + 1, "verdict": Word::Broken.as_str(),
+                "v": 1, "type": "star", "star": at + 1, "verdict": RunVerdict::Broken.as_str(),
                 "signs": [RULE], "hint": hint, "hint-key": RULE,
                 "rule": violation.title, "why": violation.text,
             });
             line.to_string()
         } else {
-            let (stars, title) = ("★".repeat(at + 1), &self.facts.star[at].title);
-            format!("  {stars:<4} {title:<36} {}", Paint::stdout().bad("✗ broken"))
+            let (stars, title) = ("★".repeat(at + 1), &self.metadata.star[at].title);
+            format!("  {stars:<4} {title:<36} {}", Painter::stdout().failure("✗ broken"))
         })?;
-        let mut text = violation.report();
-        hint.iter().for_each(|hint| paragraph(2, &format!("Hint: {hint}"), &mut text));
-        self.finish(held, Some((Word::Broken, text.trim_end().to_owned() + "\n")))
+        let mut text = violation.format_report();
+        hint.iter().for_each(|hint| write_paragraph(2, &format!("Hint: {hint}"), &mut text));
+        self.finish(held, Some((RunVerdict::Broken, text.trim_end().to_owned() + "\n")))
     }
 
     /// Reports the success of `--rules`, which earns no star.
-    pub(super) fn rules_held(&self) -> Result<u8, Failure> {
+    pub(super) fn report_rules_held(&self) -> Result<u8, Failure> {
         let text = if self.args.json {
-            json!({ "v": 1, "type": "rules", "verdict": Word::Held.as_str() }).to_string()
+            json!({ "v": 1, "type": "rules", "verdict": RunVerdict::Held.as_str() }).to_string()
         } else {
-            let mark = Paint::stdout().good("✓");
+            let mark = Painter::stdout().success("✓");
             format!("  {mark} The scripted tests pass. To earn stars, run squall learn check.")
         };
-        say(&text).map(|()| 0)
+        print_stdout(&text).map(|()| 0)
     }
 
     /// Saves the stars and prints the next steps. `missed` is the verdict and the explanation of
@@ -141,22 +143,22 @@ impl Grader<'_> {
     pub(super) fn finish(
         &self,
         held: &[bool],
-        missed: Option<(Word, String)>,
+        missed: Option<(RunVerdict, String)>,
     ) -> Result<u8, Failure> {
         let stars = held.iter().take_while(|is_held| **is_held).count();
         let stars = u8::try_from(stars).unwrap_or(u8::MAX);
-        let mut progress = Progress::read(&self.place.home)?;
-        if progress.reach(self.place.lesson, stars) {
+        let mut progress = Progress::read(&self.location.course_dir)?;
+        if progress.record_stars(self.location.lesson, stars) {
             progress.write()?;
         }
         let is_done = stars >= DONE;
-        let exit = missed.as_ref().filter(|_| !is_done).map_or(0, |(word, _)| word.exit());
+        let exit = missed.as_ref().filter(|_| !is_done).map_or(0, |(word, _)| word.exit_code());
         if self.args.json {
-            let name = self.place.lesson.name;
+            let name = self.location.lesson.name;
             let line = json!({
                 "v": 1, "type": "lesson", "lesson": name, "stars": stars, "exit": exit,
             });
-            return say(&line.to_string()).map(|()| exit);
+            return print_stdout(&line.to_string()).map(|()| exit);
         }
         let mut text = missed.map(|(_, text)| text).unwrap_or_default();
         if self.args.star.is_some() && text.is_empty() {
@@ -166,12 +168,12 @@ impl Grader<'_> {
             if !text.is_empty() {
                 text.insert_str(0, "\n  The remaining test is optional.\n");
             }
-            let (reached, lesson) = (stars_of(stars), self.place.lesson);
+            let (reached, lesson) = (format_stars(stars), self.location.lesson);
             let following = sessions().find(|it| it.number() == lesson.number() + 1);
-            let stages = scratch::stages(lesson).into_iter();
+            let stages = from_scratch::stages(lesson).into_iter();
             let stage = stages.skip_while(|it| it.name != lesson.name).nth(1);
-            let is_scratch = scratch::is_in(&self.place.folder);
-            let deploys = !self.facts.probe.is_empty() && !is_scratch;
+            let is_scratch = from_scratch::is_exercise_dir(&self.location.dir);
+            let deploys = !self.metadata.probe.is_empty() && !is_scratch;
             let next = match following.filter(|_| lesson.is_session()) {
                 _ if is_scratch => stage.map_or(LAST_STAGE.to_owned(), |stage| {
                     format!("squall learn start {}", stage.label())
@@ -180,7 +182,7 @@ impl Grader<'_> {
                 Some(next) => format!("squall learn {}", next.label()),
                 None => "squall learn".to_owned(),
             };
-            let kind = if is_scratch { "Stage" } else { lesson.kind() };
+            let kind = if is_scratch { "Stage" } else { lesson.kind_name() };
             text.push_str(&format!("\n  {reached} {kind} complete. Next: {next}\n"));
             if deploys {
                 text.push_str("      docker compose up --build --detach\n");
@@ -191,28 +193,28 @@ impl Grader<'_> {
                 "  Compare with a sample solution: squall learn solution {label}\n"
             ));
         }
-        say(&text).map(|()| exit)
+        print_stdout(&text).map(|()| exit)
     }
 
     /// Explains why a star was missed, and adds the lesson's hint.
-    pub(crate) fn explained(&self, at: Option<usize>, missed: &Decisive) -> String {
+    pub(crate) fn explain_failure(&self, at: Option<usize>, missed: &DecidingRun) -> String {
         let mut text = String::from("\n");
         // The clock is irrelevant for a program that does not even start.
-        let matters = missed.judged.word == Word::Broken
-            && !self.facts.without_library
+        let matters = missed.judged.word == RunVerdict::Broken
+            && !self.metadata.without_library
             && !missed.plan.has_servers();
         if let Some(why) = missed.why_real.as_ref().filter(|_| matters) {
             let why = format!(
                 "This test ran in real time: {why}. A program that waits only with node.after and \
                  node.every is checked in seconds, and does not miss messages while it waits."
             );
-            paragraph(2, &why, &mut text);
+            write_paragraph(2, &why, &mut text);
             text.push('\n');
         }
-        text.push_str(&report::reasons(&missed.shown()));
+        text.push_str(&report::format_failure_reasons(&missed.report_data()));
         text.push_str(missed.events());
-        if let Some((_, hint)) = hint(self.facts, at, &missed.judged) {
-            paragraph(2, &format!("Hint: {hint}"), &mut text);
+        if let Some((_, hint)) = select_hint(self.metadata, at, &missed.judged) {
+            write_paragraph(2, &format!("Hint: {hint}"), &mut text);
             text.push('\n');
         }
         if missed.plan.has_servers() {
@@ -223,6 +225,6 @@ impl Grader<'_> {
 }
 
 /// Returns the number of messages between nodes per request.
-fn cost(judged: &Judged) -> Option<f64> {
-    figure(&judged.results, "msgs-per-op")?.parse().ok()
+fn messages_per_request(judged: &CheckedRun) -> Option<f64> {
+    metric_value(&judged.results, "msgs-per-op")?.parse().ok()
 }

@@ -2,29 +2,29 @@
 
 use clap::Parser;
 use squall_commands::cli::{Cli, TestArgs, Verb};
-use squall_commands::test::Decisive;
+use squall_commands::test::DecidingRun;
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
-use squall_workbench::Word;
+use squall_workbench::RunVerdict;
 
 use crate::course::{LessonMetadata, Star};
-use crate::ticker::Ticker;
+use crate::status_line::StatusTicker;
 
 impl Star {
     /// Returns the first of the star's runs that does not hold, or else its main run.
-    pub(super) fn judge(
+    pub(super) fn evaluate(
         &self,
         facts: &LessonMetadata,
         (program, seed): (&[String], Option<u64>),
-        ticker: &Ticker,
-    ) -> Result<Decisive, Failure> {
+        ticker: &StatusTicker,
+    ) -> Result<DecidingRun, Failure> {
         ticker.begin_run(0, 1 + self.also.len());
-        let main = Decisive::find(&self.test(&self.flags, facts, program)?, seed)?;
-        if main.judged.word == Word::Held {
-            for (flags, index) in self.also.iter().zip(1..).take_while(|_| !stop::is_asked()) {
+        let main = DecidingRun::find(&self.test_args(&self.flags, facts, program)?, seed)?;
+        if main.judged.word == RunVerdict::Held {
+            for (flags, index) in self.also.iter().zip(1..).take_while(|_| !stop::is_requested()) {
                 ticker.begin_run(index, 1 + self.also.len());
-                let further = Decisive::find(&self.test(flags, facts, program)?, seed)?;
-                if further.judged.word != Word::Held {
+                let further = DecidingRun::find(&self.test_args(flags, facts, program)?, seed)?;
+                if further.judged.word != RunVerdict::Held {
                     return Ok(further);
                 }
             }
@@ -33,18 +33,18 @@ impl Star {
     }
 
     /// Parses the flags of one run as if they had been typed.
-    pub(super) fn test(
+    pub(super) fn test_args(
         &self,
         flags: &str,
         facts: &LessonMetadata,
         program: &[String],
     ) -> Result<TestArgs, Failure> {
-        let words = self.words(flags, facts, program);
-        parse_test(&words.iter().map(String::as_str).collect::<Vec<_>>(), "")
+        let words = self.command_args(flags, facts, program);
+        parse_test_args(&words.iter().map(String::as_str).collect::<Vec<_>>(), "")
     }
 
     /// Returns the arguments of a test or a hunt.
-    pub(super) fn words(
+    pub(super) fn command_args(
         &self,
         flags: &str,
         facts: &LessonMetadata,
@@ -59,7 +59,7 @@ impl Star {
 }
 
 /// Parses the arguments of `squall test`: `words`, and then a line of flags.
-pub(crate) fn parse_test(words: &[&str], flags: &str) -> Result<TestArgs, Failure> {
+pub(crate) fn parse_test_args(words: &[&str], flags: &str) -> Result<TestArgs, Failure> {
     let words = ["squall", "test"].into_iter().chain(words.iter().copied());
     match Cli::try_parse_from(words.chain(flags.split_whitespace())).map(|cli| cli.verb) {
         Ok(Some(Verb::Test(args))) => Ok(*args),

@@ -38,11 +38,11 @@ pub struct LearnArgs {
     #[arg(long, value_name = "PORT", requires = "web")]
     pub(crate) page: Option<u16>,
     #[command(subcommand)]
-    pub(crate) verb: Option<LearnVerb>,
+    pub(crate) verb: Option<LearnCommand>,
 }
 
 #[derive(Debug, Subcommand)]
-pub enum LearnVerb {
+pub enum LearnCommand {
     /// Write a lesson's starter code to a directory.
     Start(StartArgs),
     /// Check the program in the current directory.
@@ -50,7 +50,7 @@ pub enum LearnVerb {
     /// Check the program each time you save it.
     Watch(LessonArgs),
     /// Save the faults that you used to break a node, and test your program against them too.
-    Storm(StormArgs),
+    Storm(SaveFaultsArgs),
     /// Show a sample solution for a lesson.
     Solution(SolutionArgs),
     /// Run your service from a session or design problem as a cluster, and inject faults by hand.
@@ -135,7 +135,7 @@ pub struct GradeArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct StormArgs {
+pub struct SaveFaultsArgs {
     /// Lesson number or name [default: the lesson in the current directory].
     pub(crate) lesson: Option<String>,
     /// The failing run: its directory, latest, or -2 for the second most recent run.
@@ -164,3 +164,8 @@ pub struct PlayArgs {
     #[arg(last = true, value_name = "FLAG")]
     pub(crate) flags: Vec<String>,
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{LearnCommand as LearnVerb, SaveFaultsArgs as StormArgs};

@@ -7,6 +7,6 @@ pub mod learn;
 pub mod new;
 
 pub(crate) use self::learn::{
-    LearnArgs, LearnVerb, LessonArgs, SolutionArgs, StartArgs, StormArgs,
+    LearnArgs, LearnCommand, LessonArgs, SaveFaultsArgs, SolutionArgs, StartArgs,
 };
 pub(crate) use self::new::NewArgs;

@@ -19,29 +19,30 @@ static LESSONS: Files = include!(concat!(env!("OUT_DIR"), "/lessons.rs"));
 static PROJECTS: Files = include!(concat!(env!("OUT_DIR"), "/projects.rs"));
 
 /// Returns all lessons, in order.
-pub(super) fn lessons() -> Vec<Lesson> {
-    let files = read("SQUALL_LESSONS_DIR", scan::paths).unwrap_or(LESSONS);
+pub(super) fn load_lessons() -> Vec<Lesson> {
+    let files = read_override_dir("SQUALL_LESSONS_DIR", scan::lesson_paths).unwrap_or(LESSONS);
     let names = files.iter().filter_map(|(path, _)| path.strip_suffix("/lesson.md"));
-    let problems = projects().filter(|it| !it.is_session());
-    let mut lessons: Vec<_> = names.filter_map(|it| lesson(it, files)).chain(problems).collect();
+    let problems = load_projects().filter(|it| !it.is_session());
+    let mut lessons: Vec<_> =
+        names.filter_map(|it| assemble_lesson(it, files)).chain(problems).collect();
     lessons.sort_by_key(Lesson::number);
     lessons
 }
 
 /// Returns all sessions, in order.
-pub(super) fn sessions() -> Vec<Lesson> {
-    let mut sessions: Vec<_> = projects().filter(Lesson::is_session).collect();
+pub(super) fn load_sessions() -> Vec<Lesson> {
+    let mut sessions: Vec<_> = load_projects().filter(Lesson::is_session).collect();
     sessions.sort_by_key(Lesson::number);
     sessions
 }
 
 /// Returns the sessions and the design problems.
-fn projects() -> impl Iterator<Item = Lesson> {
-    let files = read("SQUALL_PROJECTS_DIR", scan::project_paths).unwrap_or(PROJECTS);
+fn load_projects() -> impl Iterator<Item = Lesson> {
+    let files = read_override_dir("SQUALL_PROJECTS_DIR", scan::project_paths).unwrap_or(PROJECTS);
     let session = move |directory: &'static str| {
         let (project, name) = directory.split_once('/')?;
         let session = Some(Session { project, directory, files });
-        Some(Lesson { name, session, ..lesson(directory, files)? })
+        Some(Lesson { name, session, ..assemble_lesson(directory, files)? })
     };
     let directories = files.iter().filter_map(|(path, _)| path.strip_suffix("/lesson.toml"));
     directories.filter_map(session)
@@ -49,7 +50,7 @@ fn projects() -> impl Iterator<Item = Lesson> {
 
 /// Reads the directory that an environment variable names, if it is set. The files stay in memory
 /// until the process exits.
-fn read(variable: &str, paths: fn(&Path) -> io::Result<Vec<String>>) -> Option<Files> {
+fn read_override_dir(variable: &str, paths: fn(&Path) -> io::Result<Vec<String>>) -> Option<Files> {
     let home = std::env::var_os(variable)?;
     let home = Path::new(&home);
     let read = |path: String| {
@@ -59,7 +60,7 @@ fn read(variable: &str, paths: fn(&Path) -> io::Result<Vec<String>>) -> Option<F
     Some(paths(home).ok()?.into_iter().filter_map(read).collect::<Vec<_>>().leak())
 }
 
-fn lesson(name: &'static str, files: Files) -> Option<Lesson> {
+fn assemble_lesson(name: &'static str, files: Files) -> Option<Lesson> {
     let own = |(path, text): &(&'static str, &'static str)| {
         Some((path.strip_prefix(name)?.strip_prefix('/')?, *text))
     };
@@ -73,7 +74,7 @@ fn lesson(name: &'static str, files: Files) -> Option<Lesson> {
     Some(Lesson {
         name,
         text: text("lesson.md")?,
-        facts: text("lesson.toml")?,
+        metadata_toml: text("lesson.toml")?,
         programs: LANGUAGES.iter().filter_map(program).collect::<Vec<_>>().leak(),
         files: files.collect::<Vec<_>>().leak(),
         session: None,

@@ -8,7 +8,7 @@ use super::files::Files;
 use super::{Lesson, lessons, sessions};
 
 /// The files of a project by their path in the learner's directory.
-pub(crate) type Tree = BTreeMap<&'static str, &'static str>;
+pub(crate) type FileTree = BTreeMap<&'static str, &'static str>;
 
 /// The parts of a lesson that only a session or a design problem has.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +24,7 @@ pub(crate) struct Session {
 /// One run of `squall test --cluster`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Run {
+pub(crate) struct ClusterRun {
     /// The name of the cluster file, if it is not the session's usual one.
     pub(crate) cluster: Option<String>,
     pub(crate) flags: String,
@@ -63,37 +63,37 @@ impl Session {
 
     /// Returns a file in the session's own directory.
     pub(crate) fn file(self, name: &str) -> Option<&'static str> {
-        self.below(self.directory).find(|(path, _)| *path == name).map(|(_, text)| text)
+        self.files_under(self.directory).find(|(path, _)| *path == name).map(|(_, text)| text)
     }
 
     /// Returns the files at the start of the session: the previous solution, and the new starter.
-    pub(crate) fn starter(self, language: &str) -> Tree {
-        let mut tree = self.layer("common", language);
+    pub(crate) fn starter_files(self, language: &str) -> FileTree {
+        let mut tree = self.layer_files("common", language);
         let sessions = self.siblings().filter_map(|it| it.session);
         for earlier in sessions.take_while(|it| it.directory != self.directory) {
-            tree.extend(earlier.additions(language));
-            tree.extend(earlier.solution(language));
+            tree.extend(earlier.added_files(language));
+            tree.extend(earlier.solution_files(language));
         }
-        tree.extend(self.additions(language));
+        tree.extend(self.added_files(language));
         tree
     }
 
     /// Returns the files that this session adds.
-    pub(crate) fn additions(self, language: &str) -> Tree {
-        self.layer(&format!("{}/starter", self.directory), language)
+    pub(crate) fn added_files(self, language: &str) -> FileTree {
+        self.layer_files(&format!("{}/starter", self.directory), language)
     }
 
     /// Returns the files that differ once the session is solved.
-    pub(crate) fn solution(self, language: &str) -> Tree {
-        self.layer(&format!("{}/solution", self.directory), language)
+    pub(crate) fn solution_files(self, language: &str) -> FileTree {
+        self.layer_files(&format!("{}/solution", self.directory), language)
     }
 
-    fn layer(self, directory: &str, language: &str) -> Tree {
-        let of = |part: &str| self.below(&format!("{directory}/{part}")).collect::<Vec<_>>();
+    fn layer_files(self, directory: &str, language: &str) -> FileTree {
+        let of = |part: &str| self.files_under(&format!("{directory}/{part}")).collect::<Vec<_>>();
         of("shared").into_iter().chain(of(language)).collect()
     }
 
-    fn below(self, directory: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
+    fn files_under(self, directory: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
         self.files.iter().filter_map(move |(path, text)| {
             Some((path.strip_prefix(directory)?.strip_prefix('/')?, *text))
         })
@@ -111,13 +111,14 @@ mod tests {
             let earlier = session.siblings().take_while(|it| it.name != lesson.name).last();
             for language in ["python", "typescript"] {
                 let had = earlier.map_or_else(
-                    || session.layer("common", language),
-                    |it| it.session.unwrap().starter(language),
+                    || session.layer_files("common", language),
+                    |it| it.session.unwrap().starter_files(language),
                 );
-                let added = session.additions(language);
+                let added = session.added_files(language);
                 assert!(!added.is_empty(), "{} {language}", lesson.name);
                 assert_eq!(added.keys().find(|it| had.contains_key(*it)), None, "{}", lesson.name);
-                let (starter, solution) = (session.starter(language), session.solution(language));
+                let (starter, solution) =
+                    (session.starter_files(language), session.solution_files(language));
                 assert!(!solution.is_empty(), "{} {language}", lesson.name);
                 assert!(solution.keys().all(|it| starter.contains_key(it)), "{}", lesson.name);
             }
@@ -133,7 +134,8 @@ mod tests {
             let first = ["The problem", "Requirements", "Estimates", "Design", "Build it"];
             assert_eq!(headings.take(5).collect::<Vec<_>>(), first, "{}", lesson.name);
             for language in ["python", "typescript"] {
-                let (starter, solution) = (session.starter(language), session.solution(language));
+                let (starter, solution) =
+                    (session.starter_files(language), session.solution_files(language));
                 assert!(starter.contains_key("compose.yaml"), "{}", lesson.name);
                 assert!(solution.keys().all(|it| starter.contains_key(it)), "{}", lesson.name);
             }
@@ -144,7 +146,7 @@ mod tests {
     fn each_of_the_ten_sessions_has_every_part() {
         assert_eq!(sessions().map(Lesson::number).collect::<Vec<_>>(), Vec::from_iter(1..=10));
         for lesson in sessions() {
-            let (facts, session) = (lesson.facts(), lesson.session.unwrap());
+            let (facts, session) = (lesson.metadata(), lesson.session.unwrap());
             let title = format!("# Session {}. {}\n", lesson.number(), facts.title);
             assert!(lesson.text.starts_with(&title), "{title}");
             let is_last = session.siblings().last().unwrap().name == lesson.name;

@@ -8,12 +8,12 @@ use std::sync::PoisonError;
 use std::thread;
 use std::time::Duration;
 
-use squall_commands::test::{random_seed, seconds, seed};
+use squall_commands::test::{parse_seconds_as_ms, parse_seed_flag, random_seed};
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{remark, say};
+use squall_terminal::out::{print_stderr, print_stdout};
 use squall_terminal::stop;
 
-use self::report::Reports;
+use self::report::ReportFiles;
 use self::submission::{Grade, Submission};
 use crate::cli::learn::GradeArgs;
 use crate::course::Lesson;
@@ -26,23 +26,28 @@ pub(crate) fn run(args: &GradeArgs) -> Result<u8, Failure> {
     if let Some(lesson) = lessons.iter().find(|lesson| !lesson.has_exercise()) {
         return Err(Failure::usage(format!("lesson {} has no program to grade", lesson.label())));
     }
-    let timeout = Duration::from_millis(seconds("--timeout", &args.timeout, 1)?);
-    let seed = args.seed.as_deref().map_or_else(|| Ok(random_seed()), |it| seed("--seed", it))?;
+    let timeout = Duration::from_millis(parse_seconds_as_ms("--timeout", &args.timeout, 1)?);
+    let seed = args
+        .seed
+        .as_deref()
+        .map_or_else(|| Ok(random_seed()), |it| parse_seed_flag("--seed", it))?;
     let mut submissions = Vec::new();
-    for folder in &args.folders {
-        submissions.extend(Submission::find(folder, &lessons)?);
+    for dir in &args.folders {
+        submissions.extend(Submission::find(dir, &lessons)?);
     }
-    let reports = Reports::create(args)?;
-    remark(&format!("squall: grading with --seed {seed:#x}; this runs the students' code as you"));
-    stop::listen();
+    let reports = ReportFiles::create(args)?;
+    print_stderr(&format!(
+        "squall: grading with --seed {seed:#x}; this runs the students' code as you"
+    ));
+    stop::install_handler();
     let width = submissions.iter().map(|it| it.student.chars().count()).max().unwrap_or(0);
     let (queue, grades) = (Mutex::new(submissions.iter().enumerate()), Mutex::new(Vec::new()));
     let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
     let work = || {
-        while let Some((index, submission)) = next().filter(|_| !stop::is_asked()) {
+        while let Some((index, submission)) = next().filter(|_| !stop::is_requested()) {
             let grade = submission.grade(seed, timeout);
-            if !stop::is_asked() {
-                say(&report::line(&grade, width)).ok();
+            if !stop::is_requested() {
+                print_stdout(&report::format_grade(&grade, width)).ok();
                 grades.lock().unwrap_or_else(PoisonError::into_inner).push((index, grade));
             }
         }
@@ -58,6 +63,9 @@ pub(crate) fn run(args: &GradeArgs) -> Result<u8, Failure> {
     let grades: Vec<Grade<'_>> = grades.into_iter().map(|(_, grade)| grade).collect();
     reports.write(&grades, seed)?;
     let complete = grades.iter().filter(|grade| grade.stars >= DONE).count();
-    say(&format!("\n{complete} of {} submissions complete their lesson.", submissions.len()))?;
-    Ok(if stop::is_asked() { INTERRUPTED } else { u8::from(complete < submissions.len()) })
+    print_stdout(&format!(
+        "\n{complete} of {} submissions complete their lesson.",
+        submissions.len()
+    ))?;
+    Ok(if stop::is_requested() { INTERRUPTED } else { u8::from(complete < submissions.len()) })
 }

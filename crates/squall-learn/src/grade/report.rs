@@ -6,20 +6,20 @@ use std::path::{Path, PathBuf};
 
 use quick_xml::Writer;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{COLUMNS, Paint, plain};
+use squall_terminal::out::{COLUMNS, Painter, escape_for_display};
 
 use super::submission::Grade;
 use crate::cli::learn::GradeArgs;
-use crate::map::stars_of;
+use crate::overview::format_stars;
 use crate::progress::DONE;
 
 /// The output files. They are created first, so that a wrong path does not waste the grading.
-pub(super) struct Reports {
+pub(super) struct ReportFiles {
     csv: Option<(PathBuf, File)>,
     junit: Option<(PathBuf, File)>,
 }
 
-impl Reports {
+impl ReportFiles {
     pub(super) fn create(args: &GradeArgs) -> Result<Self, Failure> {
         let create = |path: &PathBuf| match File::create(path) {
             Ok(file) => Ok((path.clone(), file)),
@@ -46,19 +46,23 @@ impl Reports {
 }
 
 /// Formats a grade, with room for `width` characters of the student's name.
-pub(super) fn line(grade: &Grade<'_>, width: usize) -> String {
-    let (paint, lesson) = (Paint::stdout(), grade.submission.lesson);
-    let mark = if grade.stars >= DONE { paint.good("✓") } else { paint.bad("✗") };
-    let (student, label) = (plain(&grade.submission.student), lesson.map(|it| it.label()));
-    let start =
-        format!("{student:width$}  {:>3}  {}", label.unwrap_or_default(), stars_of(grade.stars));
+pub(super) fn format_grade(grade: &Grade<'_>, width: usize) -> String {
+    let (paint, lesson) = (Painter::stdout(), grade.submission.lesson);
+    let mark = if grade.stars >= DONE { paint.success("✓") } else { paint.failure("✗") };
+    let (student, label) =
+        (escape_for_display(&grade.submission.student), lesson.map(|it| it.label()));
+    let start = format!(
+        "{student:width$}  {:>3}  {}",
+        label.unwrap_or_default(),
+        format_stars(grade.stars)
+    );
     let why = if grade.reason.is_empty() {
         String::new()
     } else {
         format!("{}: {}", grade.result, grade.reason)
     };
     let room = COLUMNS.saturating_sub(start.chars().count() + 4).max(20);
-    let why = squall_history::shorten(plain(&why).into_owned(), room);
+    let why = squall_history::shorten(escape_for_display(&why).into_owned(), room);
     format!("{mark} {start}  {}", paint.faint(&why)).trim_end().to_owned()
 }
 
@@ -73,12 +77,12 @@ fn write_csv(mut file: File, grades: &[Grade<'_>], seed: u64) -> io::Result<()> 
     csv.write_record(["student", "lesson", "stars", "complete", "result", "reason", "seed"])?;
     for grade in grades {
         csv.write_record([
-            as_text(&grade.submission.student).as_str(),
+            escape_spreadsheet_cell(&grade.submission.student).as_str(),
             lesson_name(grade),
             &grade.stars.to_string(),
             if grade.stars >= DONE { "yes" } else { "no" },
             &grade.result,
-            &as_text(&grade.reason),
+            &escape_spreadsheet_cell(&grade.reason),
             &format!("{seed:#x}"),
         ])?;
     }
@@ -86,8 +90,8 @@ fn write_csv(mut file: File, grades: &[Grade<'_>], seed: u64) -> io::Result<()> 
 }
 
 /// Keeps a spreadsheet from reading a cell as a formula, a number or a date.
-fn as_text(text: &str) -> String {
-    let text = plain(text);
+fn escape_spreadsheet_cell(text: &str) -> String {
+    let text = escape_for_display(text);
     // A spreadsheet in another locale also starts a new cell at each semicolon.
     let text =
         text.replace(";=", ";'=").replace(";+", ";'+").replace(";-", ";'-").replace(";@", ";'@");
@@ -100,8 +104,9 @@ fn write_junit(mut file: File, grades: &[Grade<'_>]) -> io::Result<()> {
     let tests = grades.len().to_string();
     let counts = [("name", "squall learn"), ("tests", &tests), ("failures", &failures)];
     let case = |xml: &mut Writer<File>, grade: &Grade<'_>| {
-        let (student, took) = (plain(&grade.submission.student), grade.took.as_secs_f64());
-        let (took, reason) = (format!("{took:.3}"), plain(&grade.reason));
+        let (student, took) =
+            (escape_for_display(&grade.submission.student), grade.elapsed.as_secs_f64());
+        let (took, reason) = (format!("{took:.3}"), escape_for_display(&grade.reason));
         let names = [("classname", &*student), ("name", lesson_name(grade)), ("time", &took)];
         let element = xml.create_element("testcase").with_attributes(names);
         if grade.stars >= DONE {

@@ -15,8 +15,8 @@ use squall_terminal::stop;
 use tempfile::TempDir;
 
 use crate::course::Lesson;
-use crate::place::{covers, lesson_of};
-use crate::{new, scratch};
+use crate::location::{detect_lesson, is_dir_for_lesson};
+use crate::{from_scratch, new};
 
 /// The files and directories that are not copied: results, and what a build creates anew.
 const LEFT_OUT: &[&str] = &[
@@ -43,7 +43,7 @@ pub(super) struct Submission {
     pub(super) student: String,
     pub(super) lesson: Option<&'static Lesson>,
     /// `None` if the student has not handed in this lesson.
-    folder: Option<PathBuf>,
+    dir: Option<PathBuf>,
 }
 
 #[derive(Debug)]
@@ -54,56 +54,57 @@ pub(super) struct Grade<'s> {
     /// `error`.
     pub(super) result: String,
     pub(super) reason: String,
-    pub(super) took: Duration,
+    pub(super) elapsed: Duration,
 }
 
 impl Submission {
     /// Returns the work in `folder`, which is a lesson's directory or contains some. Without any
     /// `wanted` lessons, returns all that are there.
-    pub(super) fn find(folder: &Path, wanted: &[&'static Lesson]) -> Result<Vec<Self>, Failure> {
-        let unreadable = |error| Failure::no_input(format!("{}: {error}", folder.display()));
-        let own = folder.canonicalize().map_err(unreadable)?;
+    pub(super) fn find(dir: &Path, wanted: &[&'static Lesson]) -> Result<Vec<Self>, Failure> {
+        let unreadable = |error| Failure::no_input(format!("{}: {error}", dir.display()));
+        let own = dir.canonicalize().map_err(unreadable)?;
         let entries = fs::read_dir(&own).map_err(unreadable)?.flatten();
         let entries = entries.filter(|entry| entry.file_type().is_ok_and(|it| it.is_dir()));
-        let mut folders: Vec<_> = entries.map(|entry| entry.path()).chain([own.clone()]).collect();
-        folders.sort();
-        let student = folder.components().collect::<PathBuf>().to_string_lossy().into_owned();
-        let of = |lesson, folder| Self { student: student.clone(), lesson, folder };
+        let mut dirs: Vec<_> = entries.map(|entry| entry.path()).chain([own.clone()]).collect();
+        dirs.sort();
+        let student = dir.components().collect::<PathBuf>().to_string_lossy().into_owned();
+        let of = |lesson, dir| Self { student: student.clone(), lesson, dir };
         if wanted.is_empty() {
-            let found = folders.into_iter().filter_map(|it| Some((lesson_of(&it)?, it)));
+            let found = dirs.into_iter().filter_map(|it| Some((detect_lesson(&it)?, it)));
             let found: Vec<_> = found.map(|(lesson, it)| of(Some(lesson), Some(it))).collect();
             return Ok(if found.is_empty() { vec![of(None, None)] } else { found });
         }
         // The directory may be named after the student.
-        let has_program = new::main_in(&own).is_some()
-            || scratch::is_in(&own)
+        let has_program = new::find_main_file(&own).is_some()
+            || from_scratch::is_exercise_dir(&own)
             || ["server.py", "server.ts"].iter().any(|file| own.join(file).exists());
-        let unnamed = (has_program && lesson_of(&own).is_none()).then_some(&own);
-        let place = |lesson| folders.iter().find(|it| covers(it, lesson)).or(unnamed).cloned();
+        let unnamed = (has_program && detect_lesson(&own).is_none()).then_some(&own);
+        let place =
+            |lesson| dirs.iter().find(|it| is_dir_for_lesson(it, lesson)).or(unnamed).cloned();
         Ok(wanted.iter().map(|lesson| of(Some(lesson), place(lesson))).collect())
     }
 
     pub(super) fn grade(&self, seed: u64, timeout: Duration) -> Grade<'_> {
         let begun = Instant::now();
-        let (stars, result, reason) = match self.lesson.zip(self.folder.as_ref()) {
+        let (stars, result, reason) = match self.lesson.zip(self.dir.as_ref()) {
             None => (0, "missing".to_owned(), "no directory with this work was found".to_owned()),
-            Some((lesson, folder)) => check(lesson, folder, seed, timeout)
+            Some((lesson, dir)) => check_copy(lesson, dir, seed, timeout)
                 .unwrap_or_else(|error| (0, "error".to_owned(), error.to_string())),
         };
-        Grade { submission: self, stars, result, reason, took: begun.elapsed() }
+        Grade { submission: self, stars, result, reason, elapsed: begun.elapsed() }
     }
 }
 
 /// Runs `squall learn check` on a copy. Returns the stars, the result and the reason.
-fn check(
+fn check_copy(
     lesson: &Lesson,
-    folder: &Path,
+    dir: &Path,
     seed: u64,
     timeout: Duration,
 ) -> io::Result<(u8, String, String)> {
     let home = TempDir::with_prefix("squall-grade-")?;
-    let copy = home.path().join(lesson.directory());
-    copy_sources(folder, &copy, &mut BYTES_MAX.clone())?;
+    let copy = home.path().join(lesson.dir_name());
+    copy_sources(dir, &copy, &mut BYTES_MAX.clone())?;
     let [stdout, stderr] = ["stdout", "stderr"].map(|name| home.path().join(name));
     let mut child = Command::new(env::current_exe()?)
         .args(["learn", "check", lesson.name, "--json", "--seed", &seed.to_string()])
@@ -113,12 +114,12 @@ fn check(
         .stderr(File::create(&stderr)?)
         .process_group(0)
         .spawn()?;
-    let has_ended = wait(&mut child, timeout, true)?;
+    let has_ended = wait_with_timeout(&mut child, timeout, true)?;
     // A check that times out reports the interrupted star, which says nothing about the program.
     let stdout = String::from_utf8_lossy(&fs::read(stdout)?).into_owned();
     if !has_ended {
         kill_process_group(Pid::from_child(&child), Signal::TERM).ok();
-        if !wait(&mut child, GRACE, false)? {
+        if !wait_with_timeout(&mut child, GRACE, false)? {
             kill_process_group(Pid::from_child(&child), Signal::KILL).ok();
             child.wait()?;
         }
@@ -129,7 +130,7 @@ fn check(
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (result, reason) = match lines.get(held) {
         Some(missed) => (text(&missed["verdict"]), text(&missed["why"])),
-        None if held == lesson.facts().star.len() => ("held".to_owned(), String::new()),
+        None if held == lesson.metadata().star.len() => ("held".to_owned(), String::new()),
         None if !has_ended => ("timeout".to_owned(), format!("stopped after {timeout:?}")),
         None => {
             let stderr = String::from_utf8_lossy(&fs::read(stderr)?).into_owned();
@@ -141,10 +142,14 @@ fn check(
 }
 
 /// Returns whether the child has exited within `timeout`.
-fn wait(child: &mut Child, timeout: Duration, is_interruptible: bool) -> io::Result<bool> {
+fn wait_with_timeout(
+    child: &mut Child,
+    timeout: Duration,
+    is_interruptible: bool,
+) -> io::Result<bool> {
     let begun = Instant::now();
     while child.try_wait()?.is_none() {
-        if begun.elapsed() > timeout || (is_interruptible && stop::is_asked()) {
+        if begun.elapsed() > timeout || (is_interruptible && stop::is_requested()) {
             return Ok(false);
         }
         thread::sleep(POLL_INTERVAL);
@@ -165,7 +170,7 @@ fn copy_sources(from: &Path, to: &Path, bytes_left: &mut u64) -> io::Result<()> 
             if fs::read(&target)?.starts_with(b"#!") {
                 fs::set_permissions(target, std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
             }
-        } else if data.is_dir() && !is_generated(&entry.path()) {
+        } else if data.is_dir() && !is_generated_dir(&entry.path()) {
             copy_sources(&entry.path(), &target, bytes_left)?;
         }
     }
@@ -173,7 +178,7 @@ fn copy_sources(from: &Path, to: &Path, bytes_left: &mut u64) -> io::Result<()> 
 }
 
 /// A student's own package may be called `store`, too.
-fn is_generated(folder: &Path) -> bool {
-    let has_runs = || folder.join("latest").symlink_metadata().is_ok();
-    LEFT_OUT.iter().any(|name| folder.ends_with(name)) && (!folder.ends_with("store") || has_runs())
+fn is_generated_dir(dir: &Path) -> bool {
+    let has_runs = || dir.join("latest").symlink_metadata().is_ok();
+    LEFT_OUT.iter().any(|name| dir.ends_with(name)) && (!dir.ends_with("store") || has_runs())
 }

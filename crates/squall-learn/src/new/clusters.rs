@@ -3,10 +3,10 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{GO_MOD, PACKAGE, TSCONFIG, check_free, not_known, write};
+use super::{GO_MOD, PACKAGE, TSCONFIG, create_file, ensure_files_absent, unknown_name_error};
 use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{paragraph, say, shell_word};
+use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
 
 /// The name that `squall new` accepts in place of a workload.
 pub(super) const ADAPTER: &str = "adapter";
@@ -50,47 +50,47 @@ macro_rules! template {
 /// The adapter in one language.
 struct Adapter {
     names: [&'static str; 2],
-    main: (&'static str, &'static str),
+    main_file: (&'static str, &'static str),
     /// The supporting files, written for a node.
     files: Files,
     /// The command that builds it, if any.
-    build: &'static str,
-    run: &'static str,
+    build_command: &'static str,
+    run_command: &'static str,
 }
 
 const ADAPTERS: &[Adapter] = &[
     Adapter {
         names: ["python", "py"],
-        main: template!("adapter.py"),
+        main_file: template!("adapter.py"),
         files: &[],
-        build: "",
-        run: "python3 adapter.py",
+        build_command: "",
+        run_command: "python3 adapter.py",
     },
     Adapter {
         names: ["typescript", "ts"],
-        main: template!("adapter.ts"),
+        main_file: template!("adapter.ts"),
         files: &[("package.json", PACKAGE), ("tsconfig.json", TSCONFIG)],
-        build: "npm install && npm run build",
-        run: "node adapter.js",
+        build_command: "npm install && npm run build",
+        run_command: "node adapter.js",
     },
     Adapter {
         names: ["go", "golang"],
-        main: template!("main.go"),
+        main_file: template!("main.go"),
         files: &[("go.mod", GO_MOD)],
-        build: "go build -o adapter .",
-        run: "./adapter",
+        build_command: "go build -o adapter .",
+        run_command: "./adapter",
     },
 ];
 
 /// Writes an example or an adapter. Returns `None` if the arguments ask for neither.
 pub(super) fn run(args: &NewArgs) -> Option<Result<u8, Failure>> {
     if args.language == CLUSTER {
-        return Some(example(args));
+        return Some(create_example(args));
     }
-    (args.workload == ADAPTER).then(|| adapter(args))
+    (args.workload == ADAPTER).then(|| create_adapter(args))
 }
 
-fn example(args: &NewArgs) -> Result<u8, Failure> {
+fn create_example(args: &NewArgs) -> Result<u8, Failure> {
     let names = || EXAMPLES.iter().map(|(name, _)| *name);
     let Some((name, sources)) = EXAMPLES.iter().find(|(name, _)| *name == args.workload) else {
         // clap supplies the default workload if no name is given.
@@ -100,26 +100,31 @@ fn example(args: &NewArgs) -> Result<u8, Failure> {
                 "squall new cluster needs one of these names: {names}"
             )));
         }
-        return Err(not_known("example", &args.workload, names()));
+        return Err(unknown_name_error("example", &args.workload, names()));
     };
     let mut files = Vec::new();
     for (file, text) in *sources {
         match file.strip_prefix("cluster.") {
             Some(extension) => files.extend([
-                (format!("weak.{extension}"), choose(text, 0)),
-                (format!("strong.{extension}"), choose(text, 1)),
+                (format!("weak.{extension}"), select_alternative(text, 0)),
+                (format!("strong.{extension}"), select_alternative(text, 1)),
             ]),
             None => files.push(((*file).to_owned(), (*text).to_owned())),
         }
     }
     let tests = files.iter().filter(|(file, _)| file.ends_with(".toml"));
     let commands: Vec<_> = tests.map(|(file, _)| format!("squall test --cluster {file}")).collect();
-    let folder = args.dir.clone().unwrap_or_else(|| PathBuf::from(name));
-    create(&folder, &files, "README.md says what to install, what to expect, and why.", &commands)
+    let dir = args.dir.clone().unwrap_or_else(|| PathBuf::from(name));
+    create_files(
+        &dir,
+        &files,
+        "README.md says what to install, what to expect, and why.",
+        &commands,
+    )
 }
 
 /// Replaces each `<<first|second>>` with the alternative that has this index.
-fn choose(text: &str, index: usize) -> String {
+fn select_alternative(text: &str, index: usize) -> String {
     let line = |line: &str| {
         let (before, rest) = line.split_once("<<")?;
         let (alternatives, after) = rest.split_once(">>")?;
@@ -128,49 +133,49 @@ fn choose(text: &str, index: usize) -> String {
     text.split_inclusive('\n').map(|it| line(it).unwrap_or_else(|| it.to_owned())).collect()
 }
 
-fn adapter(args: &NewArgs) -> Result<u8, Failure> {
+fn create_adapter(args: &NewArgs) -> Result<u8, Failure> {
     let found = ADAPTERS.iter().find(|adapter| adapter.names.contains(&args.language.as_str()));
     let known = ADAPTERS.iter().map(|adapter| adapter.names[0]);
-    let Adapter { main, files, build, run, .. } =
-        found.ok_or_else(|| not_known("adapter language", &args.language, known))?;
-    let rename = |text: &str| text.replace("node.ts", main.0).replace("node.js", "adapter.js");
+    let Adapter { main_file, files, build_command, run_command, .. } =
+        found.ok_or_else(|| unknown_name_error("adapter language", &args.language, known))?;
+    let rename = |text: &str| text.replace("node.ts", main_file.0).replace("node.js", "adapter.js");
     let (cluster, server) =
         (template!("cluster.toml"), include_str!("../../clusters/http/server.py"));
     let own = [
-        (main.0, main.1.to_owned()),
-        (cluster.0, cluster.1.replace("ADAPTER", run)),
+        (main_file.0, main_file.1.to_owned()),
+        (cluster.0, cluster.1.replace("ADAPTER", run_command)),
         ("server.py", server.to_owned()),
     ];
     let all = own.into_iter().chain(files.iter().map(|(name, text)| (*name, rename(text))));
     let all: Vec<_> = all.map(|(name, text)| (name.to_owned(), text)).collect();
-    let commands = [build, "squall test --cluster cluster.toml"].map(str::to_owned);
+    let commands = [build_command, "squall test --cluster cluster.toml"].map(str::to_owned);
     let advice = format!(
         "The adapter passes squall's requests to server.py. To test your own server, change the \
          functions at the top of {}, and the nodes in cluster.toml.",
-        main.0
+        main_file.0
     );
-    create(&args.dir.clone().unwrap_or_else(|| ADAPTER.into()), &all, &advice, &commands)
+    create_files(&args.dir.clone().unwrap_or_else(|| ADAPTER.into()), &all, &advice, &commands)
 }
 
 /// Writes the files, and prints the next steps.
-fn create(
-    folder: &Path,
+fn create_files(
+    dir: &Path,
     files: &[(String, String)],
     advice: &str,
     commands: &[String],
 ) -> Result<u8, Failure> {
     let names: Vec<_> = files.iter().map(|(name, _)| name.as_str()).collect();
-    check_free(folder, &names)?;
+    ensure_files_absent(dir, &names)?;
     for (name, text) in files {
-        write(&folder.join(name), text, text.starts_with("#!"))?;
+        create_file(&dir.join(name), text, text.starts_with("#!"))?;
     }
-    let (folder, mut text) = (folder.to_string_lossy(), String::new());
-    paragraph(
+    let (dir, mut text) = (dir.to_string_lossy(), String::new());
+    write_paragraph(
         0,
-        &format!("Created {} in {}. {advice}", names.join(", "), shell_word(&folder)),
+        &format!("Created {} in {}. {advice}", names.join(", "), shell_quote(&dir)),
         &mut text,
     );
-    text.push_str(&format!("\n  cd {}\n", shell_word(&folder)));
+    text.push_str(&format!("\n  cd {}\n", shell_quote(&dir)));
     text.extend(commands.iter().filter(|it| !it.is_empty()).map(|it| format!("  {it}\n")));
-    say(&text).map(|()| 0)
+    print_stdout(&text).map(|()| 0)
 }

@@ -2,30 +2,30 @@
 
 use std::path::PathBuf;
 
-use super::{PACKAGE, TSCONFIG, check_free, not_known, write};
+use super::{PACKAGE, TSCONFIG, create_file, ensure_files_absent, unknown_name_error};
 use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{paragraph, say, shell_word};
+use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
 
 /// A client program template. Its name is given in place of a workload.
-struct Program {
+struct ProgramTemplate {
     name: &'static str,
     /// Description, printed after the name of the generated file.
-    does: &'static str,
+    description: &'static str,
     system: &'static str,
     /// Arguments for the example command.
     args: &'static str,
     languages: [Language; 2],
     /// Suggested next step.
-    more: &'static str,
+    next_step: &'static str,
 }
 
 struct Language {
     names: [&'static str; 2],
     /// Name and contents of the main source file.
-    main: (&'static str, &'static str),
+    main_file: (&'static str, &'static str),
     /// Commands that build the program or install its dependencies.
-    prepare: &'static str,
+    setup_commands: &'static str,
     /// Path of the executable.
     program: &'static str,
 }
@@ -33,51 +33,51 @@ struct Language {
 const PYTHON: [&str; 2] = ["python", "py"];
 const TYPESCRIPT: [&str; 2] = ["typescript", "ts"];
 
-const PROGRAMS: &[Program] = &[
-    Program {
+const PROGRAMS: &[ProgramTemplate] = &[
+    ProgramTemplate {
         name: "worker",
-        does: "It processes tasks one at a time, in its work function. Start a queue, and then \
-             start the worker in another terminal:",
+        description: "It processes tasks one at a time, in its work function. Start a queue, and \
+             then start the worker in another terminal:",
         system: "queue --no-workers",
         args: "",
         languages: [
             Language {
                 names: PYTHON,
-                main: ("worker.py", include_str!("../../../../nodes/python/worker.py")),
-                prepare: "",
+                main_file: ("worker.py", include_str!("../../../../nodes/python/worker.py")),
+                setup_commands: "",
                 program: "./worker.py",
             },
             Language {
                 names: TYPESCRIPT,
-                main: ("worker.ts", include_str!("../../../../nodes/typescript/worker.ts")),
-                prepare: "npm install && npm run build",
+                main_file: ("worker.ts", include_str!("../../../../nodes/typescript/worker.ts")),
+                setup_commands: "npm install && npm run build",
                 program: "./worker.js",
             },
         ],
-        more: "Submit a task:\n\n  curl http://127.0.0.1:3000/task \\\n    -d \
+        next_step: "Submit a task:\n\n  curl http://127.0.0.1:3000/task \\\n    -d \
              '{\"type\":\"email\",\"payload\":{\"to\":\"you@example.org\"}}'\n",
     },
-    Program {
+    ProgramTemplate {
         name: "chat-client",
-        does: "It sends the messages that you type, and reconnects to another server if its server \
-             fails. Start the chat, and then start the client in another terminal:",
+        description: "It sends the messages that you type, and reconnects to another server if its \
+             server fails. Start the chat, and then start the client in another terminal:",
         system: "chat",
         args: " ada",
         languages: [
             Language {
                 names: PYTHON,
-                main: ("chat.py", include_str!("../../../../nodes/python/chat-client.py")),
-                prepare: "pip install websockets",
+                main_file: ("chat.py", include_str!("../../../../nodes/python/chat-client.py")),
+                setup_commands: "pip install websockets",
                 program: "./chat.py",
             },
             Language {
                 names: TYPESCRIPT,
-                main: ("chat.ts", include_str!("../../../../nodes/typescript/chat-client.ts")),
-                prepare: "npm install && npm run build",
+                main_file: ("chat.ts", include_str!("../../../../nodes/typescript/chat-client.ts")),
+                setup_commands: "npm install && npm run build",
                 program: "./chat.js",
             },
         ],
-        more: "Then type kill n1 in the terminal that runs the chat, and keep chatting.\n",
+        next_step: "Then type kill n1 in the terminal that runs the chat, and keep chatting.\n",
     },
 ];
 
@@ -91,14 +91,14 @@ pub(super) fn run(args: &NewArgs) -> Option<Result<u8, Failure>> {
     PROGRAMS.iter().find(|it| it.name == args.workload).map(|program| program.create(args))
 }
 
-impl Program {
+impl ProgramTemplate {
     fn create(&self, args: &NewArgs) -> Result<u8, Failure> {
         let of = |it: &&Language| it.names.contains(&&*args.language);
         let language = self.languages.iter().find(of).ok_or_else(|| {
             let known = self.languages.iter().map(|it| it.names[0]);
-            not_known(&format!("{} language", self.name), &args.language, known)
+            unknown_name_error(&format!("{} language", self.name), &args.language, known)
         })?;
-        let (main, text) = language.main;
+        let (main, text) = language.main_file;
         let mut files = vec![(main, text.to_owned())];
         if language.names == TYPESCRIPT {
             // Adapt the node's configuration files to this program's file names.
@@ -107,21 +107,21 @@ impl Program {
             files.push(("package.json", of_this(PACKAGE)));
             files.push(("tsconfig.json", of_this(TSCONFIG)));
         }
-        let folder = args.dir.clone().unwrap_or_else(|| PathBuf::from(self.name));
-        check_free(&folder, &files.iter().map(|(name, _)| *name).collect::<Vec<_>>())?;
+        let dir = args.dir.clone().unwrap_or_else(|| PathBuf::from(self.name));
+        ensure_files_absent(&dir, &files.iter().map(|(name, _)| *name).collect::<Vec<_>>())?;
         for (name, text) in &files {
-            write(&folder.join(name), text, *name == main)?;
+            create_file(&dir.join(name), text, *name == main)?;
         }
-        let folder = folder.to_string_lossy();
-        let folder = shell_word(&folder);
+        let dir = dir.to_string_lossy();
+        let dir = shell_quote(&dir);
         let mut text = String::new();
-        paragraph(0, &format!("Created {main} in {folder}. {}", self.does), &mut text);
-        text.push_str(&format!("\n  squall run {}\n\n  cd {folder}\n", self.system));
-        if !language.prepare.is_empty() {
-            text.push_str(&format!("  {}\n", language.prepare));
+        write_paragraph(0, &format!("Created {main} in {dir}. {}", self.description), &mut text);
+        text.push_str(&format!("\n  squall run {}\n\n  cd {dir}\n", self.system));
+        if !language.setup_commands.is_empty() {
+            text.push_str(&format!("  {}\n", language.setup_commands));
         }
-        text.push_str(&format!("  {}{}\n\n{}", language.program, self.args, self.more));
-        say(&text)?;
+        text.push_str(&format!("  {}{}\n\n{}", language.program, self.args, self.next_step));
+        print_stdout(&text)?;
         Ok(0)
     }
 }

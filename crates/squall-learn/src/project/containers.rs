@@ -8,16 +8,16 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use serde_json::{Value, json};
-use squall_commands::test::Decisive;
+use squall_commands::test::DecidingRun;
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{Paint, paragraph, plain, say};
+use squall_terminal::out::{Painter, escape_for_display, print_stdout, write_paragraph};
 use squall_terminal::stop;
 use squall_web::client::Client;
-use squall_workbench::Word;
+use squall_workbench::RunVerdict;
 
-use crate::check::{Grader, parse_test};
+use crate::check::{Grader, parse_test_args};
 use crate::course::Probe;
-use crate::ticker::Ticker;
+use crate::status_line::StatusTicker;
 
 const FILE: &str = "compose.yaml";
 /// How long a probe is retried, which gives the services time to start and elect a leader.
@@ -30,9 +30,9 @@ const FAULTS_TITLE: &str = "A private copy survives faults";
 
 /// Runs the session's probes and its fault test. Returns 0 if all of them pass.
 pub(crate) fn check_containers(grader: &Grader<'_>) -> Result<u8, Failure> {
-    let Grader { place, facts, args } = grader;
-    if facts.probe.is_empty() || !place.folder.join(FILE).exists() {
-        let last = place.lesson.session.and_then(|session| session.siblings().last());
+    let Grader { location, metadata, args } = grader;
+    if metadata.probe.is_empty() || !location.dir.join(FILE).exists() {
+        let last = location.lesson.session.and_then(|session| session.siblings().last());
         return Err(Failure::usage(match last {
             Some(last) => {
                 format!("this project gets its containers from squall learn start {}", last.label())
@@ -40,48 +40,49 @@ pub(crate) fn check_containers(grader: &Grader<'_>) -> Result<u8, Failure> {
             None => "--containers applies only to the last session of a project".to_owned(),
         }));
     }
-    env::set_current_dir(&place.folder)?;
-    stop::listen();
-    grader.heading(Path::new(FILE))?;
+    env::set_current_dir(&location.dir)?;
+    stop::install_handler();
+    grader.print_heading(Path::new(FILE))?;
     let nonce = format!("probe{:x}", squall_commands::test::random_seed());
-    let mut prober = Prober { nonce, kept: String::new(), addresses: BTreeMap::new() };
-    for probe in &facts.probe {
-        let ticker = Ticker::start(probe.title.clone());
+    let mut prober = Prober { nonce, captured: String::new(), addresses: BTreeMap::new() };
+    for probe in &metadata.probe {
+        let ticker = StatusTicker::start(probe.title.clone());
         let problem = prober.run(probe)?;
         drop(ticker);
-        if stop::is_asked() {
+        if stop::is_requested() {
             return Ok(INTERRUPTED);
         }
-        say(&line(&probe.title, problem.as_deref(), args.json))?;
+        print_stdout(&format_result(&probe.title, problem.as_deref(), args.json))?;
         if problem.is_some() {
-            return Ok(Word::Broken.exit());
+            return Ok(RunVerdict::Broken.exit_code());
         }
     }
-    let ticker = Ticker::start(FAULTS_TITLE.to_owned());
-    let decisive = Decisive::find(&parse_test(&["--cluster", FILE], "--seed 1")?, None)?;
+    let ticker = StatusTicker::start(FAULTS_TITLE.to_owned());
+    let decisive = DecidingRun::find(&parse_test_args(&["--cluster", FILE], "--seed 1")?, None)?;
     drop(ticker);
-    say(&grader.line(("containers", None, FAULTS_TITLE), &decisive))?;
+    print_stdout(&grader.format_result(("containers", None, FAULTS_TITLE), &decisive))?;
     if !args.json {
-        say(&match decisive.judged.word {
-            Word::Held => {
+        print_stdout(&match decisive.judged.word {
+            RunVerdict::Held => {
                 "\n  Your service is deployed. To stop it: docker compose down".to_owned()
             }
-            _ => grader.explained(None, &decisive),
+            _ => grader.explain_failure(None, &decisive),
         })?;
     }
-    Ok(decisive.judged.word.exit())
+    Ok(decisive.judged.word.exit_code())
 }
 
-fn line(title: &str, problem: Option<&str>, is_json: bool) -> String {
+fn format_result(title: &str, problem: Option<&str>, is_json: bool) -> String {
     if is_json {
         return json!({ "v": 1, "type": "probe", "title": title, "problem": problem }).to_string();
     }
-    let paint = Paint::stdout();
-    let mark = if problem.is_none() { paint.good("✓ ok") } else { paint.bad("✗ failed") };
+    let paint = Painter::stdout();
+    let mark =
+        if problem.is_none() { paint.success("✓ ok") } else { paint.failure("✗ failed") };
     let mut text = format!("       {title:<36} {mark}\n");
     if let Some(problem) = problem {
         text.push('\n');
-        paragraph(2, &plain(problem), &mut text);
+        write_paragraph(2, &escape_for_display(problem), &mut text);
         text.push_str("\n  logs        docker compose logs\n");
     }
     text
@@ -90,7 +91,7 @@ fn line(title: &str, problem: Option<&str>, is_json: bool) -> String {
 /// The state that is shared by the probes of one check.
 struct Prober {
     nonce: String,
-    kept: String,
+    captured: String,
     /// The address of each service's port, if it is published.
     addresses: BTreeMap<(String, u16), Option<SocketAddr>>,
 }
@@ -100,7 +101,7 @@ impl Prober {
     fn run(&mut self, probe: &Probe) -> Result<Option<String>, Failure> {
         let mut targets = Vec::new();
         for service in &probe.services {
-            let Some(address) = self.address(service, probe.port)? else {
+            let Some(address) = self.published_address_for(service, probe.port)? else {
                 return Ok(Some(format!(
                     "The service {service} is not running, or does not publish port {}. Start it \
                      with: docker compose up --build --detach",
@@ -118,15 +119,19 @@ impl Prober {
                     Err(problem) => problems.push(format!("{service}: {problem}.")),
                 }
             }
-            if begun.elapsed() > PROBE_TIMEOUT || stop::is_asked() {
-                let (ask, problems) = (self.fill(&probe.ask), problems.join(" "));
+            if begun.elapsed() > PROBE_TIMEOUT || stop::is_requested() {
+                let (ask, problems) = (self.expand_placeholders(&probe.ask), problems.join(" "));
                 return Ok(Some(format!("{ask} did not get the expected response. {problems}")));
             }
             thread::sleep(RETRY_DELAY);
         }
     }
 
-    fn address(&mut self, service: &str, port: u16) -> Result<Option<SocketAddr>, Failure> {
+    fn published_address_for(
+        &mut self,
+        service: &str,
+        port: u16,
+    ) -> Result<Option<SocketAddr>, Failure> {
         let key = (service.to_owned(), port);
         if !self.addresses.contains_key(&key) {
             let address = squall_servers::published_address(Path::new("."), service, port)
@@ -136,13 +141,16 @@ impl Prober {
         Ok(self.addresses[&key])
     }
 
-    fn fill(&self, text: &str) -> String {
-        text.replace("{nonce}", &self.nonce).replace("{kept}", &self.kept)
+    fn expand_placeholders(&self, text: &str) -> String {
+        text.replace("{nonce}", &self.nonce).replace("{kept}", &self.captured)
     }
 
     fn send(&mut self, probe: &Probe, address: SocketAddr) -> Result<(), String> {
-        let ask = self.fill(&probe.ask);
-        let body = probe.body.as_ref().map(|body| serde_json::from_str::<Value>(&self.fill(body)));
+        let ask = self.expand_placeholders(&probe.ask);
+        let body = probe
+            .body
+            .as_ref()
+            .map(|body| serde_json::from_str::<Value>(&self.expand_placeholders(body)));
         let body = body.transpose().map_err(|error| error.to_string())?;
         let reply = Client::new(vec![format!("http://{address}")])
             .send(ask.split_once(' ').unwrap_or(("GET", &ask)), body.as_ref(), REQUEST_TIMEOUT)
@@ -150,14 +158,14 @@ impl Prober {
         let text = reply.body.to_string();
         let kept = probe.keep.as_ref().map(|pointer| reply.body.pointer(pointer));
         let is_expected = reply.status == probe.status.unwrap_or(200)
-            && text.contains(&self.fill(&probe.contains))
+            && text.contains(&self.expand_placeholders(&probe.contains))
             && kept != Some(None);
         if !is_expected {
             let text: String = text.chars().take(SHOWN_CHARS_MAX).collect();
             return Err(format!("status {} with {text}", reply.status));
         }
         if let Some(Some(value)) = kept {
-            self.kept = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            self.captured = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         }
         Ok(())
     }

@@ -13,19 +13,19 @@ const FOREIGN: &[&str] = &["/lib/python", "<frozen", "node_modules", "node:", "<
 const EXPECTED: &[&str] = &["Connection", "Cancelled", "aborted", "ECONN", "EPIPE"];
 
 /// Describes the first exception in the logs in a directory, if there is one.
-pub(super) fn first_in(directory: &Path) -> Option<String> {
+pub(super) fn find_first_in_dir(directory: &Path) -> Option<String> {
     let mut logs: Vec<_> = fs::read_dir(directory).ok()?.flatten().map(|it| it.path()).collect();
     logs.sort();
     logs.iter().find_map(|path| {
         let mut bytes = Vec::new();
         File::open(path).ok()?.take(LOG_BYTES_MAX).read_to_end(&mut bytes).ok()?;
-        let (error, place) = first(&String::from_utf8_lossy(&bytes))?;
+        let (error, place) = parse_first_exception(&String::from_utf8_lossy(&bytes))?;
         Some(format!("{} logged an exception at {place}: {error}", path.file_stem()?.display()))
     })
 }
 
 /// Returns the first exception's message, and its innermost frame in the learner's code.
-fn first(log: &str) -> Option<(String, String)> {
+fn parse_first_exception(log: &str) -> Option<(String, String)> {
     let lines: Vec<_> = log.lines().collect();
     let is_own = |frame: &&&str| !FOREIGN.iter().any(|part| frame.contains(part));
     let file_name = |path: &str| path.rsplit('/').next().unwrap_or_default().to_owned();
@@ -48,7 +48,7 @@ fn first(log: &str) -> Option<(String, String)> {
 
 #[cfg(test)]
 mod tests {
-    use super::first;
+    use super::parse_first_exception;
 
     #[test]
     fn the_learners_innermost_frame_is_found_in_both_languages() {
@@ -56,10 +56,16 @@ mod tests {
                       ConnectionResetError: lost\nTraceback (most recent call last):\n  File \
                       \"/app/api.py\", line 9, in a\n    b()\n  File \"/app/log.py\", line 7, in \
                       b\n  File \"/usr/lib/python3/json.py\", line 1, in c\nValueError: no\n";
-        assert_eq!(first(python), Some(("ValueError: no".into(), "log.py:7".into())));
+        assert_eq!(
+            parse_first_exception(python),
+            Some(("ValueError: no".into(), "log.py:7".into()))
+        );
         let node = "listening\nTypeError: no\n    at JSON.parse (<anonymous>)\n    at read \
                     (/app/log.ts:7:2)\n    at next (/app/node_modules/router/index.js:1:1)\n";
-        assert_eq!(first(node), Some(("TypeError: no".into(), "log.ts:7:2".into())));
-        assert_eq!(first("listening\n  on port 80\n"), None);
+        assert_eq!(
+            parse_first_exception(node),
+            Some(("TypeError: no".into(), "log.ts:7:2".into()))
+        );
+        assert_eq!(parse_first_exception("listening\n  on port 80\n"), None);
     }
 }

@@ -10,16 +10,16 @@ use std::path::Path;
 use clap::{CommandFactory, Parser};
 use squall_commands::cli::{Cli, Verb};
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
-use squall_terminal::out::{Paint, say};
+use squall_terminal::out::{Painter, print_stdout};
+use squall_terminal::suggestions::unknown_name_message;
 
 pub(crate) use self::containers::check_containers;
-pub(crate) use self::service::{Options, Service, latest_exception};
+pub(crate) use self::service::{RunOverrides, Service, latest_exception};
 pub(crate) use self::start::start;
 use crate::cli::learn::PlayArgs;
 use crate::course::{LessonMetadata, Session, sessions};
+use crate::location::LessonLocation;
 use crate::new;
-use crate::place::Place;
 
 /// The languages of the projects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,49 +48,50 @@ impl Language {
     fn parse(word: &str) -> Result<Self, Failure> {
         let found = Self::ALL.into_iter().find(|it| Some(it.name()) == new::language_name(word));
         let known = Self::ALL.map(Self::name);
-        found.ok_or_else(|| Failure::usage(unknown("session language", word, &known)))
+        found.ok_or_else(|| Failure::usage(unknown_name_message("session language", word, &known)))
     }
 
     /// Returns the language of the service in a directory, if there is one.
-    fn of(folder: &Path) -> Option<Self> {
-        Self::ALL
-            .into_iter()
-            .find(|it| folder.join("server").with_extension(it.extension()).exists())
+    fn detect(dir: &Path) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| dir.join("server").with_extension(it.extension()).exists())
     }
 }
 
 /// Returns whether any project has been started in `home`, so that a language has been chosen.
-pub(crate) fn has_started(home: &Path) -> bool {
-    sessions().any(|session| Language::of(&home.join(session.directory())).is_some())
+pub(crate) fn has_started_project(home: &Path) -> bool {
+    sessions().any(|session| Language::detect(&home.join(session.dir_name())).is_some())
 }
 
 /// Prints the files that a session's solution changes.
 pub(crate) fn show_solution(
     session: Session,
-    folder: &Path,
+    dir: &Path,
     language: Option<&str>,
 ) -> Result<u8, Failure> {
-    let language = language.map(Language::parse).transpose()?.or_else(|| Language::of(folder));
-    for (name, text) in session.solution(language.unwrap_or(Language::Python).name()) {
-        say(&format!("{}\n\n{text}\n", Paint::stdout().bold(&format!("==> {name} <=="))))?;
+    let language = language.map(Language::parse).transpose()?.or_else(|| Language::detect(dir));
+    for (name, text) in session.solution_files(language.unwrap_or(Language::Python).name()) {
+        print_stdout(&format!(
+            "{}\n\n{text}\n",
+            Painter::stdout().bold(&format!("==> {name} <=="))
+        ))?;
     }
     Ok(0)
 }
 
 /// `squall learn play`: runs the learner's service as a cluster that other programs can reach.
 pub(crate) fn play(args: &PlayArgs) -> Result<u8, Failure> {
-    let place = Place::find(args.session.as_deref())?;
+    let place = LessonLocation::find(args.session.as_deref())?;
     if place.lesson.session.is_none() {
-        let workload = place.lesson.facts().workload;
+        let workload = place.lesson.metadata().workload;
         return Err(Failure::usage(format!(
             "this command is for the sessions s1 to s10 and lessons 33 to 35; for this one, try: \
              squall play -w {workload} --bin ./node.py"
         )));
     }
-    let LessonMetadata { play: own, status, .. } = place.lesson.facts();
+    let LessonMetadata { play: own, status, .. } = place.lesson.metadata();
     let status = format!("status = {:?}\n", status.as_deref().unwrap_or("/status"));
-    let file =
-        Service::prepare(&place, &Options::default())?.write_cluster("play", None, &status)?;
+    let file = Service::prepare(&place, &RunOverrides::default())?
+        .write_cluster_file("play", None, &status)?;
     let mut flags: Vec<&str> = args.flags.iter().map(String::as_str).collect();
     let own: Vec<_> = own.split_whitespace().chain(["--rate", "0"]).collect();
     for default in own.chunk_by(|_, word| !word.starts_with("--")) {

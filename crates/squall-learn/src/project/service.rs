@@ -3,19 +3,19 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use squall_commands::test::Decisive;
+use squall_commands::test::DecidingRun;
 use squall_servers::Backend;
 use squall_terminal::exit::{ENVIRONMENT, Failure};
-use squall_terminal::out::{remark, shell_word};
+use squall_terminal::out::{print_stderr, shell_quote};
 use squall_terminal::stop;
-use squall_workbench::Word;
+use squall_workbench::RunVerdict;
 
 use super::{Language, exceptions};
-use crate::check::parse_test;
-use crate::course::{Lesson, Run, Session};
-use crate::place::Place;
-use crate::scratch::Commands;
-use crate::ticker::Ticker;
+use crate::check::parse_test_args;
+use crate::course::{ClusterRun, Lesson, Session};
+use crate::from_scratch::ExerciseCommands;
+use crate::location::LessonLocation;
+use crate::status_line::StatusTicker;
 use crate::tools::{self, NPM, VENV_PYTHON};
 
 /// The directory for the generated cluster files, which learners can also run themselves.
@@ -28,7 +28,7 @@ const HEADER: &str = "# Written by squall learn, which replaces this file each t
 
 /// Describes the first exception that a server logged in the latest run, if there was one.
 pub(crate) fn latest_exception() -> Option<String> {
-    exceptions::first_in(Path::new("store/latest/node-logs"))
+    exceptions::find_first_in_dir(Path::new("store/latest/node-logs"))
 }
 
 /// A service that is ready to start. Its directory is the current one.
@@ -36,48 +36,48 @@ pub(crate) struct Service {
     lesson: &'static Lesson,
     session: Session,
     /// The main source file.
-    pub(crate) main: PathBuf,
+    pub(crate) main_file: PathBuf,
     /// The shell code that starts the program named `$program`.
     command: String,
-    has_power: bool,
-    options: Options,
+    can_lose_power: bool,
+    options: RunOverrides,
 }
 
 /// The user's changes to the runs of a session.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Options {
+pub(crate) struct RunOverrides {
     pub(crate) seed: Option<u64>,
     pub(crate) network: Option<String>,
 }
 
 impl Service {
     /// Changes to the project's directory, installs its libraries, and compiles it if necessary.
-    pub(crate) fn prepare(place: &Place, options: &Options) -> Result<Self, Failure> {
-        let (Place { lesson, folder, .. }, label) = (place, place.lesson.label());
+    pub(crate) fn prepare(place: &LessonLocation, options: &RunOverrides) -> Result<Self, Failure> {
+        let (LessonLocation { lesson, dir, .. }, label) = (place, place.lesson.label());
         let missing = || {
             Failure::no_input(format!(
                 "no server.py or server.ts in {}: create one with squall learn start {label}",
-                folder.display()
+                dir.display()
             ))
         };
         let session = lesson.session.ok_or_else(missing)?;
-        let (main, command) = match (Commands::prepare(folder)?, Language::of(folder)) {
-            (Some(commands), _) => ("from scratch".into(), commands.launcher()),
+        let (main_file, command) = match (ExerciseCommands::prepare(dir)?, Language::detect(dir)) {
+            (Some(commands), _) => ("from scratch".into(), commands.launcher_script()),
             (None, Some(language)) => {
-                (Path::new("server").with_extension(language.extension()), build(folder, language)?)
+                (Path::new("server").with_extension(language.extension()), build(dir, language)?)
             }
             (None, None) => return Err(missing()),
         };
-        env::set_current_dir(folder)?;
+        env::set_current_dir(dir)?;
         let namespaces = Backend::Namespaces;
-        let has_power = options.network.as_deref() != Some("proxies")
+        let can_lose_power = options.network.as_deref() != Some("proxies")
             && namespaces.check().is_ok()
-            && namespaces.check_power().is_ok();
-        Ok(Self { lesson, session, main, command, has_power, options: options.clone() })
+            && namespaces.check_power_loss().is_ok();
+        Ok(Self { lesson, session, main_file, command, can_lose_power, options: options.clone() })
     }
 
     /// Returns the flags of a run, with the user's changes.
-    fn flags(&self, run: &Run) -> String {
+    fn run_flags(&self, run: &ClusterRun) -> String {
         let mut words: Vec<_> = run.flags.split_whitespace().map(str::to_owned).collect();
         if let Some(seed) = self.options.seed
             && let Some(flag) = words.iter().position(|word| word == "--seed")
@@ -93,7 +93,7 @@ impl Service {
         let text = format!(
             "{HEADER}\nprogram=$1 && shift\n[ \"$program\" != squall ] || exec {} \"$@\"\n\
              cd .. || exit\n{}",
-            shell_word(&env::current_exe()?.to_string_lossy()),
+            shell_quote(&env::current_exe()?.to_string_lossy()),
             self.command
         );
         let path = Path::new(CHECKS).join(LAUNCHER);
@@ -105,37 +105,46 @@ impl Service {
 
     /// Returns the first of a star's runs that does not hold, or else the last one. The inner error
     /// is the reason why the servers did not start.
-    pub(crate) fn judge(
+    pub(crate) fn evaluate_star(
         &self,
-        (star, runs): (usize, &[Run]),
-        ticker: &Ticker,
-    ) -> Result<Result<Decisive, String>, Failure> {
+        (star, runs): (usize, &[ClusterRun]),
+        ticker: &StatusTicker,
+    ) -> Result<Result<DecidingRun, String>, Failure> {
         for (index, run) in runs.iter().enumerate() {
             ticker.begin_run(index, runs.len());
             let mut faults = run.faults.clone();
-            if !self.has_power && faults.contains("\"power\"") {
+            if !self.can_lose_power && faults.contains("\"power\"") {
                 faults = faults.replace("\"power\"", "\"kill\"");
-                remark(
+                print_stderr(
                     "\nsquall cannot simulate a power loss here, so it only kills the servers, \
                         and a \
                      missing fsync goes unnoticed; see squall doctor",
                 );
             }
             let name = format!("star{}-run{}", star + 1, index + 1);
-            let file = self.write_cluster(&name, run.cluster.as_deref(), &schedule(&faults))?;
-            let mut decisive =
-                match Decisive::find(&parse_test(&["--cluster", &file], &self.flags(run))?, None) {
-                    Err(failure) if failure.code() == ENVIRONMENT => {
-                        // The line of the generated file would look like the place of the error.
-                        let text =
-                            failure.text().strip_prefix(&file).and_then(|it| it.split_once(": "));
-                        return Ok(Err(text.map_or(failure.text(), |(_, why)| why).to_owned()));
-                    }
-                    result => result?,
-                };
+            let file = self.write_cluster_file(
+                &name,
+                run.cluster.as_deref(),
+                &format_faults_key(&faults),
+            )?;
+            let mut decisive = match DecidingRun::find(
+                &parse_test_args(&["--cluster", &file], &self.run_flags(run))?,
+                None,
+            ) {
+                Err(failure) if failure.code() == ENVIRONMENT => {
+                    // The line of the generated file would look like the place of the error.
+                    let text =
+                        failure.text().strip_prefix(&file).and_then(|it| it.split_once(": "));
+                    return Ok(Err(text.map_or(failure.text(), |(_, why)| why).to_owned()));
+                }
+                result => result?,
+            };
             // A server that has exited also misses `init`, which only lessons' nodes know about.
             decisive.judged.findings.retain(|(finding, _)| finding.code != "SQ03");
-            if decisive.judged.word != Word::Held || index + 1 == runs.len() || stop::is_asked() {
+            if decisive.judged.word != RunVerdict::Held
+                || index + 1 == runs.len()
+                || stop::is_requested()
+            {
                 return Ok(Ok(decisive));
             }
         }
@@ -144,7 +153,7 @@ impl Service {
 
     /// Writes a cluster file for the service, from `settings` and one of the session's files.
     /// Returns its path.
-    pub(super) fn write_cluster(
+    pub(super) fn write_cluster_file(
         &self,
         name: &str,
         template: Option<&str>,
@@ -169,22 +178,22 @@ impl Service {
 }
 
 /// Returns the `faults` key of a cluster file, unless there are none.
-fn schedule(faults: &str) -> String {
+fn format_faults_key(faults: &str) -> String {
     let lines: String = faults.trim().lines().map(|it| format!("  {}\n", it.trim())).collect();
     if lines.is_empty() { lines } else { format!("faults = [\n{lines}]\n") }
 }
 
 /// Installs a service's libraries and compiles it. Returns the shell code that starts `$program`.
-fn build(folder: &Path, language: Language) -> Result<String, Failure> {
+fn build(dir: &Path, language: Language) -> Result<String, Failure> {
     let command = match language {
         Language::Python => {
-            tools::install_requirements(folder)?;
+            tools::install_requirements(dir)?;
             format!("{VENV_PYTHON} -u \"$program\".py")
         }
         Language::TypeScript => {
-            tools::install_packages(folder)?;
+            tools::install_packages(dir)?;
             // Compiling first, as the Dockerfile does, works with any version of Node.
-            tools::compile(&NPM, folder, &["npm", "run", "--silent", "build"])?;
+            tools::compile(&NPM, dir, &["npm", "run", "--silent", "build"])?;
             "node --enable-source-maps build/\"$program\".js".to_owned()
         }
     };

@@ -3,29 +3,29 @@
 use std::path::{Path, PathBuf};
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{paragraph, say, shell_word};
+use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
 
 use super::Language;
 use crate::cli::StartArgs;
 use crate::course::{Lesson, Session, sessions};
-use crate::place::{current_in, home_of, set_current};
+use crate::location::{find_course_dir, read_current_lesson, write_current_lesson};
 use crate::progress::Progress;
-use crate::{here, new};
+use crate::{new, working_dir};
 
 /// Writes the files that the directory lacks, and prints the next steps. Of the existing files,
 /// only the marker is replaced.
 pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Result<u8, Failure> {
-    let (here, label) = (here()?, lesson.label());
-    let home = home_of(&here);
-    let folder = folder(lesson, args.dir.as_deref(), &here);
-    let shown = shell_word(&relative(&folder, &here).to_string_lossy()).into_owned();
-    let language = language(args, &folder, &home)?;
-    let files = session.starter(language.name());
-    let is_present = |name: &str| folder.join(name).symlink_metadata().is_ok();
-    let previous = current_in(&folder);
-    let own = session.additions(language.name());
+    let (here, label) = (working_dir()?, lesson.label());
+    let home = find_course_dir(&here);
+    let dir = project_dir(lesson, args.dir.as_deref(), &here);
+    let shown = shell_quote(&relative_path(&dir, &here).to_string_lossy()).into_owned();
+    let language = select_language(args, &dir, &home)?;
+    let files = session.starter_files(language.name());
+    let is_present = |name: &str| dir.join(name).symlink_metadata().is_ok();
+    let previous = read_current_lesson(&dir);
+    let own = session.added_files(language.name());
     let obstacle = match previous {
-        Some(other) if other.directory() != lesson.directory() => Some("another project"),
+        Some(other) if other.dir_name() != lesson.dir_name() => Some("another project"),
         Some(_) => None,
         None => files.keys().copied().find(|name| is_present(name)),
     };
@@ -37,23 +37,25 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
     }
     let mut added = Vec::new();
     for (name, text) in files.iter().filter(|(name, _)| !is_present(name)) {
-        new::write(&folder.join(name), text, false)?;
+        new::create_file(&dir.join(name), text, false)?;
         added.push(*name);
     }
-    set_current(&folder, lesson)?;
+    write_current_lesson(&dir, lesson)?;
 
     let before = session.siblings().take_while(|it| it.name != lesson.name).last();
     let mut summary = match (previous, before) {
-        (None, None) => format!("Created {shown} with {}.", list(own.keys().copied())),
+        (None, None) => format!("Created {shown} with {}.", join_paths(own.keys().copied())),
         (None, Some(before)) => format!(
             "Created {shown} from the solution of session {}, and added {}.",
             before.number(),
-            list(own.keys().copied())
+            join_paths(own.keys().copied())
         ),
         (Some(_), _) if added.is_empty() => {
             "All files of this session are already here.".to_owned()
         }
-        (Some(_), _) => format!("Added {}. Your own files are unchanged.", list(added.into_iter())),
+        (Some(_), _) => {
+            format!("Added {}. Your own files are unchanged.", join_paths(added.into_iter()))
+        }
     };
     if let Some(before) = before.filter(|_| previous.is_some())
         && !Progress::read(&home)?.is_done(before)
@@ -62,11 +64,11 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
             " This session builds on session {}, which is not complete yet. To start from its \
              solution instead: squall learn start {label} --dir {}-{label}",
             before.number(),
-            lesson.directory()
+            lesson.dir_name()
         ));
     }
     let mut text = String::new();
-    paragraph(0, &summary, &mut text);
+    write_paragraph(0, &summary, &mut text);
     text.push('\n');
     if shown != "." {
         text.push_str(&format!("  cd {shown}\n"));
@@ -78,13 +80,13 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
         let language = language.name();
         text.push_str(&format!("\nThe language is {language}; --lang also accepts {other}.\n"));
     }
-    say(&text).map(|()| 0)
+    print_stdout(&text).map(|()| 0)
 }
 
 /// Returns the project's directory, given the value of `--dir` and the current directory.
-fn folder(lesson: &Lesson, chosen: Option<&Path>, here: &Path) -> PathBuf {
-    let home = home_of(here);
-    let is_here = current_in(here).is_some_and(|it| it.directory() == lesson.directory());
+fn project_dir(lesson: &Lesson, chosen: Option<&Path>, here: &Path) -> PathBuf {
+    let home = find_course_dir(here);
+    let is_here = read_current_lesson(here).is_some_and(|it| it.dir_name() == lesson.dir_name());
     match chosen {
         // A second copy of a project belongs beside the first, where it shares the progress file.
         Some(name) if is_here && name.parent() == Some(Path::new("")) && name != Path::new(".") => {
@@ -92,42 +94,42 @@ fn folder(lesson: &Lesson, chosen: Option<&Path>, here: &Path) -> PathBuf {
         }
         Some(path) => here.join(path),
         None if is_here => here.to_owned(),
-        None => home.join(lesson.directory()),
+        None => home.join(lesson.dir_name()),
     }
 }
 
 /// Returns the language of the directory's code, or else the requested one, or else that of the
 /// latest other project.
-fn language(args: &StartArgs, folder: &Path, home: &Path) -> Result<Language, Failure> {
+fn select_language(args: &StartArgs, dir: &Path, home: &Path) -> Result<Language, Failure> {
     let requested = args.language.as_deref().map(Language::parse).transpose()?;
-    match (Language::of(folder), requested) {
+    match (Language::detect(dir), requested) {
         (Some(own), Some(other)) if own != other => Err(Failure::usage(format!(
             "{} has a service in {}; to start one in {}, add --dir DIR",
-            folder.display(),
+            dir.display(),
             own.name(),
             other.name()
         ))),
         (own, requested) => {
             let latest =
-                sessions().filter_map(|it| Language::of(&home.join(it.directory()))).last();
+                sessions().filter_map(|it| Language::detect(&home.join(it.dir_name()))).last();
             Ok(own.or(requested).or(latest).unwrap_or(Language::Python))
         }
     }
 }
 
 /// Returns the path from `here` to `folder`, if that is short.
-fn relative(folder: &Path, here: &Path) -> PathBuf {
-    let sibling = here.parent().and_then(|parent| folder.strip_prefix(parent).ok());
-    match (folder.strip_prefix(here), sibling) {
+fn relative_path(dir: &Path, here: &Path) -> PathBuf {
+    let sibling = here.parent().and_then(|parent| dir.strip_prefix(parent).ok());
+    match (dir.strip_prefix(here), sibling) {
         (Ok(path), _) if path.as_os_str().is_empty() => ".".into(),
         (Ok(path), _) => path.to_owned(),
         (Err(_), Some(path)) => Path::new("..").join(path),
-        (Err(_), None) => folder.to_owned(),
+        (Err(_), None) => dir.to_owned(),
     }
 }
 
 /// Joins paths for use in a sentence. A directory stands for all its files.
-fn list<'p>(paths: impl Iterator<Item = &'p str>) -> String {
+fn join_paths<'p>(paths: impl Iterator<Item = &'p str>) -> String {
     let mut names: Vec<_> = paths.filter_map(|path| path.split_inclusive('/').next()).collect();
     names.dedup();
     match names.split_last() {

@@ -12,14 +12,14 @@ use std::time::{Duration, Instant};
 
 use mlua::{BString, Error, FromLuaMulti, IntoLuaMulti, Lua, Result, Table, Value};
 use serde_json::Value as Json;
-use squall_commands::test::guard;
+use squall_commands::test::spawn_guard;
 use squall_terminal::stop;
 use squall_workbench::process_spec;
-use squall_world::{ClockKind, DataSnapshot, LoneError, LoneProcess, ProcessSpec};
+use squall_world::{ClockKind, DataSnapshot, ProcessSpec, StandaloneError, StandaloneProcess};
 use tempfile::TempDir;
 
 use super::Subject;
-use super::http::Http;
+use super::http::HttpHarness;
 use super::values::{to_json, to_lua};
 
 /// How long a service may take to open its port.
@@ -29,36 +29,36 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const STEPS_MAX: usize = 14;
 
 /// A node's name, its program and environment, and whether to wait for its port.
-type Start = (String, String, BTreeMap<String, String>, bool);
+type StartRequest = (String, String, BTreeMap<String, String>, bool);
 
 pub(super) struct Host {
     subject: Subject,
-    folder: TempDir,
-    process: Option<LoneProcess>,
+    dir: TempDir,
+    process: Option<StandaloneProcess>,
     /// Only for a service.
-    http: Option<Http>,
+    http: Option<HttpHarness>,
     incarnations: u32,
     /// The node's files before the write that is to be torn.
     snapshot: Option<DataSnapshot>,
-    begun: Instant,
+    started_at: Instant,
     /// The virtual time while no process runs.
     downtime: Duration,
     /// The latest steps: their time, the parties, and the text.
     pub(super) steps: VecDeque<(Duration, String, String)>,
     /// The reason why the program became unusable, if it did.
-    pub(super) error: Option<LoneError>,
+    pub(super) error: Option<StandaloneError>,
 }
 
 impl Host {
     pub(super) fn new(subject: Subject) -> std::io::Result<Self> {
         Ok(Self {
-            http: matches!(subject, Subject::Service(_)).then(Http::new).transpose()?,
+            http: matches!(subject, Subject::Service(_)).then(HttpHarness::new).transpose()?,
             subject,
-            folder: TempDir::with_prefix("squall-rule-")?,
+            dir: TempDir::with_prefix("squall-rule-")?,
             process: None,
             incarnations: 0,
             snapshot: None,
-            begun: Instant::now(),
+            started_at: Instant::now(),
             downtime: Duration::ZERO,
             steps: VecDeque::new(),
             error: None,
@@ -66,32 +66,32 @@ impl Host {
     }
 
     /// Returns what the program has logged.
-    pub(super) fn log(&self) -> String {
+    pub(super) fn read_log(&self) -> String {
         String::from_utf8_lossy(&fs::read(self.log_path()).unwrap_or_default()).into_owned()
     }
 
     fn log_path(&self) -> PathBuf {
-        self.folder.path().join("log")
+        self.dir.path().join("log")
     }
 
     fn now(&self) -> Duration {
         match &self.process {
-            _ if !self.subject.is_virtual() => self.begun.elapsed(),
+            _ if !self.subject.uses_virtual_time() => self.started_at.elapsed(),
             Some(process) => process.now(),
             None => self.downtime,
         }
     }
 
-    fn fail(&mut self, error: LoneError) -> Error {
+    fn record_failure(&mut self, error: StandaloneError) -> Error {
         self.error = Some(error);
         Error::runtime("the program failed")
     }
 
-    fn http(&mut self) -> Result<&mut Http> {
+    fn http_mut(&mut self) -> Result<&mut HttpHarness> {
         self.http.as_mut().ok_or_else(|| Error::runtime("only a service has HTTP"))
     }
 
-    fn spec(
+    fn build_spec(
         &self,
         name: &str,
         program: &str,
@@ -99,11 +99,11 @@ impl Host {
     ) -> Result<ProcessSpec> {
         let mut spec = match &self.subject {
             Subject::Node(plan) => {
-                let spec = process_spec(plan, name, self.folder.path()).map_err(Error::runtime)?;
+                let spec = process_spec(plan, name, self.dir.path()).map_err(Error::runtime)?;
                 spec.ok_or_else(|| Error::runtime("there is no program"))?
             }
             Subject::Service(launcher) => {
-                let (data, port) = (self.folder.path().join(name), self.http.as_ref());
+                let (data, port) = (self.dir.path().join(name), self.http.as_ref());
                 let port = port.map(|http| http.address.port().to_string()).unwrap_or_default();
                 let usual = [("HOST", "127.0.0.1".into()), ("PORT", port.into())];
                 let usual = usual.into_iter().chain([("DATA_DIR", data.clone().into_os_string())]);
@@ -122,34 +122,37 @@ impl Host {
             }
         };
         // Nothing checks assertions here, and the `timer` service exists only in virtual time.
-        let is_virtual = self.subject.is_virtual();
+        let is_virtual = self.subject.uses_virtual_time();
         spec.env.retain(|(name, _)| name != "SQUALL_ASSERTIONS");
         spec.env.retain(|(name, _)| is_virtual || name != "SQUALL_TIMER");
         spec.env.extend(env.into_iter().map(|(name, value)| (name.into(), value.into())));
         Ok(spec)
     }
 
-    fn data(&self, name: &str) -> Result<PathBuf> {
-        self.spec(name, "", BTreeMap::new()).map(|spec| spec.data)
+    fn data_dir(&self, name: &str) -> Result<PathBuf> {
+        self.build_spec(name, "", BTreeMap::new()).map(|spec| spec.data)
     }
 
-    fn start(&mut self, (name, program, env, listens): Start) -> Result<()> {
+    fn start(&mut self, (name, program, env, listens): StartRequest) -> Result<()> {
         self.kill();
-        let spec = self.spec(&name, &program, env)?;
+        let spec = self.build_spec(&name, &program, env)?;
         fs::create_dir_all(&spec.data)?;
         let log = File::options().create(true).append(true).open(self.log_path())?;
-        let (life, is_virtual) = ((self.incarnations, self.now()), self.subject.is_virtual());
-        let mut guard = guard()?;
-        guard.owns(self.folder.path());
-        let started = LoneProcess::start(&spec, life, is_virtual, (log, Some(guard)));
-        self.process = Some(started.map_err(|error| self.fail(error))?);
+        let (incarnation, is_virtual) =
+            ((self.incarnations, self.now()), self.subject.uses_virtual_time());
+        let mut guard = spawn_guard()?;
+        guard.register_dir(self.dir.path());
+        let started = StandaloneProcess::start(&spec, incarnation, is_virtual, (log, Some(guard)));
+        self.process = Some(started.map_err(|error| self.record_failure(error))?);
         self.incarnations += 1;
         let address = self.http.as_ref().map(|http| http.address).filter(|_| listens);
         let begun = Instant::now();
         while address.is_some_and(|address| TcpStream::connect(address).is_err()) {
             self.check_service()?;
             if begun.elapsed() > START_TIMEOUT {
-                return Err(self.fail(LoneError::Failed("it did not open its port".to_owned())));
+                return Err(self.record_failure(StandaloneError::Failed(
+                    "it did not open its port".to_owned(),
+                )));
             }
             thread::sleep(POLL_INTERVAL);
         }
@@ -157,10 +160,10 @@ impl Host {
     }
 
     fn check_service(&mut self) -> Result<()> {
-        let exit = self.process.as_mut().and_then(LoneProcess::exit);
+        let exit = self.process.as_mut().and_then(StandaloneProcess::exit_status);
         let why = exit.map(|status| format!("it has ended with {status}"));
-        let why = why.or_else(|| stop::is_asked().then(|| "it was interrupted".to_owned()));
-        why.map_or(Ok(()), |why| Err(self.fail(LoneError::Failed(why))))
+        let why = why.or_else(|| stop::is_requested().then(|| "it was interrupted".to_owned()));
+        why.map_or(Ok(()), |why| Err(self.record_failure(StandaloneError::Failed(why))))
     }
 
     fn kill(&mut self) {
@@ -174,7 +177,7 @@ impl Host {
             return Ok(());
         }
         let result = self.process.as_mut().map_or(Ok(()), |process| process.send(message));
-        result.map_err(|error| self.fail(error))
+        result.map_err(|error| self.record_failure(error))
     }
 
     fn receive(&mut self, deadline: Duration) -> Result<Option<Json>> {
@@ -187,14 +190,16 @@ impl Host {
             }
         }
         match &mut self.process {
-            Some(process) => return process.receive(deadline).map_err(|error| self.fail(error)),
-            None if self.subject.is_virtual() => self.downtime = self.downtime.max(deadline),
+            Some(process) => {
+                return process.receive(deadline).map_err(|error| self.record_failure(error));
+            }
+            None if self.subject.uses_virtual_time() => self.downtime = self.downtime.max(deadline),
             None => thread::sleep(deadline.saturating_sub(self.now())),
         }
         Ok(None)
     }
 
-    fn record(&mut self, parties: String, text: String) {
+    fn record_step(&mut self, parties: String, text: String) {
         if self.steps.len() == STEPS_MAX {
             self.steps.pop_front();
         }
@@ -203,14 +208,14 @@ impl Host {
 }
 
 impl Subject {
-    pub(super) fn is_virtual(&self) -> bool {
+    pub(super) fn uses_virtual_time(&self) -> bool {
         matches!(self, Self::Node(plan) if plan.clock == ClockKind::Virtual)
     }
 }
 
 /// Defines the table `host`, and the globals that need no Lua code.
-pub(super) fn install(lua: &Lua, host: &Rc<RefCell<Host>>) -> Result<()> {
-    fn define<A: FromLuaMulti, R: IntoLuaMulti>(
+pub(super) fn install_globals(lua: &Lua, host: &Rc<RefCell<Host>>) -> Result<()> {
+    fn define_function<A: FromLuaMulti, R: IntoLuaMulti>(
         (lua, host, table): (&Lua, &Rc<RefCell<Host>>, &Table),
         name: &str,
         call: impl Fn(&Lua, &mut Host, A) -> Result<R> + 'static,
@@ -220,54 +225,60 @@ pub(super) fn install(lua: &Lua, host: &Rc<RefCell<Host>>) -> Result<()> {
     }
     let (table, globals) = (lua.create_table()?, lua.globals());
     let (private, public) = ((lua, host, &table), (lua, host, &globals));
-    define(public, "now", |_, host, ()| Ok(host.now().as_secs_f64()))?;
-    define(public, "address", |_, host, ()| Ok(host.http()?.address.to_string()))?;
-    define(public, "peer", |_, host, name: String| Ok(host.http()?.peer(&name)?.to_string()))?;
-    define(public, "append_file", |_, host, (name, text): (String, BString)| {
-        let path = host.folder.path().join(name);
+    define_function(public, "now", |_, host, ()| Ok(host.now().as_secs_f64()))?;
+    define_function(public, "address", |_, host, ()| Ok(host.http_mut()?.address.to_string()))?;
+    define_function(public, "peer", |_, host, name: String| {
+        Ok(host.http_mut()?.peer_address(&name)?.to_string())
+    })?;
+    define_function(public, "append_file", |_, host, (name, text): (String, BString)| {
+        let path = host.dir.path().join(name);
         File::options().create(true).append(true).open(&path)?.write_all(&text)?;
         Ok(path.to_string_lossy().into_owned())
     })?;
-    define(private, "start", |_, host, start| host.start(start))?;
-    define(private, "erase", |_, host, name: String| {
+    define_function(private, "start", |_, host, start| host.start(start))?;
+    define_function(private, "erase", |_, host, name: String| {
         host.kill();
-        fs::remove_dir_all(host.data(&name)?).ok();
+        fs::remove_dir_all(host.data_dir(&name)?).ok();
         Ok(())
     })?;
-    define(private, "snapshot", |_, host, name: String| {
-        host.snapshot = DataSnapshot::take(&host.data(&name)?).ok();
+    define_function(private, "snapshot", |_, host, name: String| {
+        host.snapshot = DataSnapshot::take(&host.data_dir(&name)?).ok();
         Ok(())
     })?;
-    define(private, "tear", |_, host, ()| {
+    define_function(private, "tear", |_, host, ()| {
         Ok(host.snapshot.take().is_some_and(|snapshot| snapshot.tear(1).unwrap_or(false)))
     })?;
-    define(private, "kill", |_, host, ()| {
+    define_function(private, "kill", |_, host, ()| {
         host.kill();
         Ok(())
     })?;
-    define(private, "record", |_, host, (parties, text)| {
-        host.record(parties, text);
+    define_function(private, "record", |_, host, (parties, text)| {
+        host.record_step(parties, text);
         Ok(())
     })?;
-    define(private, "send", |_, host, message: Value| host.send(&to_json(&message)?))?;
-    define(private, "receive", |lua, host, deadline: f64| {
+    define_function(private, "send", |_, host, message: Value| host.send(&to_json(&message)?))?;
+    define_function(private, "receive", |lua, host, deadline: f64| {
         let deadline = Duration::try_from_secs_f64(deadline).map_err(Error::runtime)?;
         host.receive(deadline)?.map(|message| to_lua(lua, &message)).transpose()
     })?;
-    define(private, "connect", |_, host, (name, path): (String, String)| {
-        Ok(host.http()?.connect(&name, &path).err().map(|error| error.to_string()))
+    define_function(private, "connect", |_, host, (name, path): (String, String)| {
+        Ok(host.http_mut()?.connect_websocket(&name, &path).err().map(|error| error.to_string()))
     })?;
-    define(private, "respond", |_, host, (id, status, body): (usize, u16, Value)| {
-        host.http()?.respond(id, status, to_json(&body)?);
+    define_function(private, "respond", |_, host, (id, status, body): (usize, u16, Value)| {
+        host.http_mut()?.respond(id, status, to_json(&body)?);
         Ok(())
     })?;
-    type Request = (u64, String, String, Option<Value>, BTreeMap<String, String>);
-    define(private, "request", |_, host, (id, method, path, body, headers): Request| {
-        let body = body.as_ref().map(to_json).transpose()?;
-        host.http()?.request(id, (method, path), body, headers.into_iter().collect());
-        Ok(())
-    })?;
+    type HttpRequestArgs = (u64, String, String, Option<Value>, BTreeMap<String, String>);
+    define_function(
+        private,
+        "request",
+        |_, host, (id, method, path, body, headers): HttpRequestArgs| {
+            let body = body.as_ref().map(to_json).transpose()?;
+            host.http_mut()?.send_request(id, (method, path), body, headers.into_iter().collect());
+            Ok(())
+        },
+    )?;
     table.set("is_service", host.borrow().http.is_some())?;
-    globals.set("is_virtual", host.borrow().subject.is_virtual())?;
+    globals.set("is_virtual", host.borrow().subject.uses_virtual_time())?;
     globals.set("host", table)
 }

@@ -14,7 +14,7 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 use squall_web::client::Client;
-use squall_web::{Limits, Running};
+use squall_web::{Limits, ServerHandle};
 use tokio::sync::oneshot;
 
 use super::websocket;
@@ -24,20 +24,20 @@ const BODY_BYTES_MAX: usize = 16 << 20;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The peers' requests that have no response yet, by id.
-type Pending = Arc<Mutex<Vec<Option<oneshot::Sender<(u16, Value)>>>>>;
+type PendingResponses = Arc<Mutex<Vec<Option<oneshot::Sender<(u16, Value)>>>>>;
 
-pub(super) struct Http {
+pub(super) struct HttpHarness {
     /// The address of the service.
     pub(super) address: SocketAddr,
-    peers: BTreeMap<String, (SocketAddr, Running)>,
+    peers: BTreeMap<String, (SocketAddr, ServerHandle)>,
     /// The frames to send on each WebSocket client.
     sockets: BTreeMap<String, Sender<Value>>,
-    pending: Pending,
+    pending: PendingResponses,
     sender: Sender<Value>,
     events: Receiver<Value>,
 }
 
-impl Http {
+impl HttpHarness {
     pub(super) fn new() -> io::Result<Self> {
         let (sender, events) = channel();
         // If another program takes the port first, the rule fails and is repeated.
@@ -47,7 +47,7 @@ impl Http {
     }
 
     /// Returns the address of a peer, which starts to listen when it is first named.
-    pub(super) fn peer(&mut self, name: &str) -> io::Result<SocketAddr> {
+    pub(super) fn peer_address(&mut self, name: &str) -> io::Result<SocketAddr> {
         if let Some((address, _)) = self.peers.get(name) {
             return Ok(*address);
         }
@@ -77,7 +77,7 @@ impl Http {
     }
 
     /// Sends a request to the service. A failed connection yields a response with status 0.
-    pub(super) fn request(
+    pub(super) fn send_request(
         &self,
         id: u64,
         (method, path): (String, String),
@@ -97,7 +97,7 @@ impl Http {
     }
 
     /// Opens a WebSocket connection to the service, in place of an earlier one with this name.
-    pub(super) fn connect(&mut self, name: &str, path: &str) -> io::Result<()> {
+    pub(super) fn connect_websocket(&mut self, name: &str, path: &str) -> io::Result<()> {
         let frames = websocket::connect(name, (self.address, path), self.sender.clone())?;
         self.sockets.insert(name.to_owned(), frames);
         Ok(())
@@ -114,7 +114,7 @@ impl Http {
     }
 }
 
-impl Drop for Http {
+impl Drop for HttpHarness {
     /// The peers stop only once they have responded to all requests.
     fn drop(&mut self) {
         self.pending.lock().unwrap_or_else(PoisonError::into_inner).fill_with(|| None);

@@ -19,9 +19,9 @@ use std::time::Duration;
 
 use mlua::{Function, Lua, LuaOptions, StdLib, Table, Value};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{COLUMNS, Paint, paragraph, plain};
+use squall_terminal::out::{COLUMNS, Painter, escape_for_display, write_paragraph};
 use squall_terminal::stop;
-use squall_world::{ClockKind, LoneError, Plan};
+use squall_world::{ClockKind, Plan, StandaloneError};
 
 use self::host::Host;
 use crate::course::Lesson;
@@ -68,7 +68,7 @@ pub(crate) struct Violation {
 }
 
 /// The result of one attempt.
-enum Attempt {
+enum AttemptOutcome {
     Passed,
     Failed(Violation),
     NeedsRealTime,
@@ -77,14 +77,14 @@ enum Attempt {
 impl Rules<'_> {
     /// Returns the first rule that the program breaks.
     pub(crate) fn check(&self, subject: &Subject) -> Result<Option<Violation>, Failure> {
-        let count = self.load(subject).map_err(invalid)?.2.len();
+        let count = self.load(subject).map_err(invalid_script_error)?.2.len();
         let (next, end) = (AtomicUsize::new(0), AtomicUsize::new(count));
         let work = || -> Result<Option<(usize, Violation)>, Failure> {
             loop {
                 let index = next.fetch_add(1, Ordering::Relaxed);
-                if index >= end.load(Ordering::Relaxed) || stop::is_asked() {
+                if index >= end.load(Ordering::Relaxed) || stop::is_requested() {
                     return Ok(None);
-                } else if let Some(violation) = self.check_one(subject.clone(), index)? {
+                } else if let Some(violation) = self.check_rule(subject.clone(), index)? {
                     end.fetch_min(index, Ordering::Relaxed);
                     return Ok(Some((index, violation)));
                 }
@@ -98,18 +98,21 @@ impl Rules<'_> {
         Ok(found.into_iter().flatten().min_by_key(|(index, _)| *index).map(|(_, found)| found))
     }
 
-    fn check_one(&self, mut subject: Subject, index: usize) -> Result<Option<Violation>, Failure> {
+    fn check_rule(&self, mut subject: Subject, index: usize) -> Result<Option<Violation>, Failure> {
         let mut failures = 0;
         loop {
-            match self.attempt(&subject, index).map_err(invalid)? {
-                Attempt::Passed => return Ok(None),
-                Attempt::Failed(violation) => {
+            match self.attempt_rule(&subject, index).map_err(invalid_script_error)? {
+                AttemptOutcome::Passed => return Ok(None),
+                AttemptOutcome::Failed(violation) => {
                     failures += 1;
-                    if subject.is_virtual() || failures == REAL_TIME_ATTEMPTS || stop::is_asked() {
+                    if subject.uses_virtual_time()
+                        || failures == REAL_TIME_ATTEMPTS
+                        || stop::is_requested()
+                    {
                         return Ok(Some(violation));
                     }
                 }
-                Attempt::NeedsRealTime => {
+                AttemptOutcome::NeedsRealTime => {
                     if let Subject::Node(plan) = &mut subject {
                         Arc::make_mut(plan).clock = ClockKind::Wall;
                     }
@@ -122,10 +125,10 @@ impl Rules<'_> {
     fn load(&self, subject: &Subject) -> mlua::Result<(Lua, Rc<RefCell<Host>>, Vec<Table>)> {
         let lua = Lua::new_with(StdLib::STRING | StdLib::TABLE | StdLib::MATH, LuaOptions::new())?;
         let host = Rc::new(RefCell::new(Host::new(subject.clone())?));
-        values::install(&lua)?;
-        host::install(&lua, &host)?;
+        values::install_globals(&lua)?;
+        host::install_globals(&lua, &host)?;
         lua.globals().set("from_scratch", self.is_strict)?;
-        lua.globals().set("include", lua.create_function(include)?)?;
+        lua.globals().set("include", lua.create_function(include_script)?)?;
         lua.load(PRELUDE).set_name("=prelude.lua").exec()?;
         lua.load(self.script).set_name("=rules.lua").exec()?;
         let mut rules: Vec<Table> = lua.globals().get("rules")?;
@@ -133,7 +136,7 @@ impl Rules<'_> {
         Ok((lua, host, rules))
     }
 
-    fn attempt(&self, subject: &Subject, index: usize) -> mlua::Result<Attempt> {
+    fn attempt_rule(&self, subject: &Subject, index: usize) -> mlua::Result<AttemptOutcome> {
         let (lua, host, rules) = self.load(subject)?;
         let protected: Function = lua.globals().get("pcall")?;
         let (is_ok, error): (bool, Value) =
@@ -141,10 +144,10 @@ impl Rules<'_> {
         let field = |name: &str| error.as_table().and_then(|it| it.get::<String>(name).ok());
         let host = host.borrow();
         let text = match (&host.error, field("skipped"), field("failure")) {
-            _ if is_ok => return Ok(Attempt::Passed),
-            (Some(LoneError::Failed(why)), ..) => format!("The program failed: {why}."),
-            (Some(_), ..) => return Ok(Attempt::NeedsRealTime),
-            (None, Some(_), _) if !self.is_strict => return Ok(Attempt::Passed),
+            _ if is_ok => return Ok(AttemptOutcome::Passed),
+            (Some(StandaloneError::Failed(why)), ..) => format!("The program failed: {why}."),
+            (Some(_), ..) => return Ok(AttemptOutcome::NeedsRealTime),
+            (None, Some(_), _) if !self.is_strict => return Ok(AttemptOutcome::Passed),
             (None, Some(text), _) | (None, None, Some(text)) => text,
             // The script has used a field that is missing, or of another type.
             (None, None, None) => {
@@ -153,42 +156,47 @@ impl Rules<'_> {
                 format!("A message from the node does not have the specified form ({cause}).")
             }
         };
-        let log = host.log();
+        let log = host.read_log();
         let has_trace = ["Traceback", "Error", "panic"].iter().any(|word| log.contains(word));
         let lines = log.lines().rev().take(LOG_LINES_MAX).map(str::to_owned);
         let mut log: Vec<_> = lines.filter(|_| has_trace || host.error.is_some()).collect();
         log.reverse();
         let (title, steps) = (rules[index].get("title")?, host.steps.iter().cloned().collect());
-        Ok(Attempt::Failed(Violation { title, text, steps, log }))
+        Ok(AttemptOutcome::Failed(Violation { title, text, steps, log }))
     }
 }
 
 /// Runs the script of an earlier lesson.
 #[expect(clippy::needless_pass_by_value, reason = "Lua passes its arguments by value")]
-fn include(lua: &Lua, lesson: String) -> mlua::Result<()> {
+fn include_script(lua: &Lua, lesson: String) -> mlua::Result<()> {
     let script = Lesson::find(&lesson).ok().and_then(|it| it.file(FILE));
     let script = script.ok_or_else(|| mlua::Error::runtime(format!("{lesson} has no rules")))?;
     lua.load(script).set_name(format!("={lesson}/{FILE}")).exec()
 }
 
-fn invalid(error: mlua::Error) -> Failure {
+fn invalid_script_error(error: mlua::Error) -> Failure {
     Failure::data(format!("cannot run the lesson's rules: {error}"))
 }
 
 impl Violation {
     /// Returns the failure, the rule, and the messages that led to it.
-    pub(crate) fn report(&self) -> String {
-        let (paint, mut text) = (Paint::stdout(), String::from("\n"));
-        paragraph(2, &plain(&self.text), &mut text);
+    pub(crate) fn format_report(&self) -> String {
+        let (paint, mut text) = (Painter::stdout(), String::from("\n"));
+        write_paragraph(2, &escape_for_display(&self.text), &mut text);
         text.push('\n');
-        paragraph(2, &format!("Rule: {}", self.title), &mut text);
+        write_paragraph(2, &format!("Rule: {}", self.title), &mut text);
         text.push_str(&format!("\n  {}\n", paint.bold("squall played the peers and clients")));
-        let width = self.steps.iter().map(|(_, parties, _)| plain(parties).chars().count()).max();
+        let width = self
+            .steps
+            .iter()
+            .map(|(_, parties, _)| escape_for_display(parties).chars().count())
+            .max();
         let (width, margin) = (width.unwrap_or(0), "     0.000  ".len() + 2);
         for (time, parties, step) in &self.steps {
-            let step = plain(&compact(step)).into_owned();
+            let step = escape_for_display(&abbreviate_message(step)).into_owned();
             let lines = textwrap::wrap(&step, COLUMNS.saturating_sub(margin + width).max(30));
-            let mut start = format!("{:8.3}  {:width$}", time.as_secs_f64(), plain(parties));
+            let mut start =
+                format!("{:8.3}  {:width$}", time.as_secs_f64(), escape_for_display(parties));
             for (index, line) in lines.iter().enumerate().take(STEP_LINES_MAX) {
                 let more =
                     if index + 1 == STEP_LINES_MAX && lines.len() > index + 1 { "…" } else { "" };
@@ -198,14 +206,16 @@ impl Violation {
         }
         if !self.log.is_empty() {
             text.push_str(&format!("\n  {}\n", paint.bold("The end of the program's log")));
-            self.log.iter().for_each(|line| text.push_str(&format!("    {}\n", plain(line))));
+            self.log
+                .iter()
+                .for_each(|line| text.push_str(&format!("    {}\n", escape_for_display(line))));
         }
         text + "\n"
     }
 }
 
 /// Shortens `{"term":2,"type":"vote"}` to `vote term=2`. Other text stays as it is.
-fn compact(step: &str) -> String {
+fn abbreviate_message(step: &str) -> String {
     let (head, body) = step.split_at(step.find('{').unwrap_or(step.len()));
     let Ok(serde_json::Value::Object(mut fields)) = serde_json::from_str(body) else {
         return step.to_owned();

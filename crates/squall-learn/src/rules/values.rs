@@ -9,17 +9,17 @@ const LIST: &str = "list";
 const DEPTH_MAX: usize = 128;
 
 /// Defines `null`, `list`, `is_list` and `show`.
-pub(super) fn install(lua: &Lua) -> Result<()> {
+pub(super) fn install_globals(lua: &Lua) -> Result<()> {
     lua.set_named_registry_value(LIST, lua.create_table()?)?;
     let globals = lua.globals();
     globals.set("null", Value::NULL)?;
-    globals.set("list", lua.create_function(as_list)?)?;
+    globals.set("list", lua.create_function(mark_as_list)?)?;
     let is_list = |_: &Lua, table: Table| Ok(table.metatable().is_some());
     globals.set("is_list", lua.create_function(is_list)?)?;
     globals.set("show", lua.create_function(|_, value: Value| Ok(to_json(&value)?.to_string()))?)
 }
 
-fn as_list(lua: &Lua, table: Table) -> Result<Table> {
+fn mark_as_list(lua: &Lua, table: Table) -> Result<Table> {
     table.set_metatable(Some(lua.named_registry_value(LIST)?))?;
     Ok(table)
 }
@@ -32,7 +32,7 @@ pub(super) fn to_lua(lua: &Lua, json: &Json) -> Result<Value> {
         Json::String(text) => Value::String(lua.create_string(text)?),
         Json::Array(items) => {
             let items = items.iter().map(|item| to_lua(lua, item)).collect::<Result<Vec<_>>>()?;
-            Value::Table(as_list(lua, lua.create_sequence_from(items)?)?)
+            Value::Table(mark_as_list(lua, lua.create_sequence_from(items)?)?)
         }
         Json::Object(fields) => {
             let table = lua.create_table()?;
@@ -43,10 +43,10 @@ pub(super) fn to_lua(lua: &Lua, json: &Json) -> Result<Value> {
 }
 
 pub(super) fn to_json(value: &Value) -> Result<Json> {
-    convert(value, DEPTH_MAX)
+    to_json_at_depth(value, DEPTH_MAX)
 }
 
-fn convert(value: &Value, depth: usize) -> Result<Json> {
+fn to_json_at_depth(value: &Value, depth: usize) -> Result<Json> {
     let inner = depth.checked_sub(1).ok_or_else(|| mlua::Error::runtime("nested too deeply"))?;
     Ok(match value {
         Value::Boolean(value) => (*value).into(),
@@ -57,12 +57,13 @@ fn convert(value: &Value, depth: usize) -> Result<Json> {
             Err(_) => Number::from_f64(*number).into(),
         },
         Value::String(text) => text.to_string_lossy().into(),
-        Value::Table(table) if table.raw_len() > 0 || table.metatable().is_some() => {
-            table.sequence_values().map(|item| convert(&item?, inner)).collect::<Result<_>>()?
-        }
+        Value::Table(table) if table.raw_len() > 0 || table.metatable().is_some() => table
+            .sequence_values()
+            .map(|item| to_json_at_depth(&item?, inner))
+            .collect::<Result<_>>()?,
         Value::Table(table) => {
             let field = |pair: Result<(String, Value)>| {
-                pair.and_then(|(key, value)| Ok((key, convert(&value, inner)?)))
+                pair.and_then(|(key, value)| Ok((key, to_json_at_depth(&value, inner)?)))
             };
             let mut fields = table.pairs().map(field).collect::<Result<Vec<_>>>()?;
             fields.sort_by(|a, b| a.0.cmp(&b.0));

@@ -29,7 +29,7 @@ pub(super) fn connect(
     let ((sender, frames), name) = (channel(), name.to_owned());
     thread::spawn(move || {
         let receive = |body| drop(events.send(json!({ "dest": name, "body": body })));
-        if exchange(socket, &frames, &receive).is_err() {
+        if relay_frames(socket, &frames, &receive).is_err() {
             events.send(json!({ "dest": name, "closed": true })).ok();
         }
     });
@@ -37,7 +37,7 @@ pub(super) fn connect(
 }
 
 /// Passes frames both ways until the sender is dropped, or the connection fails or ends.
-fn exchange(
+fn relay_frames(
     mut socket: WebSocket<TcpStream>,
     frames: &Receiver<Value>,
     receive: &dyn Fn(Value),

@@ -4,35 +4,35 @@ use maud::{Markup, PreEscaped, html};
 use pulldown_cmark::{CodeBlockKind, CowStr, Event, Tag, TagEnd, html::push_html};
 
 use super::predictions::Predictions;
-use super::{code, picture};
+use super::{highlight, svg};
 use crate::course::Lesson;
 use crate::diagram::Diagram;
 use crate::guides::Guide;
-use crate::text::parser;
+use crate::terminal::markdown_parser;
 
 /// A shell command in a lesson.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Command {
+pub(super) struct ShellCommand {
     /// The command, joined into a single line.
     pub(super) line: String,
 }
 
-impl Command {
+impl ShellCommand {
     /// Returns the lesson's commands, in order.
-    pub(super) fn all(lesson: &Lesson) -> Vec<Self> {
+    pub(super) fn extract_all(lesson: &Lesson) -> Vec<Self> {
         let blocks = lesson.text.split("```console\n").skip(1);
-        blocks.filter_map(|rest| Some(split(rest.split("```").next()?).0)).collect()
+        blocks.filter_map(|rest| Some(split_console_block(rest.split("```").next()?).0)).collect()
     }
 
     /// Returns whether the command is a single run of built-in nodes, which a page can display.
-    pub(super) fn can_be_watched(&self) -> bool {
+    pub(super) fn is_watchable(&self) -> bool {
         let is_one_run = !self.line.contains("--seeds") && !self.line.contains("--bin");
         self.line.starts_with("squall test ") && is_one_run
     }
 }
 
 /// Splits a console block into the command and its output.
-fn split(block: &str) -> (Command, &str) {
+fn split_console_block(block: &str) -> (ShellCommand, &str) {
     let mut end = 0;
     for line in block.split_inclusive('\n') {
         end += line.len();
@@ -42,39 +42,39 @@ fn split(block: &str) -> (Command, &str) {
     }
     let typed = block[..end].trim_start_matches("$ ").replace("\\\n", "");
     let line = typed.split_whitespace().collect::<Vec<_>>().join(" ");
-    (Command { line }, &block[end..])
+    (ShellCommand { line }, &block[end..])
 }
 
 /// Renders the text below the title as HTML. `key` authorizes the page to run the lesson's
 /// commands.
-pub(super) fn of(lesson: &Lesson, key: &str) -> String {
+pub(super) fn render_lesson(lesson: &Lesson, key: &str) -> String {
     render(lesson.text, lesson.name, Some(key))
 }
 
-pub(super) fn of_guide(guide: &Guide) -> String {
+pub(super) fn render_guide(guide: &Guide) -> String {
     render(guide.text, guide.name, None)
 }
 
 fn render(text: &str, name: &str, key: Option<&str>) -> String {
     let text = text.split_once('\n').map_or("", |(_, text)| text);
-    let mut writer = Writer {
+    let mut writer = HtmlWriter {
         name,
         key,
         heading: None,
         is_link_dropped: false,
         events: Vec::new(),
         code: None,
-        commands: 0,
-        predictions: Predictions::of(text),
+        command_count: 0,
+        predictions: Predictions::parse(text),
     };
-    parser(text).for_each(|event| writer.take(event));
+    markdown_parser(text).for_each(|event| writer.handle_event(event));
     let mut html = String::new();
     push_html(&mut html, writer.events.into_iter());
     // An empty corner cell of a table is not a header.
     html.replace("<th></th>", "<td></td>")
 }
 
-struct Writer<'t> {
+struct HtmlWriter<'t> {
     /// The name of the page.
     name: &'t str,
     /// `None` if the page's commands cannot be run.
@@ -87,12 +87,12 @@ struct Writer<'t> {
     /// The language and text of the current code block.
     code: Option<(String, String)>,
     /// The number of commands seen so far.
-    commands: usize,
+    command_count: usize,
     predictions: Predictions,
 }
 
-impl<'t> Writer<'t> {
-    fn take(&mut self, event: Event<'t>) {
+impl<'t> HtmlWriter<'t> {
+    fn handle_event(&mut self, event: Event<'t>) {
         self.predictions.advance(&event);
         match event {
             Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(language))) => {
@@ -103,7 +103,7 @@ impl<'t> Writer<'t> {
             }
             Event::End(TagEnd::CodeBlock) if self.code.is_some() => {
                 if let Some((language, code)) = self.code.take() {
-                    let block = self.block(&language, &code);
+                    let block = self.render_code_block(&language, &code);
                     self.push(block);
                 }
             }
@@ -113,22 +113,29 @@ impl<'t> Writer<'t> {
             }
             Event::End(TagEnd::Table) => {
                 self.events.push(event);
-                self.push(html! { (self.predictions.switch().unwrap_or_default())
+                self.push(html! { (self.predictions.render_toggle().unwrap_or_default())
                 (PreEscaped("</div>")) });
             }
             Event::End(TagEnd::TableCell) => {
-                if let Some(field) = self.predictions.field() {
+                if let Some(field) = self.predictions.render_choices() {
                     self.push(field);
                 }
                 self.events.push(event);
             }
-            Event::Start(Tag::Link { link_type, dest_url, title, id }) => match within(&dest_url) {
-                Some(url) => {
-                    let dest_url = url.into();
-                    self.events.push(Event::Start(Tag::Link { link_type, dest_url, title, id }));
+            Event::Start(Tag::Link { link_type, dest_url, title, id }) => {
+                match resolve_local_link(&dest_url) {
+                    Some(url) => {
+                        let dest_url = url.into();
+                        self.events.push(Event::Start(Tag::Link {
+                            link_type,
+                            dest_url,
+                            title,
+                            id,
+                        }));
+                    }
+                    None => self.is_link_dropped = true,
                 }
-                None => self.is_link_dropped = true,
-            },
+            }
             Event::End(TagEnd::Link) if std::mem::take(&mut self.is_link_dropped) => {}
             Event::Start(Tag::Image { link_type, dest_url, title, id }) => {
                 let dest_url = CowStr::from(format!("/{}/{dest_url}", self.name));
@@ -139,7 +146,7 @@ impl<'t> Writer<'t> {
                 self.events.push(event);
             }
             Event::End(TagEnd::Heading(_)) => {
-                self.name_heading();
+                self.assign_heading_id();
                 self.events.push(event);
             }
             other => self.events.push(other),
@@ -147,7 +154,7 @@ impl<'t> Writer<'t> {
     }
 
     /// Gives the heading that has just ended the id that GitHub would give it.
-    fn name_heading(&mut self) {
+    fn assign_heading_id(&mut self) {
         let Some([start, parts @ ..]) = self.heading.map(|at| &mut self.events[at..]) else {
             return;
         };
@@ -166,27 +173,27 @@ impl<'t> Writer<'t> {
         self.events.push(Event::Html(markup.into_string().into()));
     }
 
-    fn block(&mut self, language: &str, code: &str) -> Markup {
+    fn render_code_block(&mut self, language: &str, code: &str) -> Markup {
         match language {
             "console" => {
-                let (command, printed) = split(code);
-                let at = self.commands;
-                self.commands += 1;
-                self.terminal(at, &command, printed)
+                let (command, printed) = split_console_block(code);
+                let at = self.command_count;
+                self.command_count += 1;
+                self.render_terminal(at, &command, printed)
             }
             "mermaid" => match Diagram::parse(code) {
-                Ok(diagram) => picture::of(&diagram),
+                Ok(diagram) => svg::render(&diagram),
                 Err(_) => html! { pre { code { (code) } } },
             },
-            _ => code::block(language, code),
+            _ => highlight::render_block(language, code),
         }
     }
 
     /// Renders a command, selectable with a single click, and its output.
-    fn terminal(&self, at: usize, command: &Command, printed: &str) -> Markup {
+    fn render_terminal(&self, at: usize, command: &ShellCommand, printed: &str) -> Markup {
         html! {
             div.terminal id={ "command-" (at) } {
-                (command_line(&command.line))
+                (render_command_line(&command.line))
                 pre tabindex="0" role="group" aria-label="Command output" {
                     @for line in printed.trim_end().lines() {
                         @match line.trim_start().chars().next() {
@@ -198,7 +205,7 @@ impl<'t> Writer<'t> {
                         "\n"
                     }
                 }
-                @if let Some(key) = self.key.filter(|_| command.can_be_watched()) {
+                @if let Some(key) = self.key.filter(|_| command.is_watchable()) {
                     form method="post" action="/watch" {
                         input type="hidden" name="key" value=(key);
                         input type="hidden" name="lesson" value=(self.name);
@@ -212,23 +219,23 @@ impl<'t> Writer<'t> {
 }
 
 /// Returns the URL of a link on this server, or `None` for a file that the binary does not contain.
-fn within(link: &str) -> Option<String> {
+fn resolve_local_link(link: &str) -> Option<String> {
     if link.starts_with('#') || link.contains("://") {
         return Some(link.to_owned());
     }
     let (path, fragment) = link.split_at(link.find('#').unwrap_or(link.len()));
-    let lesson = || Some(Lesson::find(Lesson::linked(path)?).ok()?.name);
-    let name = Guide::linked(path).map(|guide| guide.name).or_else(lesson)?;
+    let lesson = || Some(Lesson::find(Lesson::link_target(path)?).ok()?.name);
+    let name = Guide::from_link(path).map(|guide| guide.name).or_else(lesson)?;
     Some(format!("/{name}{fragment}"))
 }
 
 /// Renders a command so that it wraps only between its flags.
-pub(super) fn command_line(line: &str) -> Markup {
-    html! { p.command { @for part in parts(line) { span { (part) } " " } } }
+pub(super) fn render_command_line(line: &str) -> Markup {
+    html! { p.command { @for part in split_unbreakable(line) { span { (part) } " " } } }
 }
 
 /// Splits a command into parts that must not wrap, such as a flag and its value.
-fn parts(line: &str) -> Vec<String> {
+fn split_unbreakable(line: &str) -> Vec<String> {
     let mut parts: Vec<String> = Vec::new();
     for word in line.split(' ') {
         match parts.last_mut() {
@@ -253,19 +260,19 @@ mod tests {
     #[test]
     fn commands_pictures_and_predictions_are_drawn() {
         let lesson = Lesson::find("7").unwrap();
-        let html = of(lesson, "secret");
+        let html = render_lesson(lesson, "secret");
         for part in ["class=\"terminal\"", "<svg", "type=\"radio\"", "href=\"https://github.blog"] {
             assert!(html.contains(part), "{part}");
         }
         assert!(!html.contains("```") && !html.contains("href=\"../"));
-        let first = Command::all(lesson).remove(0);
-        assert!(first.can_be_watched() && first.line.ends_with("-- --without push-again"));
+        let first = ShellCommand::extract_all(lesson).remove(0);
+        assert!(first.is_watchable() && first.line.ends_with("-- --without push-again"));
     }
 
     #[test]
     fn every_local_link_and_image_leads_to_a_page_and_a_heading() {
-        let pages = lessons().chain(sessions()).map(|it| (it.name, of(it, "")));
-        let guides = crate::guides::GUIDES.iter().map(|it| (it.name, of_guide(it)));
+        let pages = lessons().chain(sessions()).map(|it| (it.name, render_lesson(it, "")));
+        let guides = crate::guides::GUIDES.iter().map(|it| (it.name, render_guide(it)));
         let pages: std::collections::BTreeMap<_, _> = pages.chain(guides).collect();
         let values = |html: &str, name: &str| -> Vec<String> {
             let parts =
@@ -286,15 +293,15 @@ mod tests {
             }
             for source in values(html, "src") {
                 let file = source.rsplit('/').next().unwrap();
-                assert!(Lesson::find(name).unwrap().picture(file).is_some(), "{name}: {source}");
+                assert!(Lesson::find(name).unwrap().image(file).is_some(), "{name}: {source}");
             }
         }
         assert!(count > 50);
         // Only a guide may mention a page that the binary does not contain.
         for lesson in lessons().chain(sessions()) {
-            for event in parser(lesson.text) {
+            for event in markdown_parser(lesson.text) {
                 if let Event::Start(Tag::Link { dest_url, .. }) = event {
-                    assert!(within(&dest_url).is_some(), "{}: {dest_url}", lesson.name);
+                    assert!(resolve_local_link(&dest_url).is_some(), "{}: {dest_url}", lesson.name);
                 }
             }
         }
@@ -303,7 +310,7 @@ mod tests {
     #[test]
     fn every_lesson_becomes_a_page() {
         for lesson in lessons().chain(sessions()) {
-            let html = of(lesson, "");
+            let html = render_lesson(lesson, "");
             assert_eq!(html.matches("<details>").count(), html.matches("</details>").count());
             assert!(!html.contains("sequenceDiagram"), "{}", lesson.name);
             let [fields, answers] =

@@ -6,8 +6,8 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use super::markup;
 use crate::course::{Lesson, LessonMetadata, lessons, sessions};
 use crate::guides::{GUIDES, Guide, LISTED};
-use crate::map::{chosen, next_lesson, sections, stars_of};
-use crate::paths::{MEETING_FORMAT, Path};
+use crate::learning_paths::{LearningPath, MEETING_FORMAT};
+use crate::overview::{format_stars, next_lesson, sections, selected_path};
 use crate::progress::Progress;
 
 pub(super) const STYLE: &str = include_str!("style.css");
@@ -15,8 +15,8 @@ pub(super) const SCRIPT: &str = include_str!("learn.js");
 pub(super) const ICON: &str = include_str!("../../../squall-commands/src/serve/icon.svg");
 
 /// Renders a lesson's page.
-pub(super) fn of(lesson: &Lesson, progress: &Progress, key: &str) -> Markup {
-    let (facts, number) = (lesson.facts(), lesson.number());
+pub(super) fn render_lesson(lesson: &Lesson, progress: &Progress, key: &str) -> Markup {
+    let (facts, number) = (lesson.metadata(), lesson.number());
     // The links to the neighbors follow the chosen path, unless the lesson is not on it.
     let mut others: Vec<_> = sections(progress).into_iter().flat_map(|it| it.lessons).collect();
     if others.iter().all(|other| other.name != lesson.name) {
@@ -25,31 +25,33 @@ pub(super) fn of(lesson: &Lesson, progress: &Progress, key: &str) -> Markup {
     let at = others.iter().position(|other| other.name == lesson.name).unwrap_or(0);
     let before = at.checked_sub(1).and_then(|at| others.get(at));
     let content = html! {
-        p.meta { (lesson.kind()) " " (number) }
+        p.meta { (lesson.kind_name()) " " (number) }
         h1 { (facts.title) }
-        (PreEscaped(markup::of(lesson, key)))
-        @if lesson.has_exercise() { (begin(lesson, progress)) }
+        (PreEscaped(markup::render_lesson(lesson, key)))
+        @if lesson.has_exercise() { (render_start_commands(lesson, progress)) }
         nav.on aria-label="Other lessons" {
-            @if let Some(lesson) = before { a href={ "/" (lesson.name) } { "← " (name(lesson)) } }
+            @if let Some(lesson) = before {
+                a href={ "/" (lesson.name) } { "← " (lesson_title(lesson)) }
+            }
             @if let Some(lesson) = others.get(at + 1) {
-                a href={ "/" (lesson.name) } { (name(lesson)) " →" }
+                a href={ "/" (lesson.name) } { (lesson_title(lesson)) " →" }
             }
         }
     };
-    whole(&name(lesson), &content, progress, Some(lesson))
+    render_document(&lesson_title(lesson), &content, progress, Some(lesson))
 }
 
-pub(super) fn of_guide(guide: &Guide, progress: &Progress) -> Markup {
+pub(super) fn render_guide(guide: &Guide, progress: &Progress) -> Markup {
     let content = html! {
         p.meta { "Guide" }
         h1 { (guide.title()) }
-        (PreEscaped(markup::of_guide(guide)))
+        (PreEscaped(markup::render_guide(guide)))
     };
-    whole(guide.title(), &content, progress, None)
+    render_document(guide.title(), &content, progress, None)
 }
 
 /// Renders the home page.
-pub(super) fn of_all(progress: &Progress) -> Markup {
+pub(super) fn render_index(progress: &Progress) -> Markup {
     let shown: Vec<_> = sections(progress).into_iter().flat_map(|it| it.lessons).collect();
     let next = next_lesson(&shown, progress);
     let content = html! {
@@ -74,21 +76,23 @@ pub(super) fn of_all(progress: &Progress) -> Markup {
              build four real services with everyday libraries, and deploy them with Docker Compose."
         }
         @if let Some(lesson) = next {
-            p { a.go href={ "/" (lesson.name) } { (name(lesson)) " →" } }
+            p { a.go href={ "/" (lesson.name) } { (lesson_title(lesson)) " →" } }
         }
-        @if let Some(path) = chosen(progress) { (about(path)) }
+        @if let Some(path) = selected_path(progress) { (render_path_summary(path)) }
     };
-    whole("Learn", &content, progress, None)
+    render_document("Learn", &content, progress, None)
 }
 
 /// Renders the description of a learning path, and its schedule for a study group.
-fn about(path: &Path) -> Markup {
+fn render_path_summary(path: &LearningPath) -> Markup {
     html! {
         h2 { "Your path: " (path.name) }
-        p { (path.about) " To list all lessons, run " code { "squall learn --path all" } "." }
+        p { (path.description) " To list all lessons, run " code { "squall learn --path all" } "." }
         @for section in path.sections().iter().filter(|section| !section.command.is_empty()) {
             p { strong { (section.title) } }
-            div.terminal { (markup::command_line(&format!("squall test {}", section.command))) }
+            div.terminal {
+                (markup::render_command_line(&format!("squall test {}", section.command)))
+            }
         }
         @if !path.meetings.is_empty() {
             h2 { "For a study group: six two-hour meetings" }
@@ -104,7 +108,7 @@ fn about(path: &Path) -> Markup {
 }
 
 /// Renders the commands for starting the lesson's exercise.
-fn begin(lesson: &Lesson, progress: &Progress) -> Markup {
+fn render_start_commands(lesson: &Lesson, progress: &Progress) -> Markup {
     let number = lesson.label();
     let stars = progress.stars(lesson);
     let told = format!("{stars} of 3 stars");
@@ -112,7 +116,7 @@ fn begin(lesson: &Lesson, progress: &Progress) -> Markup {
         section.card.check aria-labelledby="begin" {
             div.top {
                 h3 id="begin" { "Your program" }
-                span.stars role="img" aria-label=(told) { (stars_of(stars)) }
+                span.stars role="img" aria-label=(told) { (format_stars(stars)) }
             }
             div {
                 div.line { p.command { "squall learn start " (number) " --lang python" } }
@@ -120,7 +124,7 @@ fn begin(lesson: &Lesson, progress: &Progress) -> Markup {
                     "squall learn " (if lesson.session.is_some() { "check" } else { "watch" })
                 } }
             }
-            @if !crate::scratch::stages(lesson).is_empty() {
+            @if !crate::from_scratch::stages(lesson).is_empty() {
                 div {
                     small { "Or from the specification alone, in any language:" }
                     div.line { p.command { "squall learn start " (number) " --from-scratch" } }
@@ -130,11 +134,16 @@ fn begin(lesson: &Lesson, progress: &Progress) -> Markup {
     }
 }
 
-fn name(lesson: &Lesson) -> String {
+fn lesson_title(lesson: &Lesson) -> String {
     lesson.text.lines().next().unwrap_or_default().trim_start_matches("# ").to_owned()
 }
 
-fn whole(title: &str, content: &Markup, progress: &Progress, here: Option<&Lesson>) -> Markup {
+fn render_document(
+    title: &str,
+    content: &Markup,
+    progress: &Progress,
+    here: Option<&Lesson>,
+) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -150,12 +159,12 @@ fn whole(title: &str, content: &Markup, progress: &Progress, here: Option<&Lesso
                 header {
                     a.brand href="/" { img src="/icon.svg" alt="" width="22" height="22"; "squall" }
                     span { "Learn" }
-                    (language_switch(here))
+                    (render_language_menu(here))
                     a.to-map href="#map" { "All lessons" }
                 }
                 div.columns {
                     main { (content) }
-                    nav.map id="map" aria-label="All lessons" { (map(progress, here)) }
+                    nav.map id="map" aria-label="All lessons" { (render_sidebar(progress, here)) }
                 }
             }
         }
@@ -163,7 +172,7 @@ fn whole(title: &str, content: &Markup, progress: &Progress, here: Option<&Lesso
 }
 
 /// Renders the menu of languages, which `learn.js` reveals.
-fn language_switch(here: Option<&Lesson>) -> Markup {
+fn render_language_menu(here: Option<&Lesson>) -> Markup {
     let names =
         [("python", "Python"), ("typescript", "TypeScript"), ("go", "Go"), ("rust", "Rust")];
     let available =
@@ -181,18 +190,21 @@ fn language_switch(here: Option<&Lesson>) -> Markup {
     }
 }
 
-fn map(progress: &Progress, here: Option<&Lesson>) -> Markup {
+fn render_sidebar(progress: &Progress, here: Option<&Lesson>) -> Markup {
     let sections = sections(progress);
     let shown = || sections.iter().flat_map(|section| &section.lessons);
     let done = shown().filter(|lesson| progress.is_done(lesson)).count();
     html! {
         h2 {
-            @if let Some(path) = chosen(progress) { "Path: " (path.name) } @else { "All lessons" }
+            @if let Some(path) = selected_path(progress) { "Path: " (path.name) }
+            @else { "All lessons" }
         }
         p { (done) " of " (shown().count()) " done" }
         @for section in &sections {
             h3 { (section.title) }
-            ul { @for lesson in &section.lessons { li { (entry(lesson, progress, here)) } } }
+            ul { @for lesson in &section.lessons {
+                li { (render_sidebar_entry(lesson, progress, here)) }
+            } }
         }
         h3 { "Guides" }
         ul { @for guide in &GUIDES[..LISTED] {
@@ -201,8 +213,8 @@ fn map(progress: &Progress, here: Option<&Lesson>) -> Markup {
     }
 }
 
-fn entry(lesson: &Lesson, progress: &Progress, here: Option<&Lesson>) -> Markup {
-    let LessonMetadata { title, minutes, .. } = lesson.facts();
+fn render_sidebar_entry(lesson: &Lesson, progress: &Progress, here: Option<&Lesson>) -> Markup {
+    let LessonMetadata { title, minutes, .. } = lesson.metadata();
     let (is_done, stars) = (progress.is_done(lesson), progress.stars(lesson));
     let is_here = here.is_some_and(|it| it.name == lesson.name);
     html! {

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use pulldown_cmark::{Event, Tag, TagEnd};
 
-use crate::text::parser;
+use crate::terminal::markdown_parser;
 
 /// The text of a table's cells, row by row. The first row is the header.
 type Table = Vec<Vec<String>>;
@@ -19,9 +19,9 @@ pub(super) struct Predictions {
 }
 
 impl Predictions {
-    pub(super) fn of(text: &str) -> Self {
+    pub(super) fn parse(text: &str) -> Self {
         let (mut tables, mut is_cell) = (Vec::<Table>::new(), false);
-        for event in parser(text) {
+        for event in markdown_parser(text) {
             let rows = tables.last_mut();
             match event {
                 Event::Start(Tag::Table(_)) => tables.push(Vec::new()),
@@ -70,7 +70,7 @@ impl Predictions {
     }
 
     /// Renders the choices for the current cell, if it is an empty cell of a prediction.
-    pub(super) fn field(&self) -> Option<Markup> {
+    pub(super) fn render_choices(&self) -> Option<Markup> {
         let [table, row, cell] = self.position;
         let answer = self.answers()?.get(row - 1)?.get(cell - 1)?.to_lowercase();
         let is_right = |choice: &&String| answer.contains(&choice.to_lowercase());
@@ -96,7 +96,7 @@ impl Predictions {
     }
 
     /// Renders the switch that shows the marks, if the current table is a prediction.
-    pub(super) fn switch(&self) -> Option<Markup> {
+    pub(super) fn render_toggle(&self) -> Option<Markup> {
         self.answers()
             .map(|_| html! { label.marks { input type="checkbox"; " Mark my predictions" } })
     }

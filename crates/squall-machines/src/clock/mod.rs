@@ -32,7 +32,7 @@ impl Clock {
             let why = "libfaketime cannot be loaded into these servers".to_owned();
             return Err(Unavailable { why, remedy: "use a TOML file on Linux" });
         }
-        library().map(drop).ok_or_else(|| Unavailable {
+        find_libfaketime().map(drop).ok_or_else(|| Unavailable {
             why: format!("{LIBRARY} is not installed"),
             remedy: "sudo apt install libfaketime",
         })
@@ -43,18 +43,19 @@ impl Clock {
     /// # Errors
     /// Fails if [`Clock::check`] does, or if the clock's files cannot be written.
     pub fn create(machines: &Machines, node: usize) -> io::Result<Self> {
-        let library = library().ok_or_else(|| io::Error::other(format!("{LIBRARY} is missing")))?;
-        let dir = machines.scratch().join(format!("clock-{node}"));
+        let library =
+            find_libfaketime().ok_or_else(|| io::Error::other(format!("{LIBRARY} is missing")))?;
+        let dir = machines.scratch_dir().join(format!("clock-{node}"));
         fs::create_dir(&dir)?;
-        let libraries = sleep_fix(machines.scratch()).into_iter().chain([library]);
+        let libraries = build_nanosleep_shim(machines.scratch_dir()).into_iter().chain([library]);
         let libraries: Vec<_> = libraries.map(|path| path.display().to_string()).collect();
         let clock = Self {
             #[cfg(target_os = "linux")]
-            reads: watch(&dir)?,
+            reads: watch_reads(&dir)?,
             preloaded: libraries.join(":"),
             dir,
         };
-        clock.set(0).map(|()| clock)
+        clock.set_offset(0).map(|()| clock)
     }
 
     /// Returns the environment variables that make a program use this clock.
@@ -77,7 +78,7 @@ impl Clock {
     ///
     /// # Errors
     /// Fails if the clock's file cannot be written.
-    pub fn set(&self, offset_us: i64) -> io::Result<()> {
+    pub fn set_offset(&self, offset_us: i64) -> io::Result<()> {
         let (sign, size) = (if offset_us < 0 { '-' } else { '+' }, offset_us.unsigned_abs());
         let temporary = self.dir.join("next");
         fs::write(&temporary, format!("{sign}{}.{:06}\n", size / 1_000_000, size % 1_000_000))?;
@@ -95,14 +96,14 @@ impl Clock {
 }
 
 #[cfg(target_os = "linux")]
-fn watch(dir: &Path) -> nix::Result<nix::sys::inotify::Inotify> {
+fn watch_reads(dir: &Path) -> nix::Result<nix::sys::inotify::Inotify> {
     use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify};
     let reads = Inotify::init(InitFlags::IN_NONBLOCK | InitFlags::IN_CLOEXEC)?;
     reads.add_watch(dir, AddWatchFlags::IN_ACCESS).map(|_| reads)
 }
 
 /// Looks for libfaketime where distributions and its own `make install` put it.
-fn library() -> Option<PathBuf> {
+fn find_libfaketime() -> Option<PathBuf> {
     let multiarch = format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH);
     let directories = ["/usr/local/lib", &multiarch, "/usr/lib64", "/usr/lib"];
     let paths = directories.into_iter().map(|it| Path::new(it).join("faketime").join(LIBRARY));
@@ -110,7 +111,7 @@ fn library() -> Option<PathBuf> {
 }
 
 /// Compiles `nanosleep.c`, unless that has been done. Returns `None` without a C compiler.
-fn sleep_fix(dir: &Path) -> Option<PathBuf> {
+fn build_nanosleep_shim(dir: &Path) -> Option<PathBuf> {
     let (source, library) = (dir.join("nanosleep.c"), dir.join("nanosleep.so"));
     if !source.exists() {
         fs::write(&source, include_str!("nanosleep.c")).ok()?;

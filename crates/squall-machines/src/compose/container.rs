@@ -9,7 +9,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 use tokio::task::spawn_local;
 
-use super::{docker, in_background};
+use super::{run_blocking, run_docker};
 use crate::{Change, Exit, Status};
 
 /// An entry in a service's queue.
@@ -29,7 +29,7 @@ pub(super) struct Container {
 
 impl Container {
     /// Starts the task that applies changes to the container, in order.
-    pub(super) fn control(self) -> UnboundedSender<Job> {
+    pub(super) fn spawn_controller(self) -> UnboundedSender<Job> {
         let (sender, mut jobs) = unbounded_channel();
         spawn_local(async move {
             while let Some(job) = jobs.recv().await {
@@ -50,10 +50,10 @@ impl Container {
             Change::Resume => "unpause",
         };
         let name = self.name.clone();
-        match (change, in_background(move || docker([verb, &name])).await) {
+        match (change, run_blocking(move || run_docker([verb, &name])).await) {
             (Change::Start { incarnation, .. }, Ok(_)) => self.watch(incarnation),
             (Change::Start { incarnation, .. }, Err(why)) => {
-                self.report(incarnation, Status::Failed(why));
+                self.report_exit(incarnation, Status::Failed(why));
             }
             // The other changes fail only if the container has exited, which is reported.
             _ => {}
@@ -65,17 +65,17 @@ impl Container {
         let this = self.clone();
         std::thread::spawn(move || {
             let follower = this.clone();
-            let follower = std::thread::spawn(move || follower.follow());
-            let code = docker(["wait", &this.name]).ok()?.trim().parse().ok()?;
+            let follower = std::thread::spawn(move || follower.follow_logs());
+            let code = run_docker(["wait", &this.name]).ok()?.trim().parse().ok()?;
             // The report quotes the end of the log.
             follower.join().ok();
-            this.report(incarnation, Status::Code(code));
+            this.report_exit(incarnation, Status::Code(code));
             Some(())
         });
     }
 
-    fn follow(&self) -> Option<()> {
-        let started = docker(["inspect", "--format={{.State.StartedAt}}", &self.name]).ok()?;
+    fn follow_logs(&self) -> Option<()> {
+        let started = run_docker(["inspect", "--format={{.State.StartedAt}}", &self.name]).ok()?;
         let log = File::options().create(true).append(true).open(&self.log).ok()?;
         let mut command = Command::new("docker");
         command.args(["logs", "--follow", "--since", started.trim(), &self.name]).process_group(0);
@@ -83,7 +83,7 @@ impl Container {
         command.status().ok().map(drop)
     }
 
-    fn report(&self, incarnation: u32, status: Status) {
+    fn report_exit(&self, incarnation: u32, status: Status) {
         self.exits.send(Exit { node: self.node, incarnation, command: 0, status }).ok();
     }
 }

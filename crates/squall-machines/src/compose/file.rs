@@ -6,9 +6,9 @@ use std::process::Command;
 use serde_json::{Map, Value, json};
 use squall_config::Entry;
 
-use super::binds::{self, Copies};
+use super::bind_mounts::{self, MountCopies};
 use super::replicas::{self, REPLICA};
-use super::{docker, find, output};
+use super::{capture_output, find_compose_command, run_docker};
 
 /// The keys of a service that conflict with a holder's network, or would hide a fault.
 const REPLACED: &[&str] = &[
@@ -63,11 +63,11 @@ pub struct Service {
     pub(crate) aliases: Vec<String>,
 }
 
-pub(super) fn items(value: &Value) -> impl Iterator<Item = &Value> {
+pub(super) fn array_items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
-pub(super) fn fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+pub(super) fn object_fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flatten()
 }
 
@@ -81,37 +81,40 @@ fn container_port(port: &Value) -> Option<u16> {
     text.rsplit(':').next()?.trim_end_matches("/tcp").parse().ok()
 }
 
-fn shared(service: &Value) -> Option<&'static str> {
+fn find_sharing_key(service: &Value) -> Option<&'static str> {
     let starts = |value: &Value, prefix| value.as_str().is_some_and(|it| it.starts_with(prefix));
     let is_outside = |key: &&str| {
-        items(&service[*key]).chain([&service[*key]]).any(|it| starts(it, "container:"))
+        array_items(&service[*key]).chain([&service[*key]]).any(|it| starts(it, "container:"))
     };
     let sidecar = starts(&service["network_mode"], "service:").then_some("network_mode");
     sidecar.or_else(|| ["network_mode", "volumes_from", "pid", "ipc"].into_iter().find(is_outside))
 }
 
 impl Service {
-    fn of(name: &str, service: &Value, all: &Value) -> Self {
+    fn from_json(name: &str, service: &Value, all: &Value) -> Self {
         let text = |value: &Value| value.as_str().map(str::to_owned);
-        let networks = fields(&service["networks"]).flat_map(|(_, it)| items(&it["aliases"]));
+        let networks =
+            object_fields(&service["networks"]).flat_map(|(_, it)| array_items(&it["aliases"]));
         let own = [&service["hostname"], &service["container_name"], &service[REPLICA]["of"]];
-        let own = own.into_iter().chain(networks).chain(items(&service[REPLICA]["containers"]));
-        let links = fields(all).flat_map(|(_, other)| items(&other["links"]));
+        let own =
+            own.into_iter().chain(networks).chain(array_items(&service[REPLICA]["containers"]));
+        let links = object_fields(all).flat_map(|(_, other)| array_items(&other["links"]));
         let links = links.filter_map(|link| link.as_str()?.strip_prefix(name)?.strip_prefix(':'));
         let aliases = links.map(str::to_owned).chain(own.filter_map(text));
         let awaits = |(_, other): (_, &Value)| {
             other["depends_on"][name]["condition"] == "service_completed_successfully"
         };
-        let ports = items(&service["ports"]).chain(items(&service["expose"]));
-        let writable = items(&service["volumes"]).filter_map(binds::source).filter(|it| it.1);
+        let ports = array_items(&service["ports"]).chain(array_items(&service["expose"]));
+        let writable =
+            array_items(&service["volumes"]).filter_map(bind_mounts::bind_source).filter(|it| it.1);
         let mut aliases: Vec<_> = aliases.filter(|alias| alias != name).collect();
         aliases.insert(0, name.to_owned());
         Self {
             name: name.to_owned(),
             ports: ports.filter_map(container_port).collect(),
-            is_job: fields(all).any(awaits),
+            is_job: object_fields(all).any(awaits),
             replicas: 1,
-            shares: shared(service),
+            shares: find_sharing_key(service),
             writable_binds: writable.map(|(source, _)| source.to_owned()).collect(),
             hostname: text(&service["hostname"]).unwrap_or_else(|| name.to_owned()),
             aliases,
@@ -120,28 +123,32 @@ impl Service {
 }
 
 impl ComposeFile {
-    /// Has Compose resolve a file, together with its [override file](Self::override_of).
+    /// Has Compose resolve a file, together with its [override file](Self::find_override_file).
     ///
     /// # Errors
     /// Fails if Compose is unavailable or rejects the file.
     pub fn read(path: &Path) -> Result<Self, String> {
-        let (command, project) = (find()?, format!("squall-{:08x}", crate::nonce() >> 32));
+        let (command, project) =
+            (find_compose_command()?, format!("squall-{:08x}", crate::nonce() >> 32));
         let mut file = Self { services: Vec::new(), command, project, resolved: Value::Null };
-        let (mut config, overrides) = (file.command(path), Self::override_of(path));
+        let (mut config, overrides) = (file.compose_command(path), Self::find_override_file(path));
         config.args(overrides.iter().flat_map(|it| [Path::new("--file"), it])).arg("config");
-        file.resolved = Entry::from_yaml(&output(&mut config)?).map_err(|error| error.text)?.json();
-        let services = replicas::expand(&file.resolved["services"], &usual_project(path))?;
+        file.resolved =
+            Entry::from_yaml(&capture_output(&mut config)?).map_err(|error| error.text)?.json();
+        let services = replicas::expand(&file.resolved["services"], &default_project_name(path))?;
         file.resolved = file.resolved.as_object().cloned().unwrap_or_default().into();
         file.resolved["services"] = services;
         let all = &file.resolved["services"];
-        let started = fields(all).filter(|(_, it)| items(&it["profiles"]).next().is_none());
-        file.services = started.map(|(name, service)| Service::of(name, service, all)).collect();
+        let started =
+            object_fields(all).filter(|(_, it)| array_items(&it["profiles"]).next().is_none());
+        file.services =
+            started.map(|(name, service)| Service::from_json(name, service, all)).collect();
         Ok(file)
     }
 
     /// Returns the file that `docker compose up` would merge into the one at `path`, if it exists.
     #[must_use]
-    pub fn override_of(path: &Path) -> Option<PathBuf> {
+    pub fn find_override_file(path: &Path) -> Option<PathBuf> {
         let stem = path.file_stem()?.to_str().filter(|stem| DEFAULT_NAMES.contains(stem))?;
         let named = |extension| path.with_file_name(format!("{stem}.override.{extension}"));
         ["yaml", "yml"].into_iter().map(named).find(|file| file.is_file())
@@ -162,12 +169,15 @@ impl ComposeFile {
     }
 
     /// Returns the bind mounts that need copies, which go to `dir`.
-    pub(super) fn copies(&self, dir: PathBuf) -> Copies {
+    pub(super) fn mount_copies(&self, dir: PathBuf) -> MountCopies {
         let services = self.services.iter().map(|it| &self.resolved["services"][&it.name]);
-        Copies::of(services.flat_map(|service| items(&service["volumes"])), dir)
+        MountCopies::from_volumes(
+            services.flat_map(|service| array_items(&service["volumes"])),
+            dir,
+        )
     }
 
-    pub(super) fn command(&self, file: &Path) -> Command {
+    pub(super) fn compose_command(&self, file: &Path) -> Command {
         let mut command = Command::new(self.command[0]);
         command
             .args(&self.command[1..])
@@ -180,34 +190,35 @@ impl ComposeFile {
     pub(super) fn missing_images(&self) -> Vec<&str> {
         let is_missing = |name: &&str| {
             let image = self.resolved["services"][*name]["image"].as_str();
-            image.is_some_and(|image| docker(["image", "inspect", image]).is_err())
+            image.is_some_and(|image| run_docker(["image", "inspect", image]).is_err())
         };
         self.services.iter().map(|service| service.name.as_str()).filter(is_missing).collect()
     }
 
-    pub(super) fn container(&self, node: usize) -> String {
+    pub(super) fn container_name(&self, node: usize) -> String {
         format!("{}-{}", self.project, self.services[node].name)
     }
 
-    pub(super) fn holder(&self, node: usize) -> String {
+    pub(super) fn holder_name(&self, node: usize) -> String {
         format!("{}--holder-{node}", self.project)
     }
 
     /// Returns the file to run. It is JSON, which is also YAML.
-    pub(super) fn rewritten(&self, copies: &Copies) -> Value {
+    pub(super) fn rewrite_for_test(&self, copies: &MountCopies) -> Value {
         let mut file = self.resolved.as_object().cloned().unwrap_or_default();
         file.retain(|key, _| !["networks", "name", "x-squall"].contains(&key.as_str()));
         // Every volume is new and belongs to this project, even one that is named or external, so
         // the test can neither see nor delete the user's data.
-        let volumes = fields(&self.resolved["volumes"]).map(|(name, _)| (name.clone(), json!({})));
+        let volumes =
+            object_fields(&self.resolved["volumes"]).map(|(name, _)| (name.clone(), json!({})));
         file.insert("volumes".to_owned(), volumes.collect());
         let mut services = Map::new();
         for (node, Service { name, .. }) in self.services.iter().enumerate() {
-            let original = fields(&self.resolved["services"][name]);
+            let original = object_fields(&self.resolved["services"][name]);
             let kept = original.filter(|(key, _)| !REPLACED.contains(&key.as_str()));
             let mut service: Value = kept.map(|(key, it)| (key.clone(), it.clone())).collect();
-            service["network_mode"] = format!("container:{}", self.holder(node)).into();
-            service["container_name"] = self.container(node).into();
+            service["network_mode"] = format!("container:{}", self.holder_name(node)).into();
+            service["container_name"] = self.container_name(node).into();
             service["restart"] = "no".into();
             if let Some(deploy) = service.get_mut("deploy").and_then(Value::as_object_mut) {
                 deploy.remove("restart_policy");
@@ -222,7 +233,7 @@ impl ComposeFile {
 }
 
 /// Returns the name that the project has outside a test.
-fn usual_project(path: &Path) -> String {
+fn default_project_name(path: &Path) -> String {
     let root = std::fs::read_to_string(path).ok().and_then(|text| Entry::from_yaml(&text).ok());
     let named = root.and_then(|root| root.get("name")?.text().ok());
     let directory = path.parent().and_then(Path::file_name).unwrap_or_default().to_string_lossy();

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, fs, io};
 
-use super::{docker, output};
+use super::{capture_output, run_docker};
 
 /// The image that `deploy/Dockerfile` builds, for computers on which squall is not a Linux program.
 const PREBUILT: &str = "squall";
@@ -14,25 +14,26 @@ const PREBUILT: &str = "squall";
 /// the image's name.
 pub(super) fn build(tag: &str, context: &Path) -> Result<String, String> {
     if !cfg!(target_os = "linux") {
-        return docker(["image", "inspect", PREBUILT]).map(|_| PREBUILT.to_owned()).map_err(|_| {
+        return run_docker(["image", "inspect", PREBUILT]).map(|_| PREBUILT.to_owned()).map_err(|_| {
             format!(
                 "the image {PREBUILT} is missing; in squall's source directory, run: docker build \
                  -t {PREBUILT} -f deploy/Dockerfile ."
             )
         });
     }
-    fill(context).map_err(|error| format!("cannot write {}: {error}", context.display()))?;
+    populate_build_context(context)
+        .map_err(|error| format!("cannot write {}: {error}", context.display()))?;
     let args = ["build", "--quiet", "--force-rm", "--tag", tag].map(OsStr::new);
-    docker(args.into_iter().chain([context.as_os_str()]))?;
+    run_docker(args.into_iter().chain([context.as_os_str()]))?;
     Ok(tag.to_owned())
 }
 
-fn fill(context: &Path) -> io::Result<()> {
+fn populate_build_context(context: &Path) -> io::Result<()> {
     let (root, squall) = (context.join("root"), env::current_exe()?);
     fs::create_dir_all(&root)?;
     fs::copy(&squall, root.join("squall"))?;
     // `ldd` fails on a static executable, which needs no libraries.
-    let libraries = output(Command::new("ldd").arg(&squall)).unwrap_or_default();
+    let libraries = capture_output(Command::new("ldd").arg(&squall)).unwrap_or_default();
     for library in libraries.split_whitespace().filter_map(|word| word.strip_prefix('/')) {
         let copy = root.join(library);
         fs::create_dir_all(copy.parent().unwrap_or(&root))?;

@@ -4,7 +4,7 @@
 //! Its address and its links therefore survive restarts, and its image needs no changes.
 
 mod addresses;
-mod binds;
+mod bind_mounts;
 mod container;
 mod file;
 mod image;
@@ -23,8 +23,8 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 
-use self::binds::Copies;
-pub(crate) use self::binds::copy_tree;
+use self::bind_mounts::MountCopies;
+pub(crate) use self::bind_mounts::copy_tree;
 use self::container::{Container, Job};
 pub use self::file::{ComposeFile, Service};
 use crate::protocol::Role;
@@ -48,7 +48,7 @@ rm -rf "$dir"
 "#;
 
 /// Runs a command, and returns its output or its error message.
-fn output(command: &mut Command) -> Result<String, String> {
+fn capture_output(command: &mut Command) -> Result<String, String> {
     let program = command.get_program().to_string_lossy().into_owned();
     // In its own process group, the command gets no Ctrl-C.
     let output = command.stdin(Stdio::null()).process_group(0).output();
@@ -59,12 +59,12 @@ fn output(command: &mut Command) -> Result<String, String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-fn docker(args: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Result<String, String> {
-    output(Command::new("docker").args(args))
+fn run_docker(args: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Result<String, String> {
+    capture_output(Command::new("docker").args(args))
 }
 
 /// Runs a blocking job on another thread.
-async fn in_background(
+async fn run_blocking(
     job: impl FnOnce() -> Result<String, String> + Send + 'static,
 ) -> Result<String, String> {
     spawn_blocking(job).await.map_err(|error| error.to_string())?
@@ -75,24 +75,25 @@ async fn in_background(
 /// # Errors
 /// Fails if the engine does not respond, or is not on this machine.
 pub fn docker_version() -> Result<String, String> {
-    let endpoint = docker(["context", "inspect", "--format", "{{.Endpoints.docker.Host}}"]);
+    let endpoint = run_docker(["context", "inspect", "--format", "{{.Endpoints.docker.Host}}"]);
     let host = std::env::var("DOCKER_HOST").ok().filter(|host| !host.is_empty());
     let host = host.or(endpoint.ok()).unwrap_or_default();
     let is_local = ["unix://", "npipe://", "tcp://127.0.0.1:", "tcp://localhost:"];
     if !host.is_empty() && !is_local.iter().any(|prefix| host.starts_with(prefix)) {
         return Err(format!("the Docker engine at {} is not on this machine", host.trim()));
     }
-    let version = docker(["version", "--format", "{{.Server.Version}}"]);
+    let version = run_docker(["version", "--format", "{{.Server.Version}}"]);
     version
         .map(|it| it.trim().to_owned())
         .map_err(|why| why.lines().next().unwrap_or_default().to_owned())
 }
 
 /// Returns the command that runs Compose, after checking that an engine responds.
-pub(crate) fn find() -> Result<&'static [&'static str], String> {
+pub(crate) fn find_compose_command() -> Result<&'static [&'static str], String> {
     docker_version()?;
     let commands: [&'static [&'static str]; 2] = [&["docker", "compose"], &["docker-compose"]];
-    let works = |it: &&[&str]| output(Command::new(it[0]).args(&it[1..]).arg("version")).is_ok();
+    let works =
+        |it: &&[&str]| capture_output(Command::new(it[0]).args(&it[1..]).arg("version")).is_ok();
     commands.into_iter().find(works).ok_or_else(|| "Docker Compose is not installed".to_owned())
 }
 
@@ -106,10 +107,10 @@ pub fn published_address(
     service: &str,
     port: u16,
 ) -> Result<Option<SocketAddr>, String> {
-    let compose = find()?;
+    let compose = find_compose_command()?;
     let mut command = Command::new(compose[0]);
     command.args(&compose[1..]).args(["port", service, &port.to_string()]).current_dir(directory);
-    let printed = output(&mut command).unwrap_or_default();
+    let printed = capture_output(&mut command).unwrap_or_default();
     let mut addresses = printed.lines().filter_map(|line| line.trim().parse::<SocketAddr>().ok());
     let local =
         addresses.find(|it| it.port() != 0 && (it.ip().is_loopback() || it.ip().is_unspecified()));
@@ -135,7 +136,7 @@ pub(crate) struct Project {
     dir: PathBuf,
     image: String,
     /// Removes the project when its stdin closes, even if squall is killed.
-    janitor: std::cell::RefCell<Child>,
+    cleanup_process: std::cell::RefCell<Child>,
     /// Each service's queue of changes, which Docker must apply in order.
     changes: Vec<UnboundedSender<Job>>,
     containers: Vec<Container>,
@@ -151,30 +152,39 @@ impl Project {
         exits: UnboundedSender<Exit>,
     ) -> io::Result<Self> {
         let dir = tempfile::TempDir::with_prefix("squall-")?.keep();
-        let ([_, clear], mut janitor) =
+        let ([_, clear], mut cleanup_process) =
             (Role::Clear("/project/binds".into()).args(), Command::new("/bin/sh"));
-        janitor.args(["-c", CLEAN_UP, "sh", &file.project]).arg(&dir).arg(clear).args(file.command);
-        janitor.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        let janitor = janitor.process_group(0).spawn()?.into();
-        let copies = file.copies(dir.join("binds"));
-        fs::write(dir.join("compose.json"), file.rewritten(&copies).to_string())?;
-        let container =
-            |(node, log)| Container { name: file.container(node), node, log, exits: exits.clone() };
+        cleanup_process
+            .args(["-c", CLEAN_UP, "sh", &file.project])
+            .arg(&dir)
+            .arg(clear)
+            .args(file.command);
+        cleanup_process.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        let cleanup_process = cleanup_process.process_group(0).spawn()?.into();
+        let copies = file.mount_copies(dir.join("binds"));
+        fs::write(dir.join("compose.json"), file.rewrite_for_test(&copies).to_string())?;
+        let container = |(node, log)| Container {
+            name: file.container_name(node),
+            node,
+            log,
+            exits: exits.clone(),
+        };
         let containers: Vec<_> = logs.into_iter().enumerate().map(container).collect();
-        let changes = containers.iter().cloned().map(Container::control).collect();
+        let changes = containers.iter().cloned().map(Container::spawn_controller).collect();
         let (image, is_starting) = Default::default();
-        let mut project = Self { file, dir, image, janitor, changes, containers, is_starting };
+        let mut project =
+            Self { file, dir, image, cleanup_process, changes, containers, is_starting };
         let (tag, context) = (project.file.project.clone(), project.dir.join("image"));
-        let built = in_background(move || {
+        let built = run_blocking(move || {
             let image = image::build(&tag, &context)?;
-            copy(&copies, &image, &tag).map(|()| image)
+            copy_mount_sources(&copies, &image, &tag).map(|()| image)
         });
         project.image = built.await.map_err(io::Error::other)?;
         Ok(project)
     }
 
     /// Returns the command that starts the holder of a service.
-    pub(crate) fn holder(&self, node: usize, addresses: &[Vec<Address>]) -> Command {
+    pub(crate) fn holder_command(&self, node: usize, addresses: &[Vec<Address>]) -> Command {
         let mut command = Command::new("docker");
         command.args([
             "run",
@@ -185,7 +195,7 @@ impl Project {
             "--user=0",
         ]);
         command.args(["--cap-add=NET_ADMIN", "--device=/dev/net/tun", "--log-driver=none"]);
-        command.args(["--name", &self.file.holder(node)]);
+        command.args(["--name", &self.file.holder_name(node)]);
         command.args(["--hostname", &self.file.services[node].hostname]);
         for (service, own) in self.file.services.iter().zip(addresses) {
             let ip = own[0].ip;
@@ -201,8 +211,8 @@ impl Project {
     }
 
     /// Runs a step in starting the services. Compose's output is appended to `log`.
-    pub(crate) async fn up(&self, step: ComposeStep, log: &Path) -> io::Result<()> {
-        let mut command = self.file.command(&self.dir.join("compose.json"));
+    pub(crate) async fn run_step(&self, step: ComposeStep, log: &Path) -> io::Result<()> {
+        let mut command = self.file.compose_command(&self.dir.join("compose.json"));
         match step {
             // An image that already exists may be out of date.
             ComposeStep::Build => command.arg("build"),
@@ -215,10 +225,10 @@ impl Project {
         let log = File::options().create(true).append(true).open(log)?;
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         let mut child = command.process_group(0).spawn()?;
-        self.tell_janitor(&child.id().to_string());
+        self.write_to_cleanup_process(&child.id().to_string());
         self.is_starting.set(step == ComposeStep::Start);
         let status = spawn_blocking(move || child.wait()).await??;
-        self.tell_janitor("");
+        self.write_to_cleanup_process("");
         if !status.success() {
             return Err(io::Error::other("Compose could not start the services"));
         }
@@ -228,18 +238,18 @@ impl Project {
         Ok(())
     }
 
-    fn tell_janitor(&self, line: &str) {
-        if let Some(stdin) = &mut self.janitor.borrow_mut().stdin {
+    fn write_to_cleanup_process(&self, line: &str) {
+        if let Some(stdin) = &mut self.cleanup_process.borrow_mut().stdin {
             io::Write::write_all(stdin, format!("{line}\n").as_bytes()).ok();
         }
     }
 
-    pub(crate) fn change(&self, node: usize, change: Change) {
+    pub(crate) fn queue_change(&self, node: usize, change: Change) {
         self.changes[node].send(Job::Apply(change)).ok();
     }
 
     /// Waits until Docker has applied all changes to a service.
-    pub(crate) async fn settle(&self, node: usize) {
+    pub(crate) async fn wait_for_changes(&self, node: usize) {
         let (sender, done) = oneshot::channel();
         self.changes[node].send(Job::Notify(sender)).ok();
         done.await.ok();
@@ -250,7 +260,9 @@ impl Project {
         if self.is_starting.get() {
             let log = File::create(&self.containers[node].log)?;
             let mut command = Command::new("docker");
-            command.args(["logs", "--tail=100000", &self.file.container(node)]).process_group(0);
+            command
+                .args(["logs", "--tail=100000", &self.file.container_name(node)])
+                .process_group(0);
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).status()?;
         }
         Ok(())
@@ -260,13 +272,13 @@ impl Project {
 impl Drop for Project {
     fn drop(&mut self) {
         // Waiting closes its stdin.
-        self.janitor.get_mut().wait().ok();
+        self.cleanup_process.get_mut().wait().ok();
     }
 }
 
 /// Copies the sources of bind mounts. A container does it, because it can read all of their files
 /// and keep their owners.
-fn copy(copies: &Copies, image: &str, project: &str) -> Result<(), String> {
+fn copy_mount_sources(copies: &MountCopies, image: &str, project: &str) -> Result<(), String> {
     fs::create_dir(&copies.dir).map_err(|error| error.to_string())?;
     // Docker creates a source that does not exist.
     for (index, source) in copies.sources.iter().enumerate().filter(|(_, it)| it.exists()) {
@@ -276,7 +288,7 @@ fn copy(copies: &Copies, image: &str, project: &str) -> Result<(), String> {
         command.arg(format!("--volume={}:/original:ro", source.display()));
         command.arg(format!("--volume={}:/copies", copies.dir.display()));
         let role = Role::Copy { from: "/original".into(), to: format!("/copies/{index}").into() };
-        output(command.arg(image).args(role.args())).map_err(|why| {
+        capture_output(command.arg(image).args(role.args())).map_err(|why| {
             let why = why.trim_start_matches("squall: ");
             format!("cannot copy the bind mount {}: {why}", source.display())
         })?;

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::file::{fields, items};
+use super::file::{array_items, object_fields};
 use crate::NODES_MAX;
 
 /// The key under which a replica records its service and its other host names.
@@ -14,7 +14,7 @@ pub(super) fn expand(services: &Value, project: &str) -> Result<Value, String> {
     let count = |service: &Value| {
         service["deploy"]["replicas"].as_u64().or(service["scale"].as_u64()).unwrap_or(1)
     };
-    if let Some((name, _)) = fields(services).find(|(_, it)| count(it) > NODES_MAX.into()) {
+    if let Some((name, _)) = object_fields(services).find(|(_, it)| count(it) > NODES_MAX.into()) {
         return Err(format!("{name} has more than {NODES_MAX} replicas"));
     }
     let names = |name: &str| match count(&services[name]) {
@@ -22,12 +22,12 @@ pub(super) fn expand(services: &Value, project: &str) -> Result<Value, String> {
         count => (1..=count).map(|index| format!("{name}-{index}")).collect(),
     };
     let mut expanded = Map::new();
-    for (name, service) in fields(services) {
+    for (name, service) in object_fields(services) {
         let mut service = service.clone();
         let awaited = &service["depends_on"];
         let started = json!({ "condition": "service_started" });
-        let listed = items(awaited).filter_map(|it| Some((it.as_str()?, &started)));
-        let awaited = listed.chain(fields(awaited).map(|(name, how)| (name.as_str(), how)));
+        let listed = array_items(awaited).filter_map(|it| Some((it.as_str()?, &started)));
+        let awaited = listed.chain(object_fields(awaited).map(|(name, how)| (name.as_str(), how)));
         let awaited =
             awaited.flat_map(|(it, how)| names(it).into_iter().map(|it| (it, how.clone())));
         let awaited: Map<_, _> = awaited.collect();

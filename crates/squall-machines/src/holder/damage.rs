@@ -26,7 +26,7 @@ pub enum Damage {
 /// Damages a file below `dir`, and describes the damage. Returns `None` if no file has any data.
 /// Half of the time it is the file that was written last, which usually holds the newest data.
 pub(super) fn apply(dir: &Path, damage: Damage, seed: u64) -> io::Result<Option<String>> {
-    let (mut random, mut paths) = (Random::new(seed), files(dir)?);
+    let (mut random, mut paths) = (Random::new(seed), list_files(dir)?);
     random.shuffle(&mut paths);
     if random.below(2) == 0 {
         paths.sort_by_cached_key(|path| fs::metadata(path).and_then(|it| it.modified()).ok());
@@ -58,7 +58,7 @@ pub(super) fn apply(dir: &Path, damage: Damage, seed: u64) -> io::Result<Option<
 
 /// Returns the regular files below a directory, sorted. Symbolic links are not followed, since they
 /// may lead to the user's own data.
-fn files(dir: &Path) -> io::Result<Vec<PathBuf>> {
+fn list_files(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let (mut found, mut directories) = (Vec::new(), vec![dir.to_owned()]);
     while let Some(directory) = directories.pop() {
         for entry in fs::read_dir(directory)? {

@@ -28,19 +28,19 @@ use std::thread;
 pub use self::damage::Damage;
 use self::processes::Supervisor;
 use self::streams::Streams;
-use crate::protocol::{Control, Frame, Role};
+use crate::protocol::{ControlMessage, Frame, Role};
 
 /// The hidden subcommand that calls [`main`].
 const SUBCOMMAND: &str = "__holder";
 
 /// Injects a packet into the machine's network.
-type Inject = Box<dyn Fn(&[u8])>;
+type PacketInjector = Box<dyn Fn(&[u8])>;
 
 /// The parts of a machine that exist only with some back ends.
 #[derive(Default)]
 struct Devices {
-    network: Option<Inject>,
-    disk: Option<Box<dyn Power + Send>>,
+    network: Option<PacketInjector>,
+    disk: Option<Box<dyn VolatileDisk + Send>>,
     power: PowerSwitch,
 }
 
@@ -59,14 +59,14 @@ impl PowerSwitch {
 }
 
 /// A disk that distinguishes synced from unsynced writes.
-trait Power {
+trait VolatileDisk {
     /// Makes all writes durable, before the load begins.
     fn sync(&self);
     /// Sets whether the next write turns the power off.
     fn tear_next_write(&self, is_armed: bool);
     /// Discards all writes that are not durable. `seed` selects the remains of a torn write.
     /// Returns whether the servers have written anything since the load began.
-    fn cut(&self, seed: u64) -> bool;
+    fn cut_power(&self, seed: u64) -> bool;
 }
 
 /// Runs a helper process, given the argument of its subcommand. It must be called before the
@@ -76,9 +76,9 @@ trait Power {
 /// Fails if the machine cannot be set up.
 pub fn main(role: &str) -> io::Result<()> {
     match serde_json::from_str(role)? {
-        Role::Plain(dir) => in_directory(&dir, || serve(Devices::default(), false)),
+        Role::Plain(dir) => with_private_dir(&dir, || serve(Devices::default(), false)),
         #[cfg(target_os = "linux")]
-        Role::Isolate(identity) => in_directory(&identity.dir, || linux::isolate(&identity)),
+        Role::Isolate(identity) => with_private_dir(&identity.dir, || linux::isolate(&identity)),
         #[cfg(target_os = "linux")]
         Role::Init(identity) => serve(linux::init(&identity)?, true),
         #[cfg(target_os = "linux")]
@@ -113,7 +113,7 @@ impl Role {
 }
 
 /// Creates a private directory that exists while `work` runs.
-fn in_directory(dir: &Path, work: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+fn with_private_dir(dir: &Path, work: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     let created = fs::DirBuilder::new().mode(0o700).create(dir);
     created
         .map_err(|error| io::Error::other(format!("cannot create {}: {error}", dir.display())))?;
@@ -123,7 +123,7 @@ fn in_directory(dir: &Path, work: impl FnOnce() -> io::Result<()>) -> io::Result
 }
 
 /// Sends a frame to squall. If squall is gone, the main thread is about to find out.
-fn send(frame: &Frame) {
+fn send_frame(frame: &Frame) {
     let mut out = io::stdout().lock();
     out.write_all(&frame.encode()).and_then(|()| out.flush()).ok();
 }
@@ -137,10 +137,10 @@ fn serve(Devices { network, disk, power }: Devices, is_init: bool) -> io::Result
         match frame {
             Frame::Packet(packet) => network.iter().for_each(|inject| inject(&packet)),
             Frame::Data(id, data) => streams.write(id, data),
-            Frame::Control(Control::Connect { id, address }) => streams.connect(id, address),
-            Frame::Control(Control::Close { id }) => streams.close(id),
-            Frame::Control(attach @ Control::Attach { id, .. }) => {
-                orders.send((attach, streams.pair(id).ok())).ok();
+            Frame::Control(ControlMessage::Connect { id, address }) => streams.connect(id, address),
+            Frame::Control(ControlMessage::Close { id }) => streams.close(id),
+            Frame::Control(attach @ ControlMessage::Attach { id, .. }) => {
+                orders.send((attach, streams.open_pair(id).ok())).ok();
             }
             Frame::Control(other) => drop(orders.send((other, None))),
         }
@@ -152,7 +152,7 @@ fn serve(Devices { network, disk, power }: Devices, is_init: bool) -> io::Result
 fn read_frame() -> io::Result<Frame> {
     let (mut input, mut header) = (io::stdin().lock(), [0; 4]);
     input.read_exact(&mut header)?;
-    let mut body = Frame::buffer(header)?;
+    let mut body = Frame::allocate_body(header)?;
     input.read_exact(&mut body)?;
     Frame::decode(&body)
 }

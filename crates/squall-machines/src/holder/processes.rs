@@ -17,8 +17,8 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, getpid};
 use serde_json::{Value, json};
 
-use super::{Power, PowerSwitch, damage, send};
-use crate::protocol::{Control, Frame, Launch, Role, Status};
+use super::{PowerSwitch, VolatileDisk, damage, send_frame};
+use crate::protocol::{ControlMessage, Frame, LaunchSpec, Role, Status};
 use crate::sockets;
 
 /// How often to check for processes that have exited.
@@ -31,22 +31,22 @@ const TEAR_PAUSES_MAX: u32 = 1_000;
 const LOG_BYTES_MAX: u64 = 256 << 20;
 
 /// A request for the supervisor. `Attach` comes with the socket for the new process.
-pub(super) type Order = (Control, Option<UnixStream>);
+pub(super) type SupervisorRequest = (ControlMessage, Option<UnixStream>);
 
 /// The reason why a process was started.
 #[derive(Clone, Copy)]
-enum Purpose {
+enum ProcessPurpose {
     Server { incarnation: u32, index: usize },
     Request(u32),
     Attached,
 }
 
 pub(super) struct Supervisor {
-    disk: Option<Box<dyn Power + Send>>,
+    disk: Option<Box<dyn VolatileDisk + Send>>,
     power: PowerSwitch,
     /// Whether this is process 1 of a PID namespace that contains only the machine's processes.
     is_init: bool,
-    running: BTreeMap<Pid, Purpose>,
+    running: BTreeMap<Pid, ProcessPurpose>,
     /// The process groups that may still have members.
     groups: BTreeSet<Pid>,
     logs: BTreeMap<PathBuf, File>,
@@ -54,7 +54,7 @@ pub(super) struct Supervisor {
 
 impl Supervisor {
     pub(super) fn new(
-        disk: Option<Box<dyn Power + Send>>,
+        disk: Option<Box<dyn VolatileDisk + Send>>,
         power: PowerSwitch,
         is_init: bool,
     ) -> Self {
@@ -73,7 +73,7 @@ impl Supervisor {
     }
 
     /// Executes orders until the channel closes, then kills all processes.
-    pub(super) fn run(mut self, orders: &Receiver<Order>) {
+    pub(super) fn run(mut self, orders: &Receiver<SupervisorRequest>) {
         loop {
             match orders.recv_timeout(TICK) {
                 Ok(order) => self.execute(order),
@@ -90,40 +90,45 @@ impl Supervisor {
         }
     }
 
-    fn execute(&mut self, (order, socket): Order) {
-        let done = |id, reply| send(&Frame::Control(Control::Done { id, result: Ok(reply) }));
+    fn execute(&mut self, (order, socket): SupervisorRequest) {
+        let done =
+            |id, reply| send_frame(&Frame::Control(ControlMessage::Done { id, result: Ok(reply) }));
         match order {
-            Control::Start { incarnation, launches } => {
+            ControlMessage::Start { incarnation, launches } => {
                 self.power.set_off(false);
                 for (index, launch) in launches.iter().enumerate() {
-                    self.start(launch, Purpose::Server { incarnation, index }, None);
+                    self.start(launch, ProcessPurpose::Server { incarnation, index }, None);
                 }
             }
-            Control::Run { id, launch } => self.start(&launch, Purpose::Request(id), None),
-            Control::Attach { id, launch } => {
+            ControlMessage::Run { id, launch } => {
+                self.start(&launch, ProcessPurpose::Request(id), None);
+            }
+            ControlMessage::Attach { id, launch } => {
                 // If the command fails, its stream closes.
                 done(id, Value::Null);
-                self.start(&launch, Purpose::Attached, socket);
+                self.start(&launch, ProcessPurpose::Attached, socket);
             }
-            Control::Kill => self.kill_all(),
-            Control::CutPower { id, tear } => done(id, json!(self.cut_power(tear))),
-            Control::Damage { id, dir, damage, seed } => {
+            ControlMessage::Kill => self.kill_all(),
+            ControlMessage::CutPower { id, tear } => done(id, json!(self.cut_power(tear))),
+            ControlMessage::Damage { id, dir, damage, seed } => {
                 // The damage must outlast a power loss that is in progress.
                 let was_off = self.power.is_off();
                 self.power.set_off(false);
                 done(id, json!(damage::apply(&dir, damage, seed).ok().flatten()));
                 self.power.set_off(was_off);
             }
-            Control::Pause => self.signal(Signal::SIGSTOP),
-            Control::Resume => self.signal(Signal::SIGCONT),
-            Control::Sync { id } => {
+            ControlMessage::Pause => self.signal(Signal::SIGSTOP),
+            ControlMessage::Resume => self.signal(Signal::SIGCONT),
+            ControlMessage::Sync { id } => {
                 self.disk.iter().for_each(|disk| disk.sync());
                 done(id, Value::Null);
             }
-            Control::Barrier { id } => done(id, Value::Null),
+            ControlMessage::Barrier { id } => done(id, Value::Null),
             // Listing a busy computer's sockets takes seconds, and must not delay a fault.
-            Control::Ports { id } => {
-                thread::spawn(move || done(id, json!(sockets::listening(&descendants(getpid())))));
+            ControlMessage::Ports { id } => {
+                thread::spawn(move || {
+                    done(id, json!(sockets::listening_ports(&descendants(getpid()))));
+                });
             }
             _ => {}
         }
@@ -145,21 +150,21 @@ impl Supervisor {
         self.signal(Signal::SIGSTOP);
         self.power.set_off(true);
         self.kill_all();
-        let is_used = self.disk.as_ref().is_some_and(|disk| disk.cut(tear.unwrap_or(0)));
+        let is_used = self.disk.as_ref().is_some_and(|disk| disk.cut_power(tear.unwrap_or(0)));
         if tear.is_some() { has_torn } else { is_used }
     }
 
-    fn start(&mut self, launch: &Launch, purpose: Purpose, socket: Option<UnixStream>) {
+    fn start(&mut self, launch: &LaunchSpec, purpose: ProcessPurpose, socket: Option<UnixStream>) {
         match self.spawn(launch, socket) {
             Ok(pid) => {
                 self.running.insert(pid, purpose);
                 self.groups.insert(pid);
             }
-            Err(error) => report(purpose, Status::Failed(format!("cannot start sh: {error}"))),
+            Err(error) => report_exit(purpose, Status::Failed(format!("cannot start sh: {error}"))),
         }
     }
 
-    fn spawn(&mut self, launch: &Launch, socket: Option<UnixStream>) -> io::Result<Pid> {
+    fn spawn(&mut self, launch: &LaunchSpec, socket: Option<UnixStream>) -> io::Result<Pid> {
         let log = File::options().create(true).append(true).open(&launch.log)?;
         self.logs.insert(launch.log.clone(), log.try_clone()?);
         let mut command = if self.is_init {
@@ -194,7 +199,7 @@ impl Supervisor {
                 Err(_) => return false,
             };
             if let Some(purpose) = self.running.remove(&pid) {
-                report(purpose, status);
+                report_exit(purpose, status);
             }
         }
     }
@@ -215,8 +220,8 @@ impl Supervisor {
 
     fn kill_all(&mut self) {
         for purpose in std::mem::take(&mut self.running).into_values() {
-            if let Purpose::Request(_) = purpose {
-                report(purpose, Status::Signal(Signal::SIGKILL.as_str().to_owned()));
+            if let ProcessPurpose::Request(_) = purpose {
+                report_exit(purpose, Status::Signal(Signal::SIGKILL.as_str().to_owned()));
             }
         }
         for _ in 0..KILL_PAUSES_MAX {
@@ -230,14 +235,16 @@ impl Supervisor {
     }
 }
 
-fn report(purpose: Purpose, status: Status) {
-    send(&Frame::Control(match purpose {
-        Purpose::Server { incarnation, index } => Control::Exited { incarnation, index, status },
-        Purpose::Request(id) if status == Status::Code(0) => {
-            Control::Done { id, result: Ok(Value::Null) }
+fn report_exit(purpose: ProcessPurpose, status: Status) {
+    send_frame(&Frame::Control(match purpose {
+        ProcessPurpose::Server { incarnation, index } => {
+            ControlMessage::Exited { incarnation, index, status }
         }
-        Purpose::Request(id) => Control::Done { id, result: Err(status) },
-        Purpose::Attached => return,
+        ProcessPurpose::Request(id) if status == Status::Code(0) => {
+            ControlMessage::Done { id, result: Ok(Value::Null) }
+        }
+        ProcessPurpose::Request(id) => ControlMessage::Done { id, result: Err(status) },
+        ProcessPurpose::Attached => return,
     }));
 }
 

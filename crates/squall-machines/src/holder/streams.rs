@@ -11,8 +11,8 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-use super::send;
-use crate::protocol::{CHUNK_BYTES, Control, Frame, Status};
+use super::send_frame;
+use crate::protocol::{CHUNK_BYTES, ControlMessage, Frame, Status};
 
 /// How long a server with a full backlog may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,7 +35,7 @@ impl Streams {
             let socket = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT);
             let result = socket.as_ref().map(|_| serde_json::Value::Null);
             let result = result.map_err(|error| Status::Failed(error.kind().to_string()));
-            send(&Frame::Control(Control::Done { id, result }));
+            send_frame(&Frame::Control(ControlMessage::Done { id, result }));
             if let Ok(socket) = socket {
                 socket.set_nodelay(true).ok();
                 relay(id, socket, &chunks).shutdown(Shutdown::Both).ok();
@@ -44,7 +44,7 @@ impl Streams {
     }
 
     /// Opens a stream, and returns its other end.
-    pub(super) fn pair(&mut self, id: u32) -> io::Result<UnixStream> {
+    pub(super) fn open_pair(&mut self, id: u32) -> io::Result<UnixStream> {
         let (ours, theirs) = UnixStream::pair()?;
         let chunks = self.add(id);
         thread::spawn(move || relay(id, ours, &chunks).shutdown(Shutdown::Both));
@@ -73,9 +73,9 @@ where
     thread::spawn(move || {
         let mut buffer = vec![0; CHUNK_BYTES];
         while let Ok(count @ 1..) = (&*reader).read(&mut buffer) {
-            send(&Frame::Data(id, buffer[..count].to_vec()));
+            send_frame(&Frame::Data(id, buffer[..count].to_vec()));
         }
-        send(&Frame::Control(Control::Close { id }));
+        send_frame(&Frame::Control(ControlMessage::Close { id }));
     });
     for chunk in chunks {
         // The reader reports a broken connection.

@@ -9,14 +9,14 @@ use alloc::vec::Vec;
 use core::cell::Cell;
 
 use super::calls::{Call, CallId, CallTimer};
-use super::rows::Rows;
-use super::{Arrival, Identity, Moment, Rules, Token};
-use crate::ctx::name_of;
+use super::monotonic_map::MonotonicMap;
+use super::{Identity, IncomingMessage, Moment, Rules, Token};
+use crate::ctx::message_name;
 use crate::effect::SPARE_BYTES_MAX;
 use crate::{
     ActorId, Bytes, Cluster, Duration, Effect, Effects, EventNo, Form, Instant, Lineage, Outgoing,
     Position, QuorumResult, Random, Refusal, Roster, Sender, Wire, WireError, code, draw_key,
-    error_body, hash_text, mix, splice_ids, word,
+    hash_text, mix, random_word, splice_ids, write_error_body,
 };
 
 /// The release condition of a message that does not wait for all writes up to the end of its step.
@@ -30,7 +30,7 @@ pub(crate) enum SendCondition {
 
 /// A message that is waiting for a sync.
 #[derive(Clone)]
-pub(crate) struct Held {
+pub(crate) struct HeldMessage {
     position: Position,
     since: Instant,
     message: Outgoing,
@@ -44,9 +44,9 @@ const TAG_SYNC: u64 = 0x7379_6e63_0000_0000;
 /// Invariants:
 /// - `durable <= written`; `syncing` lies between them.
 /// - A held message has a position above `durable`.
-/// - Every id in `by_msg` belongs to a call in `calls`.
+/// - Every id in `calls_by_msg_id` belongs to a call in `calls`.
 #[derive(Clone)]
-pub(crate) struct Base {
+pub(crate) struct DriverBase {
     pub(crate) me: ActorId,
     pub(crate) roster: Arc<Roster>,
     pub(crate) members: Arc<[ActorId]>,
@@ -54,19 +54,19 @@ pub(crate) struct Base {
     pub(crate) incarnation: u32,
     pub(crate) rules: Rules,
 
-    pub(crate) at: Moment,
+    pub(crate) moment: Moment,
     draws: Cell<u64>,
-    armed: u64,
+    timers_armed: u64,
     buggified: BTreeMap<&'static str, u64>,
-    names: NameHash,
+    name_hash_cache: NameHashCache,
     /// The reason for halting, if the node halts at the end of this step.
-    pub(crate) halting: Option<String>,
+    pub(crate) halt_reason: Option<String>,
     /// The goals that have already been declared to the runtime.
     pub(crate) goals: BTreeSet<&'static str>,
     pub(super) derives_lineage: bool,
-    said: Vec<(ActorId, u64, u64)>,
+    send_counts: Vec<(ActorId, u64, u64)>,
     /// The index of the first effect of this step that may have to wait for a sync.
-    first: usize,
+    first_effect: usize,
     /// The indices and gates of the messages that do not wait for all writes.
     conditional: Vec<(usize, SendCondition)>,
 
@@ -75,18 +75,18 @@ pub(crate) struct Base {
     syncing: Option<Position>,
     wants_durable_notice: bool,
     notify_at: Vec<Position>,
-    pub(super) held: Vec<Held>,
+    pub(super) held: Vec<HeldMessage>,
 
-    pub(super) tokens: u64,
-    pub(super) call_timers: Rows<Token, CallTimer>,
+    pub(super) last_token: u64,
+    pub(super) call_timers: MonotonicMap<Token, CallTimer>,
 
-    pub(super) msg_ids: u64,
-    pub(super) call_ids: u64,
-    pub(super) calls: Rows<CallId, Call>,
+    pub(super) msg_id_counter: u64,
+    pub(super) call_id_counter: u64,
+    pub(super) calls: MonotonicMap<CallId, Call>,
     /// The open quorum calls.
     pub(super) quorums: BTreeSet<CallId>,
-    pub(super) by_msg: BTreeMap<u64, CallId>,
-    pub(super) fresh: Vec<CallId>,
+    pub(super) calls_by_msg_id: BTreeMap<u64, CallId>,
+    pub(super) new_calls: Vec<CallId>,
 
     /// Calls that have ended, in order, and that the node has not been given yet.
     pub(super) finished: Vec<(CallId, QuorumResult)>,
@@ -97,33 +97,33 @@ pub(crate) struct Base {
 
 /// The source of a step's random number generators. Each request from the node gets a new one.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Draws {
+pub(crate) struct DrawState {
     pub(crate) lineage: u64,
     pub(crate) actor: u64,
     pub(crate) next: u64,
 }
 
-impl Draws {
-    pub(crate) const fn random(self) -> Random {
+impl DrawState {
+    pub(crate) const fn into_random(self) -> Random {
         Random::new(draw_key(self.lineage, DOMAIN_STEP, self.actor, self.next))
     }
 }
 
 /// A cache of the hash of the last static name, since a node sends the same few names repeatedly.
 #[derive(Clone, Copy, Default)]
-struct NameHash {
-    place: (usize, usize),
+struct NameHashCache {
+    ptr_and_len: (usize, usize),
     hash: u64,
 }
 
-impl NameHash {
+impl NameHashCache {
     #[allow(clippy::ptr_arg, reason = "only a static string is identified by its address")]
     #[inline(always)]
     fn hash(&mut self, name: &Cow<'static, str>) -> u64 {
         let Cow::Borrowed(fixed) = name else { return hash_text(name) };
-        let place = (fixed.as_ptr() as usize, fixed.len());
-        if self.place != place {
-            *self = Self { place, hash: hash_text(fixed) };
+        let ptr_and_len = (fixed.as_ptr() as usize, fixed.len());
+        if self.ptr_and_len != ptr_and_len {
+            *self = Self { ptr_and_len, hash: hash_text(fixed) };
         }
         self.hash
     }
@@ -131,17 +131,17 @@ impl NameHash {
 
 /// An encoded message that has no recipient yet.
 #[derive(Clone, Default)]
-pub(super) struct Draft {
+pub(super) struct EncodedMessage {
     pub(super) name: Cow<'static, str>,
     pub(super) form: Form,
     /// The body, without message ids.
     pub(super) body: Vec<u8>,
 }
 
-impl Base {
+impl DriverBase {
     pub(super) fn new(identity: Identity, rules: Rules) -> Self {
         let Identity { me, roster, members, incarnation } = identity;
-        let at =
+        let moment =
             Moment { now: Instant::ZERO, wall: 0, event: EventNo(0), lineage: Lineage::default() };
         Self {
             me,
@@ -150,16 +150,16 @@ impl Base {
             cluster: Arc::default(),
             incarnation,
             rules,
-            at,
+            moment,
             draws: Cell::new(0),
-            armed: 0,
+            timers_armed: 0,
             buggified: BTreeMap::new(),
-            names: NameHash::default(),
-            halting: None,
+            name_hash_cache: NameHashCache::default(),
+            halt_reason: None,
             goals: BTreeSet::new(),
             derives_lineage: true,
-            said: Vec::new(),
-            first: 0,
+            send_counts: Vec::new(),
+            first_effect: 0,
             conditional: Vec::new(),
             written: Position(0),
             durable: Position(0),
@@ -167,15 +167,15 @@ impl Base {
             wants_durable_notice: false,
             notify_at: Vec::new(),
             held: Vec::new(),
-            tokens: 0,
-            call_timers: Rows::new(),
+            last_token: 0,
+            call_timers: MonotonicMap::new(),
             // Incarnations use disjoint ids, so that a reply to an earlier one cannot match a call.
-            msg_ids: (u64::from(incarnation) << 32).max(1),
-            call_ids: 0,
-            calls: Rows::new(),
+            msg_id_counter: (u64::from(incarnation) << 32).max(1),
+            call_id_counter: 0,
+            calls: MonotonicMap::new(),
             quorums: BTreeSet::new(),
-            by_msg: BTreeMap::new(),
-            fresh: Vec::new(),
+            calls_by_msg_id: BTreeMap::new(),
+            new_calls: Vec::new(),
             finished: Vec::new(),
             scratch: Vec::new(),
             was_last_message_large: false,
@@ -192,76 +192,76 @@ impl Base {
 
     /// Begins a step whose first effect will have index `first`.
     #[inline]
-    pub(super) fn begin(&mut self, at: Moment, first: usize) {
+    pub(super) fn begin_step(&mut self, at: Moment, first: usize) {
         debug_assert!(
             self.conditional.is_empty(),
             "the previous step left messages neither sent nor held"
         );
-        (self.at, self.first) = (at, first);
+        (self.moment, self.first_effect) = (at, first);
         self.draws.set(0);
-        self.armed = 0;
-        self.said.clear();
+        self.timers_armed = 0;
+        self.send_counts.clear();
     }
 
     #[inline]
     pub(crate) fn random(&self) -> Random {
-        let draws = self.draws();
-        self.set_draws(Draws { next: draws.next + 1, ..draws });
-        draws.random()
+        let draws = self.draw_state();
+        self.set_draw_state(DrawState { next: draws.next + 1, ..draws });
+        draws.into_random()
     }
 
-    pub(crate) fn draws(&self) -> Draws {
+    pub(crate) fn draw_state(&self) -> DrawState {
         let actor = u64::from(self.me.0);
-        Draws { lineage: self.at.lineage.0, actor, next: self.draws.get() }
+        DrawState { lineage: self.moment.lineage.0, actor, next: self.draws.get() }
     }
 
-    pub(crate) fn set_draws(&self, draws: Draws) {
+    pub(crate) fn set_draw_state(&self, draws: DrawState) {
         self.draws.set(draws.next);
     }
 
     pub(crate) fn buggify(&mut self, name: &'static str) -> bool {
         let Some(seed) = self.rules.buggify else { return false };
         // Counts restart in each incarnation, so include it in the key to get different draws.
-        let life = u64::from(self.incarnation) << 32 | u64::from(self.me.0);
-        let site = draw_key(seed, DOMAIN_BUGGIFY, hash_text(name), life);
+        let incarnation = u64::from(self.incarnation) << 32 | u64::from(self.me.0);
+        let site = draw_key(seed, DOMAIN_BUGGIFY, hash_text(name), incarnation);
         let count = self.buggified.entry(name).or_insert(0);
         *count += 1;
         let enabled = draw_key(seed, DOMAIN_BUGGIFY, hash_text(name), u64::MAX) >> 62 == 0;
-        enabled && word(site, *count, 0) >> 62 == 0
+        enabled && random_word(site, *count, 0) >> 62 == 0
     }
 
     // ---- disk positions and the release rule ----
 
     /// Counts any unsynced writes of the previous incarnation as the first write of this one.
-    pub(super) fn adopt(&mut self, is_dirty: bool) {
+    pub(super) fn inherit_unsynced_writes(&mut self, is_dirty: bool) {
         if is_dirty {
             self.written = Position(1);
         }
     }
 
-    pub(crate) fn tell_when_durable(&mut self) {
+    pub(crate) fn notify_when_durable(&mut self) {
         self.wants_durable_notice = true;
     }
 
     /// Ends a step: messages that must wait for a sync are held, and the rest stay in `fx`.
     #[inline(always)]
-    pub(super) fn end(&mut self, fx: &mut Effects) {
+    pub(super) fn end_step(&mut self, fx: &mut Effects) {
         if self.written > self.durable {
-            self.hold(fx);
+            self.hold_messages(fx);
         }
         self.conditional.clear();
         self.wants_durable_notice = false;
     }
 
-    fn hold(&mut self, fx: &mut Effects) {
+    fn hold_messages(&mut self, fx: &mut Effects) {
         if self.wants_durable_notice {
             self.notify_at.push(self.written);
         }
         if self.rules.release_before_sync {
             return;
         }
-        let (written, durable, since) = (self.written, self.durable, self.at.now);
-        let first = self.first.min(fx.list.len());
+        let (written, durable, since) = (self.written, self.durable, self.moment.now);
+        let first = self.first_effect.min(fx.list.len());
         let mut gates = self.conditional.drain(..).peekable();
         let (mut place, position) = (first, Cell::new(Position(0)));
         let waits = |effect: &mut Effect| {
@@ -276,12 +276,12 @@ impl Base {
         };
         for effect in fx.list.extract_if(first.., waits) {
             let Effect::Send(message) = effect else { continue };
-            self.held.push(Held { position: position.get(), since, message });
+            self.held.push(HeldMessage { position: position.get(), since, message });
         }
     }
 
     /// Discards all messages that have not been sent yet.
-    fn silence(&mut self) {
+    fn discard_unsent(&mut self) {
         self.held.clear();
         self.conditional.clear();
     }
@@ -289,15 +289,20 @@ impl Base {
     /// Halts the node, discarding both held messages and the messages of this step.
     #[cold]
     pub(super) fn halt(&mut self, before: usize, fx: &mut Effects) {
-        let Some(reason) = self.halting.take() else { return };
-        self.silence();
+        let Some(reason) = self.halt_reason.take() else { return };
+        self.discard_unsent();
         let said = fx.list.split_off(before);
         fx.list.extend(said.into_iter().filter(|effect| !matches!(effect, Effect::Send(_))));
         fx.list.push(Effect::Halt { reason });
     }
 
     /// Handles an undecodable message. If the sender expects a reply, it gets a definite error.
-    pub(super) fn not_ours(&mut self, arrival: &Arrival<'_>, error: WireError, fx: &mut Effects) {
+    pub(super) fn handle_undecodable(
+        &mut self,
+        arrival: &IncomingMessage<'_>,
+        error: WireError,
+        fx: &mut Effects,
+    ) {
         if arrival.msg_id.is_some() {
             let code = match error {
                 WireError::UnknownName => code::NOT_SUPPORTED,
@@ -320,13 +325,13 @@ impl Base {
     }
 
     fn sync_effect(&self, upto: Position) -> Effect {
-        Effect::Sync { upto, lineage: self.at.lineage.child(TAG_SYNC ^ u64::from(self.me.0)) }
+        Effect::Sync { upto, lineage: self.moment.lineage.child(TAG_SYNC ^ u64::from(self.me.0)) }
     }
 
     /// Handles a completed sync: releases the messages that were waiting for it, in their original
     /// order.
     /// Returns whether the node asked to be notified.
-    pub(super) fn synced(&mut self, upto: Position, fx: &mut Effects) -> bool {
+    pub(super) fn handle_synced(&mut self, upto: Position, fx: &mut Effects) -> bool {
         debug_assert!(upto <= self.written, "a sync cannot cover future writes");
         self.syncing = None;
         self.durable = self.durable.max(upto);
@@ -336,10 +341,10 @@ impl Base {
             message.held_from = Some(held.since);
             fx.list.push(Effect::Send(message));
         }
-        self.first = fx.list.len();
+        self.first_effect = fx.list.len();
         let asked = self.notify_at.len();
         self.notify_at.retain(|&position| position > self.durable);
-        self.count_self();
+        self.record_self_votes();
         self.notify_at.len() < asked
     }
 
@@ -354,19 +359,19 @@ impl Base {
         fx: &mut Effects,
     ) {
         let (ids, form) = ((None, in_reply_to), message.form());
-        let mut body = fx.buffer();
+        let mut body = fx.take_buffer();
         // Encode into the scratch buffer and copy if ids must be spliced in, or if a small buffer
         // would otherwise have to grow repeatedly.
         let has_ids = form == Form::Json && in_reply_to.is_some();
         if has_ids || self.was_last_message_large || body.capacity() == 0 {
             self.scratch.clear();
             message.encode(&mut self.scratch);
-            with_ids(&self.scratch, form, ids, &mut body);
+            copy_with_ids(&self.scratch, form, ids, &mut body);
         } else {
             message.encode(&mut body);
         }
         self.was_last_message_large = body.len() > SPARE_BYTES_MAX;
-        self.leave((to, condition), ids, (name_of(message), form), body, fx);
+        self.emit_message((to, condition), ids, (message_name(message), form), body, fx);
     }
 
     pub(crate) fn refuse(
@@ -377,16 +382,16 @@ impl Base {
         fx: &mut Effects,
     ) {
         self.scratch.clear();
-        error_body(refusal, &mut self.scratch);
+        write_error_body(refusal, &mut self.scratch);
         let (ids, form) = ((None, to.msg_id), Form::Json);
-        let mut body = fx.buffer();
-        with_ids(&self.scratch, form, ids, &mut body);
-        self.leave((to.actor, condition), ids, ("error".into(), form), body, fx);
+        let mut body = fx.take_buffer();
+        copy_with_ids(&self.scratch, form, ids, &mut body);
+        self.emit_message((to.actor, condition), ids, ("error".into(), form), body, fx);
     }
 
     /// Adds a message to the effects. A JSON body must already contain the ids.
     #[inline(always)]
-    pub(super) fn leave(
+    pub(super) fn emit_message(
         &mut self,
         (to, condition): (ActorId, Option<SendCondition>),
         (msg_id, in_reply_to): (Option<u64>, Option<u64>),
@@ -397,21 +402,21 @@ impl Base {
         if let Some(condition) = condition {
             self.conditional.push((fx.list.len(), condition));
         }
-        let lineage = self.descend(to, &name);
+        let lineage = self.derive_lineage(to, &name);
         let message = fx.add_message();
         message.to = to;
         (message.msg_id, message.in_reply_to) = (msg_id, in_reply_to);
         (message.name, message.form) = (name, form);
         message.body = Bytes::from(body);
-        (message.cause, message.lineage) = (self.at.event, lineage);
+        (message.cause, message.lineage) = (self.moment.event, lineage);
     }
 
     /// Sends an inner node's message immediately and unchanged.
-    pub(super) fn pass_on(&mut self, mut message: Outgoing, fx: &mut Effects) {
+    pub(super) fn forward(&mut self, mut message: Outgoing, fx: &mut Effects) {
         self.conditional.push((fx.list.len(), SendCondition::Now));
 
-        message.cause = self.at.event;
-        message.lineage = self.descend(message.to, &message.name);
+        message.cause = self.moment.event;
+        message.lineage = self.derive_lineage(message.to, &message.name);
         fx.list.push(Effect::Send(message));
     }
 
@@ -419,30 +424,30 @@ impl Base {
     /// name, and the number of earlier messages in this step with the same name and recipient.
     #[inline(always)]
     #[allow(clippy::ptr_arg, reason = "only a static string is identified by its address")]
-    fn descend(&mut self, to: ActorId, name: &Cow<'static, str>) -> Lineage {
+    fn derive_lineage(&mut self, to: ActorId, name: &Cow<'static, str>) -> Lineage {
         if !self.derives_lineage {
-            return self.at.lineage;
+            return self.moment.lineage;
         }
-        let name = self.names.hash(name);
-        let ordinal = match self.said.iter_mut().find(|(a, n, _)| (*a, *n) == (to, name)) {
+        let name = self.name_hash_cache.hash(name);
+        let ordinal = match self.send_counts.iter_mut().find(|(a, n, _)| (*a, *n) == (to, name)) {
             Some((_, _, count)) => {
                 *count += 1;
                 *count
             }
             None => {
-                self.said.push((to, name, 0));
+                self.send_counts.push((to, name, 0));
                 0
             }
         };
-        self.at.lineage.child(mix(name ^ mix(u64::from(to.0))).wrapping_add(ordinal))
+        self.moment.lineage.child(mix(name ^ mix(u64::from(to.0))).wrapping_add(ordinal))
     }
 
     #[inline]
     fn next_token(&mut self) -> (Token, Lineage) {
-        self.tokens += 1;
-        self.armed += 1;
-        let tag = TAG_TIMER ^ mix(u64::from(self.me.0)).wrapping_add(self.armed);
-        (Token(self.tokens), self.at.lineage.child(tag))
+        self.last_token += 1;
+        self.timers_armed += 1;
+        let tag = TAG_TIMER ^ mix(u64::from(self.me.0)).wrapping_add(self.timers_armed);
+        (Token(self.last_token), self.moment.lineage.child(tag))
     }
 
     /// Asks the runtime for a timer, and returns its token.
@@ -460,7 +465,7 @@ impl Base {
 }
 
 /// Copies a body into an empty buffer. A JSON body gets the ids as its first keys.
-pub(super) fn with_ids(
+pub(super) fn copy_with_ids(
     body: &[u8],
     form: Form,
     ids: (Option<u64>, Option<u64>),

@@ -6,11 +6,11 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::ops::{Deref, DerefMut};
 
-use super::base::{Base, Draft};
+use super::base::{DriverBase, EncodedMessage};
 use super::calls::CallId;
-use super::rows::Rows;
-use super::{Arrival, Identity, Rules, Token};
-use crate::ctx::Ask;
+use super::monotonic_map::MonotonicMap;
+use super::{Identity, IncomingMessage, Rules, Token};
+use crate::ctx::QuorumRequest;
 use crate::{
     ActorId, CallError, Duration, Effect, Effects, Input, Node, Policy, Position, QuorumOutcome,
     Refusal, Wire, WireError, code, scan_error,
@@ -26,25 +26,26 @@ const EXPIRED_MAX: usize = 16;
 /// - A timer in `timers` whose token is not in `due` has expired.
 /// - `pending` has a row for each open call of `base`.
 pub(crate) struct Core<N: Node> {
-    pub(crate) base: Base,
+    pub(crate) base: DriverBase,
     timers: BTreeMap<N::Timer, Token>,
-    pub(super) due: Rows<Token, N::Timer>,
-    pending: Rows<CallId, OpenCall<N>>,
+    pub(super) due: MonotonicMap<Token, N::Timer>,
+    pending: MonotonicMap<CallId, OpenCall<N>>,
     pub(super) ready: VecDeque<Input<N>>,
 }
 
 /// The responses to a quorum call so far.
 #[derive(Clone)]
 struct Responses<M> {
-    counts: Option<fn(&M) -> bool>,
-    answers: Vec<(ActorId, M)>,
+    filter: Option<fn(&M) -> bool>,
+    replies: Vec<(ActorId, M)>,
     refusals: Vec<(ActorId, Refusal)>,
 }
 
 impl<N: Node> Core<N> {
     pub(super) fn new(identity: Identity, rules: Rules) -> Self {
-        let (base, timers, ready) = (Base::new(identity, rules), BTreeMap::new(), VecDeque::new());
-        Self { base, timers, due: Rows::new(), pending: Rows::new(), ready }
+        let (base, timers, ready) =
+            (DriverBase::new(identity, rules), BTreeMap::new(), VecDeque::new());
+        Self { base, timers, due: MonotonicMap::new(), pending: MonotonicMap::new(), ready }
     }
 
     pub(crate) fn arm(&mut self, after: Duration, timer: N::Timer, fx: &mut Effects) {
@@ -53,7 +54,7 @@ impl<N: Node> Core<N> {
         self.due.push(token, timer);
         if let Some(replaced) = self.timers.insert(timer, token) {
             self.due.remove(&replaced);
-        } else if self.timers.len() > 2 * self.due.places() + EXPIRED_MAX {
+        } else if self.timers.len() > 2 * self.due.slot_count() + EXPIRED_MAX {
             self.timers.retain(|_, token| self.due.get_mut(token).is_some());
         }
     }
@@ -72,43 +73,49 @@ impl<N: Node> Core<N> {
         pending: N::Pending,
         fx: &mut Effects,
     ) {
-        let id = self.base.open_call(to, draft(message), policy, fx);
+        let id = self.base.open_call(to, encode_message(message), policy, fx);
         self.pending.push(id, (pending, None));
     }
 
     pub(crate) fn call_quorum(
         &mut self,
-        ask: Ask<'_, N>,
+        ask: QuorumRequest<'_, N>,
         message: &N::Message,
         pending: N::Pending,
         fx: &mut Effects,
     ) {
-        let id = self.base.open_quorum((ask.peers, ask.need), draft(message), ask.policy, fx);
-        let responses = Responses { counts: ask.counts, answers: Vec::new(), refusals: Vec::new() };
+        let id =
+            self.base.open_quorum((ask.peers, ask.need), encode_message(message), ask.policy, fx);
+        let responses = Responses { filter: ask.counts, replies: Vec::new(), refusals: Vec::new() };
         self.pending.push(id, (pending, Some(responses)));
     }
 
     /// Handles the response to a call.
     #[inline(never)]
-    pub(super) fn answer(&mut self, msg_id: u64, arrival: &Arrival<'_>, fx: &mut Effects) {
+    pub(super) fn handle_response(
+        &mut self,
+        msg_id: u64,
+        arrival: &IncomingMessage<'_>,
+        fx: &mut Effects,
+    ) {
         let from = arrival.from;
         let late = Effect::Late { from, in_reply_to: msg_id };
-        let Some(&id) = self.base.by_msg.get(&msg_id) else { return fx.list.push(late) };
+        let Some(&id) = self.base.calls_by_msg_id.get(&msg_id) else { return fx.list.push(late) };
         let Some((_, responses)) = self.pending.get_mut(&id) else { return };
         let response = if arrival.name == "error" {
             Err(CallError::Refused(scan_error(arrival.body)))
         } else {
             N::Message::decode(arrival.name, arrival.form, arrival.body)
-                .map_err(|error| malformed(arrival, error, fx))
+                .map_err(|error| report_malformed(arrival, error, fx))
         };
         match responses {
-            Some(_) if !self.base.awaits(id, from) => fx.list.push(late),
+            Some(_) if !self.base.is_awaiting(id, from) => fx.list.push(late),
             Some(responses) => {
-                self.base.count(id, from, responses.add(from, response));
-                self.collect();
+                self.base.record_vote(id, from, responses.add(from, response));
+                self.collect_finished_calls();
             }
             None => {
-                self.base.close(id);
+                self.base.close_call(id);
                 let Some((pending, _)) = self.pending.remove(&id) else { return };
                 let outcome = response.map(|message| (from, message));
                 self.ready.push_back(Input::Reply { pending, outcome });
@@ -117,30 +124,31 @@ impl<N: Node> Core<N> {
     }
 
     /// Handles a completed sync.
-    pub(super) fn synced(&mut self, upto: Position, fx: &mut Effects) {
-        if self.base.synced(upto, fx) {
+    pub(super) fn handle_synced(&mut self, upto: Position, fx: &mut Effects) {
+        if self.base.handle_synced(upto, fx) {
             self.ready.push_back(Input::Synced(self.base.durable));
         }
-        self.collect();
+        self.collect_finished_calls();
     }
 
     /// Runs after each handler, to settle the calls that it made.
     #[inline(always)]
-    pub(crate) fn settle(&mut self) {
-        if !self.base.fresh.is_empty() {
-            self.base.settle_fresh();
-            self.collect();
+    pub(crate) fn process_new_calls(&mut self) {
+        if !self.base.new_calls.is_empty() {
+            self.base.set_new_call_positions();
+            self.collect_finished_calls();
         }
     }
 
     /// Turns the calls that have timed out or reached a decision into inputs.
     #[inline(never)]
-    pub(super) fn collect(&mut self) {
+    pub(super) fn collect_finished_calls(&mut self) {
         for (id, result) in self.base.finished.drain(..) {
             self.ready.push_back(match self.pending.remove(&id) {
-                Some((pending, Some(Responses { answers, refusals, .. }))) => {
-                    Input::Quorum { pending, outcome: QuorumOutcome { result, answers, refusals } }
-                }
+                Some((pending, Some(Responses { replies, refusals, .. }))) => Input::Quorum {
+                    pending,
+                    outcome: QuorumOutcome { result, answers: replies, refusals },
+                },
                 Some((pending, None)) => Input::Reply { pending, outcome: Err(CallError::Timeout) },
                 None => continue,
             });
@@ -152,8 +160,8 @@ impl<M> Responses<M> {
     /// Records a peer's first response, and returns whether it counts toward the quorum.
     fn add(&mut self, from: ActorId, response: Result<M, CallError>) -> bool {
         let refusal = match response {
-            Ok(message) if self.counts.is_none_or(|counts| counts(&message)) => {
-                self.answers.push((from, message));
+            Ok(message) if self.filter.is_none_or(|counts| counts(&message)) => {
+                self.replies.push((from, message));
                 return true;
             }
             Ok(_) => Refusal { code: code::ABORT, text: "the answer does not count".into() },
@@ -166,29 +174,33 @@ impl<M> Responses<M> {
     }
 }
 
-fn draft(message: &impl Wire) -> Draft {
+fn encode_message(message: &impl Wire) -> EncodedMessage {
     let mut body = Vec::new();
     message.encode(&mut body);
-    Draft { name: message.name(), form: message.form(), body }
+    EncodedMessage { name: message.name(), form: message.form(), body }
 }
 
 /// Reports a response that cannot be decoded.
-fn malformed(arrival: &Arrival<'_>, error: WireError, fx: &mut Effects) -> CallError {
+fn report_malformed(
+    arrival: &IncomingMessage<'_>,
+    error: WireError,
+    fx: &mut Effects,
+) -> CallError {
     let text = format!("{}: {error}", arrival.name);
     fx.list.push(Effect::Undecodable { from: arrival.from, name: arrival.name.into(), error });
     CallError::Malformed(text)
 }
 
 impl<N: Node> Deref for Core<N> {
-    type Target = Base;
+    type Target = DriverBase;
 
-    fn deref(&self) -> &Base {
+    fn deref(&self) -> &DriverBase {
         &self.base
     }
 }
 
 impl<N: Node> DerefMut for Core<N> {
-    fn deref_mut(&mut self) -> &mut Base {
+    fn deref_mut(&mut self) -> &mut DriverBase {
         &mut self.base
     }
 }

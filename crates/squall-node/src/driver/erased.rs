@@ -5,11 +5,11 @@ use alloc::sync::Arc;
 use core::any::Any;
 use core::fmt;
 
-use super::{Arrival, Driver, DriverInput, Identity, Moment, Rules, Stepped};
+use super::{Driver, DriverInput, Identity, IncomingMessage, Moment, Rules, StepOutcome};
 use crate::{ActorId, Cluster, Disk, Effects, Node, View};
 
 /// The interface between a runtime and a [`Driver`] of any node type.
-pub trait Drive {
+pub trait DynDriver {
     /// See [`Driver::step`].
     fn step(
         &mut self,
@@ -17,13 +17,13 @@ pub trait Drive {
         input: DriverInput<'_>,
         disk: &mut dyn Disk,
         fx: &mut Effects,
-    ) -> Stepped;
+    ) -> StepOutcome;
 
     /// See [`Driver::step_batch`]. By default, each request is a step of its own.
     fn step_batch(
         &mut self,
         at: Moment,
-        requests: &[Arrival<'_>],
+        requests: &[IncomingMessage<'_>],
         disk: &mut dyn Disk,
         fx: &mut Effects,
     ) {
@@ -39,7 +39,7 @@ pub trait Drive {
     /// See [`Driver::view`].
     fn view(&self) -> View;
 
-    /// See [`Driver::meet`].
+    /// See [`Driver::register_actor`].
     fn meet(&mut self, name: &str) -> ActorId;
 
     /// See [`Driver::name`].
@@ -55,14 +55,14 @@ pub trait Drive {
     fn reconfigure(&mut self, _names: &[&str], _cluster: Cluster) {}
 
     /// Returns an independent copy, or `None` if the node cannot be cloned.
-    fn fork(&self) -> Option<Box<dyn Drive>> {
+    fn fork(&self) -> Option<Box<dyn DynDriver>> {
         None
     }
 }
 
-/// Implements the required methods of [`Drive`] by calling those of `$target` on `$driver`.
+/// Implements the required methods of [`DynDriver`] by calling those of `$target` on `$driver`.
 macro_rules! forward {
-    ($this:ident => $target:ty, $($driver:tt)+) => {
+    ($this:ident => $target:ty, $register:ident, $($driver:tt)+) => {
         #[inline(always)]
         fn step(
             &mut $this,
@@ -70,14 +70,14 @@ macro_rules! forward {
             input: DriverInput<'_>,
             disk: &mut dyn Disk,
             fx: &mut Effects,
-        ) -> Stepped {
+        ) -> StepOutcome {
             <$target>::step(&mut $($driver)+, at, input, disk, fx)
         }
 
         fn step_batch(
             &mut $this,
             at: Moment,
-            requests: &[Arrival<'_>],
+            requests: &[IncomingMessage<'_>],
             disk: &mut dyn Disk,
             fx: &mut Effects,
         ) {
@@ -94,7 +94,7 @@ macro_rules! forward {
         }
 
         fn meet(&mut $this, name: &str) -> ActorId {
-            <$target>::meet(&mut $($driver)+, name)
+            <$target>::$register(&mut $($driver)+, name)
         }
 
         fn name(&$this, actor: ActorId) -> Option<&str> {
@@ -103,8 +103,8 @@ macro_rules! forward {
     };
 }
 
-impl<N: Node> Drive for Driver<N> {
-    forward!(self => Self, *self);
+impl<N: Node> DynDriver for Driver<N> {
+    forward!(self => Self, register_actor, *self);
 
     fn control(
         &mut self,
@@ -125,72 +125,75 @@ impl<N: Node> Drive for Driver<N> {
     }
 }
 
-impl Drive for Box<dyn Drive + '_> {
-    forward!(self => dyn Drive, **self);
+impl DynDriver for Box<dyn DynDriver + '_> {
+    forward!(self => dyn DynDriver, meet, **self);
 
     fn limit_memory(&mut self, bytes: usize) {
         (**self).limit_memory(bytes);
     }
 
-    fn fork(&self) -> Option<Box<dyn Drive>> {
+    fn fork(&self) -> Option<Box<dyn DynDriver>> {
         (**self).fork()
     }
 }
 
 /// A driver whose node can be cloned.
-struct Cloneable<N: Node>(Driver<N>);
+struct CloneableDriver<N: Node>(Driver<N>);
 
-impl<N: Node + Clone + 'static> Drive for Cloneable<N>
+impl<N: Node + Clone + 'static> DynDriver for CloneableDriver<N>
 where
     N::Message: Clone,
 {
-    forward!(self => Driver<N>, self.0);
+    forward!(self => Driver<N>, register_actor, self.0);
 
     fn limit_memory(&mut self, bytes: usize) {
         self.0.node.limit_memory(bytes);
     }
 
-    fn fork(&self) -> Option<Box<dyn Drive>> {
+    fn fork(&self) -> Option<Box<dyn DynDriver>> {
         Some(Box::new(Self(self.0.clone())))
     }
 }
 
-type Start = dyn Fn(Identity, Rules) -> Box<dyn Drive> + Send + Sync;
+type DriverFactory = dyn Fn(Identity, Rules) -> Box<dyn DynDriver> + Send + Sync;
 
 /// Creates the driver for each incarnation of a node.
 ///
 /// The node's code is compiled in the crate that creates its launcher, and nowhere else.
 #[derive(Clone)]
 pub struct Launcher {
-    start: Arc<Start>,
+    start: Arc<DriverFactory>,
     is_cloneable: bool,
 }
 
 impl Launcher {
     /// Creates a launcher for a node that cannot be cloned, such as an async one.
     pub fn new<N: Node + 'static>(make: impl Fn() -> N + Send + Sync + 'static) -> Self {
-        let start = move |identity, rules| -> Box<dyn Drive> {
+        let start = move |identity, rules| -> Box<dyn DynDriver> {
             Box::new(Driver::new(make(), identity, rules))
         };
         Self { start: Arc::new(start), is_cloneable: false }
     }
 
-    /// Creates a launcher whose drivers support [`Drive::fork`].
+    /// Creates a launcher whose drivers support [`DynDriver::fork`].
     pub fn cloneable<N: Node + Clone + 'static>(
         make: impl Fn() -> N + Send + Sync + 'static,
     ) -> Self
     where
         N::Message: Clone,
     {
-        let start = move |identity, rules| -> Box<dyn Drive> {
-            Box::new(Cloneable(Driver::new(make(), identity, rules)))
+        let start = move |identity, rules| -> Box<dyn DynDriver> {
+            Box::new(CloneableDriver(Driver::new(make(), identity, rules)))
         };
         Self { start: Arc::new(start), is_cloneable: true }
     }
 
-    /// Wraps each driver in another, which must support [`Drive::fork`] if the inner one does.
+    /// Wraps each driver in another, which must support [`DynDriver::fork`] if the inner one does.
     #[must_use]
-    pub fn wrapped(self, wrap: fn(Box<dyn Drive>, &Identity) -> Box<dyn Drive>) -> Self {
+    pub fn with_wrapper(
+        self,
+        wrap: fn(Box<dyn DynDriver>, &Identity) -> Box<dyn DynDriver>,
+    ) -> Self {
         let Self { start, is_cloneable } = self;
         let start =
             move |identity: Identity, rules| wrap(start(identity.clone(), rules), &identity);
@@ -199,11 +202,11 @@ impl Launcher {
 
     /// Creates the driver of one incarnation.
     #[must_use]
-    pub fn start(&self, identity: Identity, rules: Rules) -> Box<dyn Drive> {
+    pub fn start(&self, identity: Identity, rules: Rules) -> Box<dyn DynDriver> {
         (self.start)(identity, rules)
     }
 
-    /// Whether its drivers support [`Drive::fork`].
+    /// Whether its drivers support [`DynDriver::fork`].
     #[must_use]
     pub const fn is_cloneable(&self) -> bool {
         self.is_cloneable

@@ -10,8 +10,8 @@ mod base;
 mod calls;
 mod core;
 mod erased;
+mod monotonic_map;
 mod nested;
-mod rows;
 
 use ::core::any::Any;
 use ::core::fmt;
@@ -19,10 +19,10 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::{Drain, Vec};
 
-pub(crate) use self::base::{Base, Draws, SendCondition};
+pub(crate) use self::base::{DrawState, DriverBase, SendCondition};
 pub(crate) use self::core::Core;
-pub use self::erased::{Drive, Launcher};
-pub use self::nested::{Nested, Nests};
+pub use self::erased::{DynDriver, Launcher};
+pub use self::nested::{Nested, NestingHost};
 use crate::{
     ActorId, Cluster, Ctx, Disk, DiskEvent, Effect, Effects, EventNo, Field, Form, Input, Instant,
     Lineage, Node, PeerHint, Position, Roster, Sender, View, Wire,
@@ -49,7 +49,7 @@ pub struct Token(pub u64);
 
 /// An incoming message, before decoding.
 #[derive(Clone, Copy, Debug)]
-pub struct Arrival<'a> {
+pub struct IncomingMessage<'a> {
     /// The sender.
     pub from: ActorId,
     /// The message's id.
@@ -71,7 +71,7 @@ pub enum DriverInput<'a> {
     /// An incarnation begins.
     Start,
     /// A message was delivered.
-    Message(Arrival<'a>),
+    Message(IncomingMessage<'a>),
     /// A timer is due.
     Timer(Token),
     /// The requested sync succeeded.
@@ -93,7 +93,7 @@ pub enum DriverInput<'a> {
 
 /// The result of passing an input to the driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stepped {
+pub enum StepOutcome {
     /// The input was processed, whether or not that involved calling the node's handler.
     Taken,
     /// The input was ignored, because its timer had been replaced or the node had halted. It is
@@ -115,7 +115,7 @@ pub struct Rules {
 pub struct Driver<N: Node> {
     core: Core<N>,
     node: N,
-    shown: View,
+    last_view: View,
     halted: bool,
 }
 
@@ -128,7 +128,7 @@ impl<N: Node> Driver<N> {
     #[must_use]
     pub fn new(node: N, identity: Identity, rules: Rules) -> Self {
         assert!(identity.members.is_sorted(), "members must be sorted by id");
-        Self { core: Core::new(identity, rules), node, shown: View::default(), halted: false }
+        Self { core: Core::new(identity, rules), node, last_view: View::default(), halted: false }
     }
 
     /// Passes one input to the node and appends the requested effects to `fx`.
@@ -139,24 +139,24 @@ impl<N: Node> Driver<N> {
         input: DriverInput<'_>,
         disk: &mut dyn Disk,
         fx: &mut Effects,
-    ) -> Stepped {
+    ) -> StepOutcome {
         if self.halted {
-            return Stepped::Stale;
+            return StepOutcome::Stale;
         }
         let before = fx.list.len();
-        self.core.begin(at, before);
+        self.core.begin_step(at, before);
         // Fast path for the most common inputs. A message is read in place.
         let stepped = match input {
             DriverInput::Message(ref arrival) => {
-                self.message(arrival, disk, fx);
-                Stepped::Taken
+                self.handle_message(arrival, disk, fx);
+                StepOutcome::Taken
             }
-            DriverInput::Timer(token) => self.timer(token, disk, fx),
-            other => self.take(other, disk, fx),
+            DriverInput::Timer(token) => self.handle_timer(token, disk, fx),
+            other => self.dispatch(other, disk, fx),
         };
-        self.end(before, disk, fx);
-        if fx.observing && stepped == Stepped::Taken {
-            show(self.view(), &mut self.shown, fx);
+        self.end_step(before, disk, fx);
+        if fx.observing && stepped == StepOutcome::Taken {
+            emit_view_changes(self.view(), &mut self.last_view, fx);
         }
         stepped
     }
@@ -169,15 +169,15 @@ impl<N: Node> Driver<N> {
         (from, body): (Sender, N::Message),
         disk: &mut dyn Disk,
         fx: &mut Effects,
-    ) -> Stepped {
+    ) -> StepOutcome {
         if self.halted {
-            return Stepped::Stale;
+            return StepOutcome::Stale;
         }
         let before = fx.list.len();
-        self.core.begin(at, before);
+        self.core.begin_step(at, before);
         self.handle(Input::Message { from, body }, disk, fx);
-        self.end(before, disk, fx);
-        Stepped::Taken
+        self.end_step(before, disk, fx);
+        StepOutcome::Taken
     }
 
     /// Like [`Driver::step_decoded`], but passes several messages to [`Node::handle_batch`].
@@ -187,45 +187,45 @@ impl<N: Node> Driver<N> {
         messages: Drain<'_, (Sender, N::Message)>,
         disk: &mut dyn Disk,
         fx: &mut Effects,
-    ) -> Stepped {
+    ) -> StepOutcome {
         if self.halted {
-            return Stepped::Stale;
+            return StepOutcome::Stale;
         }
         let before = fx.list.len();
-        self.core.begin(at, before);
+        self.core.begin_step(at, before);
         self.handle_batch(messages, disk, fx);
-        self.end(before, disk, fx);
-        Stepped::Taken
+        self.end_step(before, disk, fx);
+        StepOutcome::Taken
     }
 
-    /// Like [`Driver::step`], but passes several requests to [`Node::handle_batch`]. None of them may
-    /// be a reply.
+    /// Like [`Driver::step`], but passes several requests to [`Node::handle_batch`]. None of them
+    /// may be a reply.
     pub fn step_batch(
         &mut self,
         at: Moment,
-        requests: &[Arrival<'_>],
+        requests: &[IncomingMessage<'_>],
         disk: &mut dyn Disk,
         fx: &mut Effects,
-    ) -> Stepped {
+    ) -> StepOutcome {
         if self.halted {
-            return Stepped::Stale;
+            return StepOutcome::Stale;
         }
         let (before, mut messages) = (fx.list.len(), Vec::with_capacity(requests.len()));
-        self.core.begin(at, before);
+        self.core.begin_step(at, before);
         for arrival in requests {
             debug_assert!(arrival.in_reply_to.is_none(), "a batch contains no replies");
             let from = Sender { actor: arrival.from, msg_id: arrival.msg_id };
             match N::Message::decode(arrival.name, arrival.form, arrival.body) {
                 Ok(body) => messages.push((from, body)),
-                Err(error) => self.core.not_ours(arrival, error, fx),
+                Err(error) => self.core.handle_undecodable(arrival, error, fx),
             }
         }
         self.handle_batch(messages.drain(..), disk, fx);
-        self.end(before, disk, fx);
+        self.end_step(before, disk, fx);
         if fx.observing {
-            show(self.view(), &mut self.shown, fx);
+            emit_view_changes(self.view(), &mut self.last_view, fx);
         }
-        Stepped::Taken
+        StepOutcome::Taken
     }
 
     /// Stops deriving the [lineage](crate::Outgoing::lineage) of outgoing messages, which only a
@@ -243,16 +243,16 @@ impl<N: Node> Driver<N> {
         request: &mut dyn Any,
         disk: &mut dyn Disk,
         fx: &mut Effects,
-    ) -> Stepped {
+    ) -> StepOutcome {
         if self.halted {
-            return Stepped::Stale;
+            return StepOutcome::Stale;
         }
         let before = fx.list.len();
-        self.core.begin(at, before);
+        self.core.begin_step(at, before);
         self.node.control(&mut Ctx { core: &mut self.core, disk, fx }, request);
-        self.core.settle();
-        self.end(before, disk, fx);
-        Stepped::Taken
+        self.core.process_new_calls();
+        self.end_step(before, disk, fx);
+        StepOutcome::Taken
     }
 
     /// Updates the member list. The members' ids are their positions in `names`, so the roster must
@@ -263,15 +263,15 @@ impl<N: Node> Driver<N> {
 
     /// Ends a step whose first effect has index `before`.
     #[inline(always)]
-    fn end(&mut self, before: usize, disk: &mut dyn Disk, fx: &mut Effects) {
+    fn end_step(&mut self, before: usize, disk: &mut dyn Disk, fx: &mut Effects) {
         while let Some(input) = self.core.ready.pop_front() {
             self.handle(input, disk, fx);
         }
-        if self.core.halting.is_some() {
+        if self.core.halt_reason.is_some() {
             self.halted = true;
             self.core.halt(before, fx);
         }
-        self.core.end(fx);
+        self.core.end_step(fx);
     }
 
     /// Ends a turn: requests a sync if there are unsynced writes and no sync is in progress.
@@ -305,7 +305,7 @@ impl<N: Node> Driver<N> {
     }
 
     /// Returns the id of the actor with this name, adding it to the roster if it is new.
-    pub fn meet(&mut self, name: &str) -> ActorId {
+    pub fn register_actor(&mut self, name: &str) -> ActorId {
         match self.core.roster.id(name) {
             Some(id) => id,
             None => Arc::make_mut(&mut self.core.roster).add(name),
@@ -321,7 +321,7 @@ impl<N: Node> Driver<N> {
     #[inline(always)]
     fn handle(&mut self, input: Input<N>, disk: &mut dyn Disk, fx: &mut Effects) {
         self.node.handle(&mut Ctx { core: &mut self.core, disk, fx }, input);
-        self.core.settle();
+        self.core.process_new_calls();
     }
 
     fn handle_batch(
@@ -331,27 +331,32 @@ impl<N: Node> Driver<N> {
         fx: &mut Effects,
     ) {
         self.node.handle_batch(&mut Ctx { core: &mut self.core, disk, fx }, messages);
-        self.core.settle();
+        self.core.process_new_calls();
     }
 
     /// Dispatches a runtime input. This may call the node's handler and queue further inputs for
     /// it.
     #[inline(never)]
-    fn take(&mut self, input: DriverInput<'_>, disk: &mut dyn Disk, fx: &mut Effects) -> Stepped {
+    fn dispatch(
+        &mut self,
+        input: DriverInput<'_>,
+        disk: &mut dyn Disk,
+        fx: &mut Effects,
+    ) -> StepOutcome {
         match input {
-            DriverInput::Message(arrival) => self.message(&arrival, disk, fx),
+            DriverInput::Message(arrival) => self.handle_message(&arrival, disk, fx),
             // Unsynced writes of the previous incarnation count as the first write of this one.
             DriverInput::Start => {
-                self.core.adopt(disk.is_dirty());
+                self.core.inherit_unsynced_writes(disk.is_dirty());
                 self.handle(Input::Start, disk, fx);
             }
-            DriverInput::Timer(token) => return self.timer(token, disk, fx),
+            DriverInput::Timer(token) => return self.handle_timer(token, disk, fx),
             // Release held messages, and count this node in quorum calls that were waiting for the
             // sync.
-            DriverInput::Synced(upto) => self.core.synced(upto, fx),
+            DriverInput::Synced(upto) => self.core.handle_synced(upto, fx),
             // Held messages must never be sent, because they may depend on lost writes.
             DriverInput::SyncFailed => {
-                self.core.halting = Some("a sync of the disk failed".into());
+                self.core.halt_reason = Some("a sync of the disk failed".into());
             }
             DriverInput::Disk(event) => self.handle(Input::Disk(event), disk, fx),
             DriverInput::PeerGone { peer, hint } => {
@@ -359,32 +364,37 @@ impl<N: Node> Driver<N> {
             }
             DriverInput::Stop => self.handle(Input::Stop, disk, fx),
         }
-        Stepped::Taken
+        StepOutcome::Taken
     }
 
     /// Fires a timer, unless it was replaced or disarmed, or its call has ended.
     #[inline(always)]
-    fn timer(&mut self, token: Token, disk: &mut dyn Disk, fx: &mut Effects) -> Stepped {
+    fn handle_timer(&mut self, token: Token, disk: &mut dyn Disk, fx: &mut Effects) -> StepOutcome {
         match self.core.due.remove(&token) {
             Some(timer) => self.handle(Input::Timer(timer), disk, fx),
-            None if self.core.call_timer(token, fx) => self.core.collect(),
-            None => return Stepped::Stale,
+            None if self.core.handle_call_timer(token, fx) => self.core.collect_finished_calls(),
+            None => return StepOutcome::Stale,
         }
-        Stepped::Taken
+        StepOutcome::Taken
     }
 
     /// Handles an incoming message: either a reply to a call, or a message for the node's handler.
     #[inline(always)]
-    fn message(&mut self, arrival: &Arrival<'_>, disk: &mut dyn Disk, fx: &mut Effects) {
+    fn handle_message(
+        &mut self,
+        arrival: &IncomingMessage<'_>,
+        disk: &mut dyn Disk,
+        fx: &mut Effects,
+    ) {
         if let Some(id) = arrival.in_reply_to {
-            return self.core.answer(id, arrival, fx);
+            return self.core.handle_response(id, arrival, fx);
         }
         match N::Message::decode(arrival.name, arrival.form, arrival.body) {
             Ok(body) => {
                 let from = Sender { actor: arrival.from, msg_id: arrival.msg_id };
                 self.handle(Input::Message { from, body }, disk, fx);
             }
-            Err(error) => self.core.not_ours(arrival, error, fx),
+            Err(error) => self.core.handle_undecodable(arrival, error, fx),
         }
     }
 
@@ -397,7 +407,7 @@ impl<N: Node> Driver<N> {
 }
 
 /// Emits the fields of `view` that have changed or disappeared since it was last `shown`.
-fn show(view: View, shown: &mut View, fx: &mut Effects) {
+fn emit_view_changes(view: View, shown: &mut View, fx: &mut Effects) {
     if view == *shown {
         return;
     }
@@ -432,7 +442,7 @@ where
         Self {
             core: self.core.clone(),
             node: self.node.clone(),
-            shown: self.shown.clone(),
+            last_view: self.last_view.clone(),
             halted: self.halted,
         }
     }

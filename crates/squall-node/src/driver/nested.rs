@@ -12,14 +12,14 @@ use core::any::Any;
 use core::fmt;
 use core::mem;
 
-use super::{Arrival, Driver, Identity, Moment, Stepped, Token};
+use super::{Driver, Identity, IncomingMessage, Moment, StepOutcome, Token};
 use crate::{
     ActorId, Bounds, Ctx, Disk, DiskError, DriverInput, Effect, Effects, Node, Outgoing, PeerHint,
     Position, Record, Rules, Sender, View,
 };
 
 /// A node that hosts inner nodes.
-pub trait Nests: Node {
+pub trait NestingHost: Node {
     /// Returns the host timer that represents a timer of inner node `number`.
     fn timer(number: u16, token: Token) -> Self::Timer;
 
@@ -42,7 +42,7 @@ pub struct Nested<N: Node> {
     /// position.
     syncing: Option<(Position, Position)>,
     /// The inner node's replies to its host.
-    answers: Vec<Outgoing>,
+    responses: Vec<Outgoing>,
     fx: Effects,
 }
 
@@ -53,13 +53,13 @@ impl<N: Node> Nested<N> {
     pub fn new(node: N, number: u16, identity: Identity) -> Self {
         let driver = Driver::new(node, identity, Rules::default());
         let (prefix, fx) = (format!("g{number}-"), Effects::default());
-        let (path, answers) = (String::new(), Vec::new());
-        Self { driver, number, prefix, path, steps: 0, syncing: None, answers, fx }
+        let (path, responses) = (String::new(), Vec::new());
+        Self { driver, number, prefix, path, steps: 0, syncing: None, responses, fx }
     }
 
     /// Takes the replies that the inner node has sent to its host since the last call.
-    pub fn take_answers(&mut self) -> Vec<Outgoing> {
-        mem::take(&mut self.answers)
+    pub fn take_responses(&mut self) -> Vec<Outgoing> {
+        mem::take(&mut self.responses)
     }
 
     /// Returns the inner node, for inspection.
@@ -81,7 +81,7 @@ impl<N: Node> Nested<N> {
 }
 
 /// Inner nodes.
-impl<O: Nests> Ctx<'_, O> {
+impl<O: NestingHost> Ctx<'_, O> {
     /// Starts an inner node.
     pub fn start_inner<N: Node>(&mut self, inner: &mut Nested<N>) {
         self.step_inner(inner, DriverInput::Start);
@@ -92,13 +92,22 @@ impl<O: Nests> Ctx<'_, O> {
         self.step_inner(inner, DriverInput::Stop);
     }
 
-    /// Delivers to an inner node a message that was wrapped by [`Nests::between`].
-    pub fn hear_inner<N: Node>(&mut self, inner: &mut Nested<N>, arrival: Arrival<'_>) {
+    /// Delivers to an inner node a message that was wrapped by [`NestingHost::between`].
+    pub fn deliver_to_inner<N: Node>(
+        &mut self,
+        inner: &mut Nested<N>,
+        arrival: IncomingMessage<'_>,
+    ) {
         self.step_inner(inner, DriverInput::Message(arrival));
     }
 
     /// Passes a request to an inner node, which replies directly to the sender.
-    pub fn ask_inner<N: Node>(&mut self, inner: &mut Nested<N>, from: Sender, body: N::Message) {
+    pub fn request_inner<N: Node>(
+        &mut self,
+        inner: &mut Nested<N>,
+        from: Sender,
+        body: N::Message,
+    ) {
         self.run_inner(inner, |driver, at, disk, fx| {
             driver.step_decoded(at, (from, body), disk, fx)
         });
@@ -121,18 +130,23 @@ impl<O: Nests> Ctx<'_, O> {
     }
 
     /// Fires a timer of an inner node.
-    pub fn ring_inner<N: Node>(&mut self, inner: &mut Nested<N>, token: Token) {
+    pub fn fire_inner_timer<N: Node>(&mut self, inner: &mut Nested<N>, token: Token) {
         self.step_inner(inner, DriverInput::Timer(token));
     }
 
     /// Notifies an inner node that a peer or client seems to be gone.
-    pub fn miss_inner<N: Node>(&mut self, inner: &mut Nested<N>, peer: ActorId, hint: PeerHint) {
+    pub fn notify_inner_peer_gone<N: Node>(
+        &mut self,
+        inner: &mut Nested<N>,
+        peer: ActorId,
+        hint: PeerHint,
+    ) {
         self.step_inner(inner, DriverInput::PeerGone { peer, hint });
     }
 
     /// Notifies an inner node of the writes that are now durable. Call this for every inner node on
     /// each [`Input::Synced`](crate::Input::Synced).
-    pub fn sync_inner<N: Node>(&mut self, inner: &mut Nested<N>) {
+    pub fn notify_inner_synced<N: Node>(&mut self, inner: &mut Nested<N>) {
         if let Some((_, upto)) = inner.syncing.take_if(|(host, _)| *host <= self.core.durable) {
             self.step_inner(inner, DriverInput::Synced(upto));
         }
@@ -145,16 +159,16 @@ impl<O: Nests> Ctx<'_, O> {
     fn run_inner<N: Node>(
         &mut self,
         inner: &mut Nested<N>,
-        act: impl FnOnce(&mut Driver<N>, Moment, &mut dyn Disk, &mut Effects) -> Stepped,
+        act: impl FnOnce(&mut Driver<N>, Moment, &mut dyn Disk, &mut Effects) -> StepOutcome,
     ) {
-        let Nested { driver, number, prefix, path, steps, syncing, answers, fx } = inner;
+        let Nested { driver, number, prefix, path, steps, syncing, responses, fx } = inner;
         *steps += 1;
-        let lineage = self.core.at.lineage.child(u64::from(*number) << 48 ^ *steps);
-        let at = Moment { lineage, ..self.core.at };
+        let lineage = self.core.moment.lineage.child(u64::from(*number) << 48 ^ *steps);
+        let at = Moment { lineage, ..self.core.moment };
         fx.clear();
         (fx.observing, fx.agreeing) = (self.fx.observing, self.fx.agreeing);
         driver.core.derives_lineage = self.core.derives_lineage;
-        let mut disk = Part { disk: self.disk, prefix, path, writes: 0 };
+        let mut disk = PrefixedDisk { disk: self.disk, prefix, path, writes: 0 };
         if !Arc::ptr_eq(&driver.core.cluster, &self.core.cluster) {
             driver.core.cluster = Arc::clone(&self.core.cluster);
             if self.core.cluster.version > 0 {
@@ -175,19 +189,19 @@ impl<O: Nests> Ctx<'_, O> {
         for effect in fx.list.drain(..) {
             match effect {
                 Effect::Send(message) if message.to == self.core.me => match message.in_reply_to {
-                    Some(_) => answers.push(message),
-                    None => self.core.pass_on(message, self.fx),
+                    Some(_) => responses.push(message),
+                    None => self.core.forward(message, self.fx),
                 },
                 // The inner driver has already applied the release rule.
                 Effect::Send(message) if members.contains(&message.to) => {
                     let carrier = O::between(*number, &message);
                     self.send_after(Position(0), message.to, &carrier);
                 }
-                Effect::Send(message) => self.core.pass_on(message, self.fx),
+                Effect::Send(message) => self.core.forward(message, self.fx),
                 Effect::Arm { token, after, .. } => self.arm(after, O::timer(*number, token)),
                 Effect::Sync { upto, .. } => {
                     *syncing = Some((self.core.written, upto));
-                    self.core.tell_when_durable();
+                    self.core.notify_when_durable();
                 }
                 Effect::Halt { reason } => self.halt(reason),
                 // The host decides which of the inner node's values to expose.
@@ -204,12 +218,12 @@ impl<O: Nests> Ctx<'_, O> {
             }
         }
         // Writes left by a previous incarnation may already be durable.
-        self.sync_inner(inner);
+        self.notify_inner_synced(inner);
     }
 }
 
 /// An inner node's share of its host's disk.
-struct Part<'d> {
+struct PrefixedDisk<'d> {
     disk: &'d mut dyn Disk,
     prefix: &'d str,
     path: &'d mut String,
@@ -217,7 +231,7 @@ struct Part<'d> {
     writes: u64,
 }
 
-impl Part<'_> {
+impl PrefixedDisk<'_> {
     fn write<T>(
         &mut self,
         name: &str,
@@ -231,7 +245,7 @@ impl Part<'_> {
     }
 }
 
-impl Disk for Part<'_> {
+impl Disk for PrefixedDisk<'_> {
     fn put(&mut self, cell: &str, value: &[u8]) -> Result<(), DiskError> {
         self.write(cell, |disk, cell| disk.put(cell, value))
     }
@@ -282,8 +296,8 @@ where
     fn clone(&self) -> Self {
         let Self { number, steps, syncing, .. } = *self;
         let (driver, prefix) = (self.driver.clone(), self.prefix.clone());
-        let (answers, fx) = (self.answers.clone(), Effects::default());
-        Self { driver, number, prefix, path: String::new(), steps, syncing, answers, fx }
+        let (responses, fx) = (self.responses.clone(), Effects::default());
+        Self { driver, number, prefix, path: String::new(), steps, syncing, responses, fx }
     }
 }
 

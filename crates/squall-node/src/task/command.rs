@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use super::cx::StoredRecord;
 use super::{Async, AsyncNode, OpId};
 use crate::{
-    ActorId, Ctx, DiskError, Duration, Effect, Need, Outcome, Policy, Position, QuorumOutcome,
-    Sender, View,
+    ActorId, Ctx, DiskError, Duration, Effect, Outcome, Policy, Position, QuorumOutcome,
+    QuorumRequirement, Sender, View,
 };
 
 /// A context method and its arguments.
@@ -20,7 +20,7 @@ pub(crate) enum Command<M> {
     Refuse(Sender, u64, String),
     Halt(String),
     Call { op: OpId, to: ActorId, message: M, policy: Policy },
-    Quorum { op: OpId, peers: Vec<ActorId>, message: M, need: Need, policy: Policy },
+    Quorum { op: OpId, peers: Vec<ActorId>, message: M, need: QuorumRequirement, policy: Policy },
     Sleep { op: OpId, after: Duration },
     Disk { op: OpId, command: DiskCommand },
     Note { name: &'static str, fields: View },
@@ -40,7 +40,7 @@ pub(crate) enum DiskCommand {
 }
 
 /// The result of an operation.
-pub(crate) enum Done<M> {
+pub(crate) enum OpResult<M> {
     Slept,
     Reply(Outcome<M>),
     Quorum(QuorumOutcome<M>),
@@ -52,7 +52,7 @@ pub(crate) enum Done<M> {
 
 impl<M> Command<M> {
     /// Executes the command. Disk operations complete immediately and return their result.
-    pub(crate) fn carry_out<A>(self, ctx: &mut Ctx<'_, Async<A>>) -> Option<(OpId, Done<M>)>
+    pub(crate) fn execute<A>(self, ctx: &mut Ctx<'_, Async<A>>) -> Option<(OpId, OpResult<M>)>
     where
         A: AsyncNode<Message = M>,
     {
@@ -69,7 +69,7 @@ impl<M> Command<M> {
                 ctx.call_quorum(&peers, &message, need, policy, op);
             }
             Self::Sleep { op, after } => ctx.arm(after, op),
-            Self::Disk { op, command } => return Some((op, command.carry_out(ctx))),
+            Self::Disk { op, command } => return Some((op, command.execute(ctx))),
             Self::Always { condition, name } => ctx.always(condition, name),
             Self::Sometimes { condition, name } => ctx.sometimes(condition, name),
             Self::Reached { name } => ctx.reached(name),
@@ -80,16 +80,16 @@ impl<M> Command<M> {
 }
 
 impl DiskCommand {
-    fn carry_out<A: AsyncNode>(self, ctx: &mut Ctx<'_, Async<A>>) -> Done<A::Message> {
+    fn execute<A: AsyncNode>(self, ctx: &mut Ctx<'_, Async<A>>) -> OpResult<A::Message> {
         let mut disk = ctx.disk();
         match self {
-            Self::Put { cell, value } => Done::Wrote(disk.put(&cell, &value)),
-            Self::Get { cell } => Done::Value(disk.get(&cell)),
+            Self::Put { cell, value } => OpResult::Wrote(disk.put(&cell, &value)),
+            Self::Get { cell } => OpResult::Value(disk.get(&cell)),
             Self::Append { log, term, kind, payload } => {
-                Done::Index(disk.append(&log, term, kind, &payload))
+                OpResult::Index(disk.append(&log, term, kind, &payload))
             }
-            Self::TruncateFrom { log, index } => Done::Wrote(disk.truncate_from(&log, index)),
-            Self::Compact { log, index } => Done::Wrote(disk.compact(&log, index)),
+            Self::TruncateFrom { log, index } => OpResult::Wrote(disk.truncate_from(&log, index)),
+            Self::Compact { log, index } => OpResult::Wrote(disk.compact(&log, index)),
             Self::ReadAll { log } => {
                 let mut records = Vec::new();
                 let read = disk.read_all(&log, |record| {
@@ -100,7 +100,7 @@ impl DiskCommand {
                         payload: record.payload.to_vec(),
                     });
                 });
-                Done::Records(read.map(|()| records))
+                OpResult::Records(read.map(|()| records))
             }
         }
     }

@@ -11,12 +11,12 @@ use core::future::Future;
 use core::pin::Pin;
 use core::task::{Context, Poll};
 
-use super::command::{Command, DiskCommand, Done};
+use super::command::{Command, DiskCommand, OpResult};
 use super::{Async, AsyncNode, OpId, Shared};
-use crate::driver::Draws;
+use crate::driver::DrawState;
 use crate::{
-    ActorId, Ctx, DiskError, Duration, Instant, Need, Outcome, Policy, Position, QuorumOutcome,
-    Random, Roster, Sender, View,
+    ActorId, Ctx, DiskError, Duration, Instant, Outcome, Policy, Position, QuorumOutcome,
+    QuorumRequirement, Random, Roster, Sender, View,
 };
 
 /// A task's interface to its runtime. This handle is cheap to clone.
@@ -37,7 +37,7 @@ pub struct StoredRecord {
 
 /// A snapshot of the context for tasks to read, refreshed before each poll.
 #[derive(Default)]
-pub(crate) struct Here {
+pub(crate) struct ContextSnapshot {
     me: Option<ActorId>,
     members: Option<Arc<[ActorId]>>,
     roster: Option<Arc<Roster>>,
@@ -47,11 +47,11 @@ pub(crate) struct Here {
     durable: Position,
     incarnation: u32,
     observing: bool,
-    draws: Draws,
+    draws: DrawState,
 }
 
-impl Here {
-    pub(super) fn enter<A: AsyncNode>(&mut self, ctx: &Ctx<'_, Async<A>>) {
+impl ContextSnapshot {
+    pub(super) fn load_from<A: AsyncNode>(&mut self, ctx: &Ctx<'_, Async<A>>) {
         self.me = Some(ctx.me());
         self.members.get_or_insert_with(|| Arc::clone(&ctx.core.members));
         self.roster = Some(Arc::clone(&ctx.core.roster));
@@ -59,11 +59,11 @@ impl Here {
         (self.written, self.durable) = (ctx.position(), ctx.durable());
         self.incarnation = ctx.incarnation();
         self.observing = ctx.fx.observing;
-        self.draws = ctx.core.draws();
+        self.draws = ctx.core.draw_state();
     }
 
-    pub(super) fn leave<A: AsyncNode>(&self, ctx: &Ctx<'_, Async<A>>) {
-        ctx.core.set_draws(self.draws);
+    pub(super) fn store_to<A: AsyncNode>(&self, ctx: &Ctx<'_, Async<A>>) {
+        ctx.core.set_draw_state(self.draws);
     }
 }
 
@@ -83,117 +83,117 @@ impl<A: AsyncNode> Cx<A> {
     /// Returns this node's id.
     #[must_use]
     pub fn me(&self) -> ActorId {
-        self.0.borrow().here.me.expect("a task runs only within a step")
+        self.0.borrow().snapshot.me.expect("a task runs only within a step")
     }
 
     /// Returns all server nodes in the cluster, including this one, in ascending id order.
     #[must_use]
     pub fn members(&self) -> Arc<[ActorId]> {
         let shared = self.0.borrow();
-        shared.here.members.clone().expect("a task runs only within a step")
+        shared.snapshot.members.clone().expect("a task runs only within a step")
     }
 
     /// Returns the id of the node or service with this name.
     #[must_use]
     pub fn actor(&self, name: &str) -> Option<ActorId> {
-        self.0.borrow().here.roster.as_ref().and_then(|roster| roster.id(name))
+        self.0.borrow().snapshot.roster.as_ref().and_then(|roster| roster.id(name))
     }
 
     /// Returns the incarnation number, starting at 0.
     #[must_use]
     pub fn incarnation(&self) -> u32 {
-        self.0.borrow().here.incarnation
+        self.0.borrow().snapshot.incarnation
     }
 
     /// Returns the time on the node's monotonic clock.
     #[must_use]
     pub fn now(&self) -> Instant {
-        self.0.borrow().here.now
+        self.0.borrow().snapshot.now
     }
 
     /// Returns the node's wall-clock time in nanoseconds since 1970.
     #[must_use]
     pub fn wall(&self) -> u64 {
-        self.0.borrow().here.wall
+        self.0.borrow().snapshot.wall
     }
 
     /// Returns a new random number generator on each call, like [`Ctx::random`].
     #[must_use]
     pub fn random(&self) -> Random {
-        let draws = &mut self.0.borrow_mut().here.draws;
+        let draws = &mut self.0.borrow_mut().snapshot.draws;
         draws.next += 1;
-        Draws { next: draws.next - 1, ..*draws }.random()
+        DrawState { next: draws.next - 1, ..*draws }.into_random()
     }
 
     /// Returns the node's write position at the time this task was polled.
     #[must_use]
     pub fn position(&self) -> Position {
-        self.0.borrow().here.written
+        self.0.borrow().snapshot.written
     }
 
     /// Returns the node's durable position at the time this task was polled.
     #[must_use]
     pub fn durable(&self) -> Position {
-        self.0.borrow().here.durable
+        self.0.borrow().snapshot.durable
     }
 
     /// See [`Ctx::send`].
     pub fn send(&self, to: ActorId, message: A::Message) {
-        self.command(Command::Send(to, message));
+        self.push_command(Command::Send(to, message));
     }
 
     /// Like [`Ctx::send_early`], but without the durability notification.
     pub fn send_early(&self, to: ActorId, message: A::Message) {
-        self.command(Command::SendEarly(to, message));
+        self.push_command(Command::SendEarly(to, message));
     }
 
     /// See [`Ctx::send_after`].
     pub fn send_after(&self, position: Position, to: ActorId, message: A::Message) {
-        self.command(Command::SendAfter(position, to, message));
+        self.push_command(Command::SendAfter(position, to, message));
     }
 
     /// See [`Ctx::reply`].
     pub fn reply(&self, to: Sender, message: A::Message) {
-        self.command(Command::Reply(to, message));
+        self.push_command(Command::Reply(to, message));
     }
 
     /// See [`Ctx::reply_after`].
     pub fn reply_after(&self, position: Position, to: Sender, message: A::Message) {
-        self.command(Command::ReplyAfter(position, to, message));
+        self.push_command(Command::ReplyAfter(position, to, message));
     }
 
     /// See [`Ctx::refuse`].
     pub fn refuse(&self, to: Sender, code: u64, text: impl Into<String>) {
-        self.command(Command::Refuse(to, code, text.into()));
+        self.push_command(Command::Refuse(to, code, text.into()));
     }
 
     /// See [`Ctx::halt`].
     pub fn halt(&self, reason: impl Into<String>) {
-        self.command(Command::Halt(reason.into()));
+        self.push_command(Command::Halt(reason.into()));
     }
 
     /// See [`Ctx::always`].
     pub fn always(&self, condition: bool, name: &'static str) {
-        self.command(Command::Always { condition, name });
+        self.push_command(Command::Always { condition, name });
     }
 
     /// See [`Ctx::sometimes`].
     pub fn sometimes(&self, condition: bool, name: &'static str) {
-        self.command(Command::Sometimes { condition, name });
+        self.push_command(Command::Sometimes { condition, name });
     }
 
     /// See [`Ctx::reached`].
     pub fn reached(&self, name: &'static str) {
-        self.command(Command::Reached { name });
+        self.push_command(Command::Reached { name });
     }
 
     /// See [`Ctx::note`].
     pub fn note(&self, name: &'static str, fields: impl FnOnce(&mut View)) {
         let mut view = View::default();
-        if self.0.borrow().here.observing {
+        if self.0.borrow().snapshot.observing {
             fields(&mut view);
         }
-        self.command(Command::Note { name, fields: view });
+        self.push_command(Command::Note { name, fields: view });
     }
 
     /// Sends a request to `to` and waits for the result.
@@ -203,10 +203,10 @@ impl<A: AsyncNode> Cx<A> {
         message: A::Message,
         policy: Policy,
     ) -> impl Future<Output = Outcome<A::Message>> + use<A> {
-        self.ask(
+        self.submit_op(
             |op| Command::Call { op, to, message, policy },
             |done| match done {
-                Done::Reply(outcome) => Some(outcome),
+                OpResult::Reply(outcome) => Some(outcome),
                 _ => None,
             },
         )
@@ -217,14 +217,14 @@ impl<A: AsyncNode> Cx<A> {
         &self,
         peers: &[ActorId],
         message: A::Message,
-        need: Need,
+        need: QuorumRequirement,
         policy: Policy,
     ) -> impl Future<Output = QuorumOutcome<A::Message>> + use<A> {
         let peers = peers.to_vec();
-        self.ask(
+        self.submit_op(
             |op| Command::Quorum { op, peers, message, need, policy },
             |done| match done {
-                Done::Quorum(outcome) => Some(outcome),
+                OpResult::Quorum(outcome) => Some(outcome),
                 _ => None,
             },
         )
@@ -232,9 +232,9 @@ impl<A: AsyncNode> Cx<A> {
 
     /// Waits for the given duration, measured on the node's clock.
     pub fn sleep(&self, after: Duration) -> impl Future<Output = ()> + use<A> {
-        self.ask(
+        self.submit_op(
             |op| Command::Sleep { op, after },
-            |done| matches!(done, Done::Slept).then_some(()),
+            |done| matches!(done, OpResult::Slept).then_some(()),
         )
     }
 
@@ -249,7 +249,7 @@ impl<A: AsyncNode> Cx<A> {
         cell: &str,
         value: &[u8],
     ) -> impl Future<Output = Result<Position, DiskError>> + use<A> {
-        self.write(DiskCommand::Put { cell: cell.into(), value: value.into() })
+        self.submit_write(DiskCommand::Put { cell: cell.into(), value: value.into() })
     }
 
     /// Like [`Files::get`](crate::Files::get). The future resolves within the same step.
@@ -257,8 +257,8 @@ impl<A: AsyncNode> Cx<A> {
         &self,
         cell: &str,
     ) -> impl Future<Output = Result<Option<Vec<u8>>, DiskError>> + use<A> {
-        self.disk(DiskCommand::Get { cell: cell.into() }, |done| match done {
-            Done::Value(value) => Some(value),
+        self.submit_disk_op(DiskCommand::Get { cell: cell.into() }, |done| match done {
+            OpResult::Value(value) => Some(value),
             _ => None,
         })
     }
@@ -272,9 +272,11 @@ impl<A: AsyncNode> Cx<A> {
         payload: &[u8],
     ) -> impl Future<Output = Result<u64, DiskError>> + use<A> {
         let payload = payload.to_vec();
-        self.disk(DiskCommand::Append { log: log.into(), term, kind, payload }, |done| match done {
-            Done::Index(index) => Some(index),
-            _ => None,
+        self.submit_disk_op(DiskCommand::Append { log: log.into(), term, kind, payload }, |done| {
+            match done {
+                OpResult::Index(index) => Some(index),
+                _ => None,
+            }
         })
     }
 
@@ -284,7 +286,7 @@ impl<A: AsyncNode> Cx<A> {
         log: &str,
         index: u64,
     ) -> impl Future<Output = Result<Position, DiskError>> + use<A> {
-        self.write(DiskCommand::TruncateFrom { log: log.into(), index })
+        self.submit_write(DiskCommand::TruncateFrom { log: log.into(), index })
     }
 
     /// See [`Files::compact`](crate::Files::compact).
@@ -293,7 +295,7 @@ impl<A: AsyncNode> Cx<A> {
         log: &str,
         index: u64,
     ) -> impl Future<Output = Result<Position, DiskError>> + use<A> {
-        self.write(DiskCommand::Compact { log: log.into(), index })
+        self.submit_write(DiskCommand::Compact { log: log.into(), index })
     }
 
     /// Like [`Files::read_all`](crate::Files::read_all). The future resolves within the same step.
@@ -301,62 +303,66 @@ impl<A: AsyncNode> Cx<A> {
         &self,
         log: &str,
     ) -> impl Future<Output = Result<Vec<StoredRecord>, DiskError>> + use<A> {
-        self.disk(DiskCommand::ReadAll { log: log.into() }, |done| match done {
-            Done::Records(records) => Some(records),
+        self.submit_disk_op(DiskCommand::ReadAll { log: log.into() }, |done| match done {
+            OpResult::Records(records) => Some(records),
             _ => None,
         })
     }
 
-    fn write(
+    fn submit_write(
         &self,
         command: DiskCommand,
     ) -> impl Future<Output = Result<Position, DiskError>> + use<A> {
-        self.disk(command, |done| match done {
-            Done::Wrote(position) => Some(position),
+        self.submit_disk_op(command, |done| match done {
+            OpResult::Wrote(position) => Some(position),
             _ => None,
         })
     }
 
-    fn disk<T>(&self, command: DiskCommand, take: fn(Done<A::Message>) -> Option<T>) -> Wait<A, T> {
-        self.ask(|op| Command::Disk { op, command }, take)
+    fn submit_disk_op<T>(
+        &self,
+        command: DiskCommand,
+        take: fn(OpResult<A::Message>) -> Option<T>,
+    ) -> OpFuture<A, T> {
+        self.submit_op(|op| Command::Disk { op, command }, take)
     }
 
-    fn ask<T>(
+    fn submit_op<T>(
         &self,
         command: impl FnOnce(OpId) -> Command<A::Message>,
-        take: fn(Done<A::Message>) -> Option<T>,
-    ) -> Wait<A, T> {
+        extract: fn(OpResult<A::Message>) -> Option<T>,
+    ) -> OpFuture<A, T> {
         let op = {
             let mut shared = self.0.borrow_mut();
-            shared.op_ids += 1;
-            let op = shared.op_ids;
+            shared.op_id_counter += 1;
+            let op = shared.op_id_counter;
             let running = shared.running;
             // Register the waiter now, because the result may arrive within this step.
             shared.waiting.insert(op, running);
             op
         };
-        self.command(command(op));
-        Wait { shared: Rc::clone(&self.0), op, take }
+        self.push_command(command(op));
+        OpFuture { shared: Rc::clone(&self.0), op, extract }
     }
 
-    fn command(&self, command: Command<A::Message>) {
+    fn push_command(&self, command: Command<A::Message>) {
         self.0.borrow_mut().commands.push(command);
     }
 }
 
 /// A future for the result of one operation.
-struct Wait<A: AsyncNode, T> {
+struct OpFuture<A: AsyncNode, T> {
     shared: Rc<RefCell<Shared<A>>>,
     op: OpId,
-    take: fn(Done<A::Message>) -> Option<T>,
+    extract: fn(OpResult<A::Message>) -> Option<T>,
 }
 
-impl<A: AsyncNode, T> Future for Wait<A, T> {
+impl<A: AsyncNode, T> Future for OpFuture<A, T> {
     type Output = T;
 
     fn poll(self: Pin<&mut Self>, _context: &mut Context<'_>) -> Poll<T> {
         let mut shared = self.shared.borrow_mut();
-        match shared.done.remove(&self.op).and_then(self.take) {
+        match shared.results.remove(&self.op).and_then(self.extract) {
             Some(value) => Poll::Ready(value),
             None => {
                 let running = shared.running;
@@ -367,13 +373,13 @@ impl<A: AsyncNode, T> Future for Wait<A, T> {
     }
 }
 
-impl<A: AsyncNode, T> Drop for Wait<A, T> {
+impl<A: AsyncNode, T> Drop for OpFuture<A, T> {
     fn drop(&mut self) {
         // The borrow fails only if the future is dropped inside `Cx::with`. Its result is then
         // ignored when it arrives.
         if let Ok(mut shared) = self.shared.try_borrow_mut() {
             shared.waiting.remove(&self.op);
-            shared.done.remove(&self.op);
+            shared.results.remove(&self.op);
         }
     }
 }

@@ -23,7 +23,7 @@ use core::future::Future;
 use core::pin::Pin;
 use core::task::{Context, Poll, Waker};
 
-use self::command::{Command, Done};
+use self::command::{Command, OpResult};
 pub use self::cx::{Cx, StoredRecord};
 use crate::{Ctx, Input, Node, Sender, View, Wire};
 
@@ -61,18 +61,18 @@ type Task = Pin<Box<dyn Future<Output = ()>>>;
 pub struct Async<A: AsyncNode> {
     shared: Rc<RefCell<Shared<A>>>,
     tasks: BTreeMap<TaskId, Task>,
-    task_ids: TaskId,
+    task_id_counter: TaskId,
 }
 
 /// State shared between the node and its tasks. It is never borrowed for longer than one method
 /// call.
 pub(crate) struct Shared<A: AsyncNode> {
     pub(crate) state: A,
-    pub(crate) here: cx::Here,
-    pub(crate) op_ids: OpId,
+    pub(crate) snapshot: cx::ContextSnapshot,
+    pub(crate) op_id_counter: OpId,
     pub(crate) commands: Vec<Command<A::Message>>,
     pub(crate) spawned: Vec<Task>,
-    pub(crate) done: BTreeMap<OpId, Done<A::Message>>,
+    pub(crate) results: BTreeMap<OpId, OpResult<A::Message>>,
     pub(crate) running: TaskId,
     /// The task that is waiting for each operation. Dropping a future removes its entry.
     pub(crate) waiting: BTreeMap<OpId, TaskId>,
@@ -86,45 +86,45 @@ impl<A: AsyncNode> Async<A> {
     pub fn new(state: A) -> Self {
         let shared = Shared {
             state,
-            here: cx::Here::default(),
-            op_ids: 0,
+            snapshot: cx::ContextSnapshot::default(),
+            op_id_counter: 0,
             commands: Vec::new(),
             spawned: Vec::new(),
-            done: BTreeMap::new(),
+            results: BTreeMap::new(),
             running: 0,
             waiting: BTreeMap::new(),
             woken: BTreeSet::new(),
         };
-        Self { shared: Rc::new(RefCell::new(shared)), tasks: BTreeMap::new(), task_ids: 0 }
+        Self { shared: Rc::new(RefCell::new(shared)), tasks: BTreeMap::new(), task_id_counter: 0 }
     }
 
-    fn add(&mut self, task: Task) -> TaskId {
-        self.task_ids += 1;
-        self.tasks.insert(self.task_ids, task);
-        self.task_ids
+    fn add_task(&mut self, task: Task) -> TaskId {
+        self.task_id_counter += 1;
+        self.tasks.insert(self.task_id_counter, task);
+        self.task_id_counter
     }
 
     /// Polls a task, then every task that is woken or spawned as a result, until none can make
     /// progress.
-    fn run(&mut self, first: TaskId, ctx: &mut Ctx<'_, Self>) {
+    fn run_until_stalled(&mut self, first: TaskId, ctx: &mut Ctx<'_, Self>) {
         let mut next = Some(first);
         while let Some(id) = next {
-            self.poll(id, ctx);
+            self.poll_task(id, ctx);
             let spawned = core::mem::take(&mut self.shared.borrow_mut().spawned);
             for task in spawned {
-                let id = self.add(task);
+                let id = self.add_task(task);
                 self.shared.borrow_mut().woken.insert(id);
             }
             next = self.shared.borrow_mut().woken.pop_first();
         }
     }
 
-    fn poll(&mut self, id: TaskId, ctx: &mut Ctx<'_, Self>) {
+    fn poll_task(&mut self, id: TaskId, ctx: &mut Ctx<'_, Self>) {
         let Some(task) = self.tasks.get_mut(&id) else { return };
         {
             let mut shared = self.shared.borrow_mut();
             shared.running = id;
-            shared.here.enter(ctx);
+            shared.snapshot.load_from(ctx);
         }
         let polled = task.as_mut().poll(&mut Context::from_waker(Waker::noop()));
         if polled == Poll::Ready(()) {
@@ -132,31 +132,31 @@ impl<A: AsyncNode> Async<A> {
         }
         let commands = {
             let mut shared = self.shared.borrow_mut();
-            shared.here.leave(ctx);
+            shared.snapshot.store_to(ctx);
             core::mem::take(&mut shared.commands)
         };
         for command in commands {
-            if let Some((op, done)) = command.carry_out(ctx) {
+            if let Some((op, done)) = command.execute(ctx) {
                 self.shared.borrow_mut().wake(op, done);
             }
         }
     }
 
     /// Completes an operation and resumes the task that is waiting for it, if any.
-    fn complete(&mut self, op: OpId, done: Done<A::Message>, ctx: &mut Ctx<'_, Self>) {
+    fn complete(&mut self, op: OpId, done: OpResult<A::Message>, ctx: &mut Ctx<'_, Self>) {
         self.shared.borrow_mut().wake(op, done);
         let woken = self.shared.borrow_mut().woken.pop_first();
         if let Some(task) = woken {
-            self.run(task, ctx);
+            self.run_until_stalled(task, ctx);
         }
     }
 }
 
 impl<A: AsyncNode> Shared<A> {
     /// Stores the result of an operation and wakes the task that is waiting for it, if any.
-    fn wake(&mut self, op: OpId, done: Done<A::Message>) {
+    fn wake(&mut self, op: OpId, done: OpResult<A::Message>) {
         if let Some(&task) = self.waiting.get(&op) {
-            self.done.insert(op, done);
+            self.results.insert(op, done);
             self.woken.insert(task);
         }
     }
@@ -171,19 +171,19 @@ impl<A: AsyncNode> Node for Async<A> {
         let cx = Cx::new(Rc::clone(&self.shared));
         match input {
             Input::Start => {
-                let task = self.add(Box::pin(A::start(cx)));
-                self.run(task, ctx);
+                let task = self.add_task(Box::pin(A::start(cx)));
+                self.run_until_stalled(task, ctx);
             }
             Input::Message { from, body } => {
-                let task = self.add(Box::pin(A::handle(cx, from, body)));
-                self.run(task, ctx);
+                let task = self.add_task(Box::pin(A::handle(cx, from, body)));
+                self.run_until_stalled(task, ctx);
             }
-            Input::Timer(op) => self.complete(op, Done::Slept, ctx),
+            Input::Timer(op) => self.complete(op, OpResult::Slept, ctx),
             Input::Reply { pending: op, outcome } => {
-                self.complete(op, Done::Reply(outcome), ctx);
+                self.complete(op, OpResult::Reply(outcome), ctx);
             }
             Input::Quorum { pending: op, outcome } => {
-                self.complete(op, Done::Quorum(outcome), ctx);
+                self.complete(op, OpResult::Quorum(outcome), ctx);
             }
             Input::Synced(_) | Input::Disk(_) | Input::PeerGone { .. } | Input::Stop => {}
         }

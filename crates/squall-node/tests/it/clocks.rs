@@ -12,7 +12,7 @@ const ACTORS: usize = 4;
 /// wall clock.
 type Step = (usize, Option<prop::sample::Index>, i64);
 
-fn steps() -> impl Strategy<Value = Vec<Step>> {
+fn arb_steps() -> impl Strategy<Value = Vec<Step>> {
     let news = proptest::option::of(any::<prop::sample::Index>());
     vec((0..ACTORS, news, -50_i64..100), 1..60)
 }
@@ -63,7 +63,7 @@ proptest! {
     /// Checks the clock condition (Lamport 1978), its converse for vector clocks (Fidge 1988,
     /// Mattern 1989), and requirement 1 of Kulkarni et al. 2014.
     #[test]
-    fn clocks_respect_causality(steps in steps()) {
+    fn clocks_respect_causality(steps in arb_steps()) {
         let events = run(&steps);
         for (at, b) in events.iter().enumerate() {
             for (place, a) in events[..at].iter().enumerate() {
@@ -79,7 +79,7 @@ proptest! {
     /// Kulkarni et al. 2014, requirement 3: a timestamp is never behind the local wall clock or
     /// ahead of the fastest clock in its causal past, and its logical counter stays small.
     #[test]
-    fn hybrid_clocks_stay_close_to_wall_clocks(steps in steps()) {
+    fn hybrid_clocks_stay_close_to_wall_clocks(steps in arb_steps()) {
         let events = run(&steps);
         for (at, event) in events.iter().enumerate() {
             let heard = events[..at].iter().enumerate().filter(|(place, _)| event.before[*place]);

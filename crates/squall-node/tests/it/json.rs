@@ -2,9 +2,9 @@
 
 use proptest::prelude::*;
 use serde_json::Value;
-use squall_node::{Refusal, error_body, escape_into, scan_error, splice_ids};
+use squall_node::{Refusal, escape_into, scan_error, splice_ids, write_error_body};
 
-fn spliced(body: &str, msg_id: Option<u64>, in_reply_to: Option<u64>) -> String {
+fn splice_to_string(body: &str, msg_id: Option<u64>, in_reply_to: Option<u64>) -> String {
     let mut out = Vec::new();
     splice_ids(body.as_bytes(), msg_id, in_reply_to, &mut out);
     String::from_utf8(out).unwrap()
@@ -12,20 +12,23 @@ fn spliced(body: &str, msg_id: Option<u64>, in_reply_to: Option<u64>) -> String 
 
 #[test]
 fn ids_are_prepended_and_the_rest_is_unchanged() {
-    assert_eq!(spliced(r#"{"type":"r"}"#, Some(7), None), r#"{"msg_id":7,"type":"r"}"#);
-    assert_eq!(spliced(r#"{"type":"r"}"#, None, Some(0)), r#"{"in_reply_to":0,"type":"r"}"#);
+    assert_eq!(splice_to_string(r#"{"type":"r"}"#, Some(7), None), r#"{"msg_id":7,"type":"r"}"#);
     assert_eq!(
-        spliced("{}", Some(1), Some(u64::MAX)),
+        splice_to_string(r#"{"type":"r"}"#, None, Some(0)),
+        r#"{"in_reply_to":0,"type":"r"}"#
+    );
+    assert_eq!(
+        splice_to_string("{}", Some(1), Some(u64::MAX)),
         r#"{"msg_id":1,"in_reply_to":18446744073709551615}"#
     );
-    assert_eq!(spliced("{ }", Some(1), None), r#"{"msg_id":1 }"#);
-    assert_eq!(spliced("{}", None, None), "{}");
-    assert_eq!(spliced("[]", Some(1), None), "[]");
+    assert_eq!(splice_to_string("{ }", Some(1), None), r#"{"msg_id":1 }"#);
+    assert_eq!(splice_to_string("{}", None, None), "{}");
+    assert_eq!(splice_to_string("[]", Some(1), None), "[]");
 }
 
 /// Reads an error body with a full parser: the last duplicate key wins, and values of the wrong
 /// type are ignored.
-fn scan_by_parser(body: &Value) -> Refusal {
+fn parse_error_with_serde(body: &Value) -> Refusal {
     Refusal {
         code: body["code"].as_u64().unwrap_or(13),
         text: body["text"].as_str().unwrap_or_default().to_owned(),
@@ -49,11 +52,11 @@ fn unusual_error_bodies_still_yield_a_code() {
         "{}",
     ] {
         let parsed: Value = serde_json::from_str(body).unwrap();
-        assert_eq!(scan_error(body.as_bytes()), scan_by_parser(&parsed), "{body}");
+        assert_eq!(scan_error(body.as_bytes()), parse_error_with_serde(&parsed), "{body}");
     }
 }
 
-fn json() -> impl Strategy<Value = Value> {
+fn arb_json() -> impl Strategy<Value = Value> {
     let text = prop_oneof![Just("code".to_owned()), Just("text".to_owned()), any::<String>()];
     let leaf = prop_oneof![
         Just(Value::Null),
@@ -76,9 +79,9 @@ fn json() -> impl Strategy<Value = Value> {
 proptest! {
     #[test]
     fn error_scan_agrees_with_a_full_parser(
-        code in json(),
-        text in json(),
-        extra in json(),
+        code in arb_json(),
+        text in arb_json(),
+        extra in arb_json(),
         pretty: bool,
     ) {
         let body = serde_json::json!({ "a": extra, "code": code, "extra": extra, "text": text });
@@ -86,17 +89,17 @@ proptest! {
             true => serde_json::to_string_pretty(&body).unwrap(),
             false => body.to_string(),
         };
-        prop_assert_eq!(scan_error(bytes.as_bytes()), scan_by_parser(&body));
+        prop_assert_eq!(scan_error(bytes.as_bytes()), parse_error_with_serde(&body));
     }
 
     #[test]
     fn error_body_round_trips(code: u64, text: String) {
         let refusal = Refusal { code, text };
         let mut body = Vec::new();
-        error_body(&refusal, &mut body);
+        write_error_body(&refusal, &mut body);
         prop_assert_eq!(scan_error(&body), refusal.clone());
         let parsed: Value = serde_json::from_slice(&body).unwrap();
-        prop_assert_eq!(scan_by_parser(&parsed), refusal);
+        prop_assert_eq!(parse_error_with_serde(&parsed), refusal);
     }
 
     #[test]
@@ -118,7 +121,7 @@ proptest! {
     }
 
     #[test]
-    fn spliced_ids_are_read_back(body in json(), msg_id: Option<u64>, re: Option<u64>) {
+    fn spliced_ids_are_read_back(body in arb_json(), msg_id: Option<u64>, re: Option<u64>) {
         let Value::Object(mut expected) = body else { return Ok(()) };
         let text = Value::Object(expected.clone()).to_string();
         for (key, id) in [("msg_id", msg_id), ("in_reply_to", re)] {
@@ -126,7 +129,7 @@ proptest! {
                 expected.insert(key.to_owned(), Value::from(id));
             }
         }
-        let read: Value = serde_json::from_str(&spliced(&text, msg_id, re)).unwrap();
+        let read: Value = serde_json::from_str(&splice_to_string(&text, msg_id, re)).unwrap();
         prop_assert_eq!(read, Value::Object(expected));
     }
 }

@@ -1,8 +1,8 @@
 //! Golden values. Changing any of them requires a new version of the plan format.
 
-use squall_node::{Random, Rules, draw_key, hash_text, mix, word};
+use squall_node::{Random, Rules, draw_key, hash_text, mix, random_word};
 
-use crate::rig::{N1, Puppet, Rig};
+use crate::rig::{N1, Rig, ScriptedNode};
 
 #[test]
 fn hash_and_random_functions_match_golden_values() {
@@ -10,7 +10,7 @@ fn hash_and_random_functions_match_golden_values() {
     let golden = [
         mix(1),
         draw_key(1, 2, 3, 4),
-        word(5, 6, 7),
+        random_word(5, 6, 7),
         hash_text(""),
         hash_text("append"),
         hash_text("a name of more than eight bytes"),
@@ -60,11 +60,11 @@ fn a_generator_stays_in_its_bounds() {
 }
 
 /// Returns the messages sent by those of 64 `buggify` calls that fire in this incarnation.
-fn misbehaved(seed: u64, incarnation: u32) -> Vec<String> {
-    let node = Puppet::new(|ctx, _| {
+fn buggified_messages(seed: u64, incarnation: u32) -> Vec<String> {
+    let node = ScriptedNode::new(|ctx, _| {
         for n in 0..64 {
             if ctx.buggify("forget") {
-                ctx.send(N1, &crate::rig::word("forgot", n));
+                ctx.send(N1, &crate::rig::test_message("forgot", n));
             }
         }
     });
@@ -73,12 +73,21 @@ fn misbehaved(seed: u64, incarnation: u32) -> Vec<String> {
 
 #[test]
 fn buggify_differs_between_incarnations() {
-    let enabled: Vec<u64> = (0..40).filter(|&seed| !misbehaved(seed, 0).is_empty()).collect();
+    let enabled: Vec<u64> =
+        (0..40).filter(|&seed| !buggified_messages(seed, 0).is_empty()).collect();
     assert!((4..18).contains(&enabled.len()), "a quarter of the runs: {enabled:?}");
     for seed in enabled {
-        let lives = [0, 1, 2].map(|incarnation| misbehaved(seed, incarnation));
-        assert!(lives.iter().all(|life| (6..28).contains(&life.len())), "a quarter of the time");
-        assert!(lives[0] != lives[1] && lives[1] != lives[2] && lives[0] != lives[2], "{seed}");
-        assert_eq!(lives[1], misbehaved(seed, 1), "and does so again");
+        let incarnations = [0, 1, 2].map(|incarnation| buggified_messages(seed, incarnation));
+        assert!(
+            incarnations.iter().all(|life| (6..28).contains(&life.len())),
+            "a quarter of the time"
+        );
+        assert!(
+            incarnations[0] != incarnations[1]
+                && incarnations[1] != incarnations[2]
+                && incarnations[0] != incarnations[2],
+            "{seed}"
+        );
+        assert_eq!(incarnations[1], buggified_messages(seed, 1), "and does so again");
     }
 }

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use squall_node::{
-    ActorId, Arrival, Bounds, Ctx, Disk, DiskError, Driver, DriverInput, Effect, Effects, EventNo,
-    Form, Identity, Input, Instant, Lineage, Moment, Node, Position, Record, Roster, Rules,
-    Stepped, Token, Wire, WireError,
+    ActorId, Bounds, Ctx, Disk, DiskError, Driver, DriverInput, Effect, Effects, EventNo, Form,
+    Identity, IncomingMessage, Input, Instant, Lineage, Moment, Node, Position, Record, Roster,
+    Rules, StepOutcome, Token, Wire, WireError,
 };
 
 /// The node under test, one of `n0`, `n1` and `n2`. The client is @3.
@@ -19,13 +19,13 @@ pub(crate) const CLIENT: ActorId = ActorId(3);
 
 /// A message that consists of a name and a number.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Word(pub(crate) Cow<'static, str>, pub(crate) u64);
+pub(crate) struct TestMessage(pub(crate) Cow<'static, str>, pub(crate) u64);
 
-pub(crate) fn word(name: &'static str, n: u64) -> Word {
-    Word(Cow::Borrowed(name), n)
+pub(crate) fn test_message(name: &'static str, n: u64) -> TestMessage {
+    TestMessage(Cow::Borrowed(name), n)
 }
 
-impl Wire for Word {
+impl Wire for TestMessage {
     fn name(&self) -> Cow<'static, str> {
         self.0.clone()
     }
@@ -47,31 +47,31 @@ impl Wire for Word {
 
 /// A node that runs the test's handler and records its inputs.
 #[derive(Clone)]
-pub(crate) struct Puppet {
-    act: fn(&mut Ctx<'_, Self>, &Input<Self>),
-    pub(crate) heard: Vec<String>,
+pub(crate) struct ScriptedNode {
+    handler: fn(&mut Ctx<'_, Self>, &Input<Self>),
+    pub(crate) received: Vec<String>,
 }
 
-impl Puppet {
-    pub(crate) fn new(act: fn(&mut Ctx<'_, Self>, &Input<Self>)) -> Self {
-        Self { act, heard: Vec::new() }
+impl ScriptedNode {
+    pub(crate) fn new(handler: fn(&mut Ctx<'_, Self>, &Input<Self>)) -> Self {
+        Self { handler, received: Vec::new() }
     }
 }
 
-impl Node for Puppet {
-    type Message = Word;
+impl Node for ScriptedNode {
+    type Message = TestMessage;
     type Timer = u32;
     type Pending = &'static str;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
-        self.heard.push(format!("{input:?}"));
-        (self.act)(ctx, &input);
+        self.received.push(format!("{input:?}"));
+        (self.handler)(ctx, &input);
     }
 }
 
 /// An in-memory disk, for tests that do not recover from it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Maps {
+pub(crate) struct MapDisk {
     pub(crate) cells: BTreeMap<String, Vec<u8>>,
     logs: BTreeMap<String, Vec<Vec<u8>>>,
     pub(crate) is_dirty: bool,
@@ -79,7 +79,7 @@ pub(crate) struct Maps {
     pub(crate) is_failing: bool,
 }
 
-impl Disk for Maps {
+impl Disk for MapDisk {
     fn put(&mut self, cell: &str, value: &[u8]) -> Result<(), DiskError> {
         self.is_dirty = true;
         self.cells.insert(cell.to_owned(), value.to_vec());
@@ -134,17 +134,19 @@ impl Disk for Maps {
 /// A node and its driver. Each method that takes a step returns the effects as lines of text.
 pub(crate) struct Rig<N: Node> {
     pub(crate) driver: Driver<N>,
-    pub(crate) disk: Maps,
+    pub(crate) disk: MapDisk,
     pub(crate) effects: Vec<Effect>,
     pub(crate) lineage: u64,
-    pub(crate) last: Stepped,
+    pub(crate) last_outcome: StepOutcome,
     now: u64,
     event: u64,
-    asked: usize,
+    inputs_taken: usize,
 }
 
-pub(crate) fn puppet(act: fn(&mut Ctx<'_, Puppet>, &Input<Puppet>)) -> Rig<Puppet> {
-    Rig::new(Puppet::new(act), 0, Rules::default())
+pub(crate) fn scripted_rig(
+    act: fn(&mut Ctx<'_, ScriptedNode>, &Input<ScriptedNode>),
+) -> Rig<ScriptedNode> {
+    Rig::new(ScriptedNode::new(act), 0, Rules::default())
 }
 
 pub(crate) fn identity(incarnation: u32) -> Identity {
@@ -159,13 +161,13 @@ impl<N: Node> Rig<N> {
     pub(crate) fn new(node: N, incarnation: u32, rules: Rules) -> Self {
         Self {
             driver: Driver::new(node, identity(incarnation), rules),
-            disk: Maps::default(),
+            disk: MapDisk::default(),
             effects: Vec::new(),
             lineage: 0,
-            last: Stepped::Taken,
+            last_outcome: StepOutcome::Taken,
             now: 0,
             event: 0,
-            asked: 0,
+            inputs_taken: 0,
         }
     }
 
@@ -179,8 +181,8 @@ impl<N: Node> Rig<N> {
             lineage: Lineage(lineage),
         };
         let mut fx = Effects::default();
-        self.last = self.driver.step(moment, input, &mut self.disk, &mut fx);
-        let lines = fx.list.iter().map(line).collect();
+        self.last_outcome = self.driver.step(moment, input, &mut self.disk, &mut fx);
+        let lines = fx.list.iter().map(format_effect).collect();
         self.effects = fx.list;
         lines
     }
@@ -190,14 +192,14 @@ impl<N: Node> Rig<N> {
     }
 
     /// Delivers the message `name` with number `n` from `from`. It is a request if `msg_id` is set.
-    pub(crate) fn hear(
+    pub(crate) fn deliver(
         &mut self,
         from: ActorId,
         msg_id: Option<u64>,
         (name, n): (&str, u64),
     ) -> Vec<String> {
         let body = format!(r#"{{"type":"{name}","n":{n}}}"#);
-        self.arrive(Arrival {
+        self.deliver_raw(IncomingMessage {
             from,
             msg_id,
             in_reply_to: None,
@@ -208,14 +210,14 @@ impl<N: Node> Rig<N> {
     }
 
     /// Delivers a response to the request `in_reply_to`.
-    pub(crate) fn answer(
+    pub(crate) fn deliver_response(
         &mut self,
         from: ActorId,
         in_reply_to: u64,
         (name, n): (&str, u64),
     ) -> Vec<String> {
         let body = format!(r#"{{"type":"{name}","n":{n},"code":{n},"text":"no"}}"#);
-        self.arrive(Arrival {
+        self.deliver_raw(IncomingMessage {
             from,
             msg_id: None,
             in_reply_to: Some(in_reply_to),
@@ -225,52 +227,52 @@ impl<N: Node> Rig<N> {
         })
     }
 
-    pub(crate) fn arrive(&mut self, arrival: Arrival<'_>) -> Vec<String> {
+    pub(crate) fn deliver_raw(&mut self, arrival: IncomingMessage<'_>) -> Vec<String> {
         self.step(DriverInput::Message(arrival))
     }
 
-    pub(crate) fn timer(&mut self, token: u64) -> Vec<String> {
+    pub(crate) fn fire_timer(&mut self, token: u64) -> Vec<String> {
         self.step(DriverInput::Timer(Token(token)))
     }
 
-    pub(crate) fn synced(&mut self, upto: u64) -> Vec<String> {
+    pub(crate) fn complete_sync(&mut self, upto: u64) -> Vec<String> {
         self.step(DriverInput::Synced(Position(upto)))
     }
 
     pub(crate) fn flush(&mut self) -> Vec<String> {
         let mut fx = Effects::default();
         self.driver.flush(&mut fx);
-        fx.list.iter().map(line).collect()
+        fx.list.iter().map(format_effect).collect()
     }
 }
 
-impl Clone for Rig<Puppet> {
+impl Clone for Rig<ScriptedNode> {
     fn clone(&self) -> Self {
-        let Self { driver, disk, effects, lineage, last, now, event, asked } = self;
+        let Self { driver, disk, effects, lineage, last_outcome, now, event, inputs_taken } = self;
         Self {
             driver: driver.clone(),
             disk: disk.clone(),
             effects: effects.clone(),
             lineage: *lineage,
-            last: *last,
+            last_outcome: *last_outcome,
             now: *now,
             event: *event,
-            asked: *asked,
+            inputs_taken: *inputs_taken,
         }
     }
 }
 
-impl Rig<Puppet> {
+impl Rig<ScriptedNode> {
     /// Returns the inputs that the node has received since the last call.
-    pub(crate) fn heard(&mut self) -> Vec<String> {
-        let heard = &self.driver.node().heard;
-        let fresh = heard[self.asked..].to_vec();
-        self.asked = heard.len();
+    pub(crate) fn take_inputs(&mut self) -> Vec<String> {
+        let heard = &self.driver.node().received;
+        let fresh = heard[self.inputs_taken..].to_vec();
+        self.inputs_taken = heard.len();
         fresh
     }
 }
 
-fn line(effect: &Effect) -> String {
+fn format_effect(effect: &Effect) -> String {
     match effect {
         Effect::Send(it) => {
             let ids = [("id", it.msg_id), ("re", it.in_reply_to)];
@@ -278,7 +280,7 @@ fn line(effect: &Effect) -> String {
                 ids.iter().filter_map(|(k, v)| v.map(|v| format!(" {k}={v}"))).collect();
             let held =
                 it.held_from.map_or(String::new(), |at| format!(" held {}ms", at.0 / 1_000_000));
-            format!("{:?} {} {}{ids}{held}", it.to, it.name, number(&it.body))
+            format!("{:?} {} {}{ids}{held}", it.to, it.name, format_body_number(&it.body))
         }
         Effect::Arm { token, after, .. } => format!("arm {} {after:?}", token.0),
         Effect::Sync { upto, .. } => format!("sync {}", upto.0),
@@ -289,7 +291,7 @@ fn line(effect: &Effect) -> String {
     }
 }
 
-fn number(body: &[u8]) -> String {
+fn format_body_number(body: &[u8]) -> String {
     let body: serde_json::Value = serde_json::from_slice(body).unwrap();
     if body["type"] == "error" { body["code"].to_string() } else { body["n"].to_string() }
 }

@@ -3,16 +3,16 @@
 use squall_node::{Ctx, Driver, DriverInput, Effect, Effects, EventNo, Field, Input};
 use squall_node::{Instant, Lineage, Moment, Never, Node, Rules, View};
 
-use crate::rig::{Maps, Word, identity};
+use crate::rig::{MapDisk, TestMessage, identity};
 
 /// A node whose view contains a leader and a digest only after its first input.
 #[derive(Default)]
-struct Showing {
+struct ViewNode {
     inputs: u64,
 }
 
-impl Node for Showing {
-    type Message = Word;
+impl Node for ViewNode {
+    type Message = TestMessage;
     type Timer = Never;
     type Pending = Never;
 
@@ -24,18 +24,18 @@ impl Node for Showing {
         out.set("inputs", self.inputs);
         if self.inputs == 1 {
             out.set("leader", "n1");
-            out.replicated("values", 7);
+            out.set_replica_digest("values", 7);
         }
     }
 }
 
 #[test]
 fn removed_value_is_reported_once() {
-    let mut driver = Driver::new(Showing::default(), identity(0), Rules::default());
+    let mut driver = Driver::new(ViewNode::default(), identity(0), Rules::default());
     let mut told = |input| {
         let at = Moment { now: Instant(0), wall: 0, event: EventNo(0), lineage: Lineage(1) };
         let mut fx = Effects { observing: true, ..Effects::default() };
-        driver.step(at, input, &mut Maps::default(), &mut fx);
+        driver.step(at, input, &mut MapDisk::default(), &mut fx);
         let Some(Effect::View(view)) = fx.list.pop() else { panic!("it changed") };
         let fields = view.fields.into_iter().map(|(name, field)| (name.into_owned(), field));
         (fields.collect::<Vec<_>>(), view.replicated)

@@ -3,16 +3,16 @@
 use std::borrow::Cow;
 
 use squall_node::{ActorId, Ctx, Form, Input, Never, Node, Wire, WireError};
-use squall_raft::{Config, EntryId, Index, Kind, Members, Message, Raft, Timer};
+use squall_raft::{Config, EntryId, EntryKind, Index, Members, Message, Raft, Timer};
 
-/// A message to a `Seat`, from another member or from the script.
+/// A message to a `TestHost`, from another member or from the script.
 #[derive(Clone, Debug)]
-pub(crate) enum Word {
+pub(crate) enum HostMessage {
     Member(Message),
     Ask(String),
 }
 
-impl From<Message> for Word {
+impl From<Message> for HostMessage {
     fn from(message: Message) -> Self {
         Self::Member(message)
     }
@@ -20,7 +20,7 @@ impl From<Message> for Word {
 
 const ASK: &str = "ask";
 
-impl Wire for Word {
+impl Wire for HostMessage {
     fn name(&self) -> Cow<'static, str> {
         match self {
             Self::Member(message) => message.name(),
@@ -48,11 +48,11 @@ impl Wire for Word {
 }
 
 /// A Raft member and its applied state.
-pub(crate) struct Seat {
+pub(crate) struct TestHost {
     config: Config,
     members: Members,
     /// Whether the member is recovering from a lost disk.
-    pub(crate) recovers: bool,
+    pub(crate) is_recovering: bool,
     pub(crate) raft: Option<Raft>,
     pub(crate) applied: Index,
     pub(crate) state: Vec<String>,
@@ -60,17 +60,17 @@ pub(crate) struct Seat {
     reads: Vec<(u64, Index)>,
 }
 
-impl Seat {
+impl TestHost {
     pub(crate) fn new(config: Config, members: Members) -> Self {
         let (applied, state, reads) = (Index::ZERO, Vec::new(), Vec::new());
-        Self { config, members, recovers: false, raft: None, applied, state, reads }
+        Self { config, members, is_recovering: false, raft: None, applied, state, reads }
     }
 
     fn open(&mut self, ctx: &mut Ctx<'_, Self>) {
         let me = ctx.me();
         match Raft::open(ctx, me, self.config.clone(), &self.members) {
             Ok(mut raft) => {
-                if self.recovers {
+                if self.is_recovering {
                     raft.recover(ctx);
                 }
                 self.raft = Some(raft);
@@ -87,7 +87,7 @@ impl Seat {
             return;
         }
         let (mut bytes, mut n) = (Vec::new(), 0);
-        while let Some(piece) = raft.snapshot_piece(ctx, n).expect("the disk can be read") {
+        while let Some(piece) = raft.read_snapshot_chunk(ctx, n).expect("the disk can be read") {
             bytes.extend_from_slice(&piece);
             n += 1;
         }
@@ -95,10 +95,10 @@ impl Seat {
         self.state = text.split_whitespace().map(str::to_owned).collect();
         self.applied = raft.snapshot().last.index;
         let (index, state) = (self.applied.0, self.state.join(" "));
-        ctx.note("restores", |view| view.show("", format!("{index}: {state}")));
+        ctx.note("restores", |view| view.set_display("", format!("{index}: {state}")));
     }
 
-    fn ask(&mut self, ctx: &mut Ctx<'_, Self>, text: &str) {
+    fn handle_command(&mut self, ctx: &mut Ctx<'_, Self>, text: &str) {
         let Some(raft) = &mut self.raft else { return };
         let mut words = text.split_whitespace();
         let done = match words.next() {
@@ -113,11 +113,11 @@ impl Seat {
                 (0..count).try_for_each(|_| raft.propose(ctx, &[b'x'; 1 << 20]).map(drop))
             }
             Some("read") => raft.read(ctx, words.next().and_then(|n| n.parse().ok()).unwrap_or(0)),
-            Some("transfer") => raft.transfer(ctx, words.next().map(id)),
+            Some("transfer") => raft.transfer_leadership(ctx, words.next().map(actor_id)),
             Some("change") => {
                 let mut list = || -> Vec<ActorId> {
                     let names = words.next().unwrap_or_default().split('/');
-                    names.filter(|name| !name.is_empty()).map(id).collect()
+                    names.filter(|name| !name.is_empty()).map(actor_id).collect()
                 };
                 let target = Members { voters: list(), learners: list(), ..Members::default() };
                 raft.change_members(ctx, &target).map(drop)
@@ -129,39 +129,39 @@ impl Seat {
                     raft.extend_snapshot(ctx, state.as_bytes());
                 } else {
                     let mut fill = |sink: &mut dyn FnMut(&[u8])| sink(state.as_bytes());
-                    raft.keep_snapshot(ctx, self.applied, &mut fill);
+                    raft.take_snapshot(ctx, self.applied, &mut fill);
                 }
                 Ok(())
             }
             _ => panic!("nobody knows what {text:?} means"),
         };
         if let Err(denied) = done {
-            ctx.note("denies", |view| view.show("", format!("{text}: {denied:?}")));
+            ctx.note("denies", |view| view.set_display("", format!("{text}: {denied:?}")));
         }
     }
 
-    fn go_on(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn make_progress(&mut self, ctx: &mut Ctx<'_, Self>) {
         let Some(raft) = &mut self.raft else { return };
-        if raft.take_replaced() {
+        if raft.take_needs_restore() {
             return self.restore(ctx);
         }
-        while self.applied < raft.commit() {
+        while self.applied < raft.commit_index() {
             for entry in raft.entries(ctx, self.applied.next(), 1 << 20).expect("entries") {
-                entry.claim_applied(ctx);
+                entry.assert_state_machine_safety(ctx);
                 self.applied = entry.id.index;
-                if entry.kind == Kind::Command {
+                if entry.kind == EntryKind::Command {
                     let text = String::from_utf8_lossy(&entry.data).into_owned();
                     let index = entry.id.index.0;
-                    ctx.note("applies", |view| view.show("", format!("{index} {text}")));
+                    ctx.note("applies", |view| view.set_display("", format!("{index} {text}")));
                     self.state.push(text);
                 }
             }
         }
-        self.reads.extend(raft.take_confirmed());
+        self.reads.extend(raft.take_confirmed_reads());
         let (applied, state) = (self.applied, self.state.join(" "));
         self.reads.retain(|&(token, index)| {
             if index <= applied {
-                ctx.note("answers", |view| view.show("", format!("read {token}: {state}")));
+                ctx.note("answers", |view| view.set_display("", format!("read {token}: {state}")));
             }
             index > applied
         });
@@ -170,28 +170,28 @@ impl Seat {
 }
 
 /// Returns the actor id for a node name; `n1` is the first actor.
-pub(crate) fn id(name: &str) -> ActorId {
+pub(crate) fn actor_id(name: &str) -> ActorId {
     let number = name.strip_prefix('n').and_then(|number| number.parse::<u32>().ok());
     ActorId(number.and_then(|number| number.checked_sub(1)).expect("a node is n1, n2 and so on"))
 }
 
-impl Node for Seat {
-    type Message = Word;
+impl Node for TestHost {
+    type Message = HostMessage;
     type Timer = Timer;
     type Pending = Never;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         let Some(raft) = &mut self.raft else {
             match input {
-                Input::Start if ctx.durable() < ctx.position() => ctx.tell_when_durable(),
+                Input::Start if ctx.durable() < ctx.position() => ctx.notify_when_durable(),
                 Input::Start | Input::Synced(_) => self.open(ctx),
                 _ => {}
             }
             return;
         };
         match input {
-            Input::Message { body: Word::Ask(text), .. } => self.ask(ctx, &text),
-            Input::Message { from, body: Word::Member(message) } => {
+            Input::Message { body: HostMessage::Ask(text), .. } => self.handle_command(ctx, &text),
+            Input::Message { from, body: HostMessage::Member(message) } => {
                 raft.step(ctx, squall_raft::Input::Message { from: from.actor, message });
             }
             Input::Timer(timer) => raft.step(ctx, squall_raft::Input::Timer(timer)),
@@ -201,6 +201,6 @@ impl Node for Seat {
             }
             _ => {}
         }
-        self.go_on(ctx);
+        self.make_progress(ctx);
     }
 }

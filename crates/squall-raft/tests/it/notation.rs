@@ -1,51 +1,53 @@
 //! Formats messages and members for transcripts, as in `n1@2 → n3 append 3@2 x after 2@1`.
 
 use squall_node::{ActorId, Form, Record, Wire};
-use squall_raft::{Append, Appended, Body, Entry, EntryId, Kind, Members, Message, Part, Term};
+use squall_raft::{
+    Append, AppendOutcome, Body, Entry, EntryId, EntryKind, Members, Message, SnapshotPart, Term,
+};
 
-pub(crate) fn name(node: ActorId) -> String {
+pub(crate) fn node_name(node: ActorId) -> String {
     format!("n{}", node.0 + 1)
 }
 
-pub(crate) fn names(nodes: &[ActorId]) -> String {
-    nodes.iter().map(|&node| name(node)).collect::<Vec<_>>().join(",")
+pub(crate) fn format_nodes(nodes: &[ActorId]) -> String {
+    nodes.iter().map(|&node| node_name(node)).collect::<Vec<_>>().join(",")
 }
 
-pub(crate) fn members(members: &Members) -> String {
-    let mut text = names(&members.voters);
+pub(crate) fn format_members(members: &Members) -> String {
+    let mut text = format_nodes(&members.voters);
     if members.is_joint() {
-        text = format!("{} and {text}", names(&members.outgoing));
+        text = format!("{} and {text}", format_nodes(&members.outgoing));
     }
     if !members.learners.is_empty() {
-        text = format!("{text}, {} learning", names(&members.learners));
+        text = format!("{text}, {} learning", format_nodes(&members.learners));
     }
     text
 }
 
-fn id(id: EntryId) -> String {
+fn format_entry_id(id: EntryId) -> String {
     format!("{}@{}", id.index.0, id.term.0)
 }
 
-fn entry(entry: &Entry) -> String {
+fn format_entry(entry: &Entry) -> String {
     let what = match entry.kind {
-        Kind::Noop => "noop".to_owned(),
-        Kind::Command => command(&entry.data),
-        Kind::Members => "members".to_owned(),
+        EntryKind::Noop => "noop".to_owned(),
+        EntryKind::Command => format_command(&entry.data),
+        EntryKind::Members => "members".to_owned(),
     };
-    format!("{} {what}", id(entry.id))
+    format!("{} {what}", format_entry_id(entry.id))
 }
 
 /// Formats an on-disk log entry; see `docs/formats.md`.
-pub(crate) fn record(record: Record<'_>) -> String {
+pub(crate) fn format_record(record: Record<'_>) -> String {
     let what = match record.kind {
         0 => "noop".to_owned(),
-        1 => command(record.payload),
+        1 => format_command(record.payload),
         _ => "members".to_owned(),
     };
     format!("{}@{} {what}", record.index, record.term)
 }
 
-fn command(bytes: &[u8]) -> String {
+fn format_command(bytes: &[u8]) -> String {
     match bytes.len() {
         0..40 => String::from_utf8_lossy(bytes).into_owned(),
         size => format!("{size} bytes"),
@@ -53,33 +55,38 @@ fn command(bytes: &[u8]) -> String {
 }
 
 /// Decodes and formats a message in flight.
-pub(crate) fn message(name: &str, body: &[u8], sender: Term) -> String {
+pub(crate) fn format_message(name: &str, body: &[u8], sender: Term) -> String {
     let Ok(Message { term, body }) = Message::decode(name, Form::Binary, body) else {
         return format!("{name}, which cannot be read");
     };
     let yes = |granted: bool| if granted { "yes" } else { "no" };
     let of_round = |round: u64| if round == 0 { String::new() } else { format!(" round={round}") };
     let text = match body {
-        Body::PreVote { last } => format!("would you vote? last={}", id(last)),
+        Body::PreVote { last } => format!("would you vote? last={}", format_entry_id(last)),
         Body::PreVoteReply { granted } => format!("would vote: {}", yes(granted)),
         Body::Vote { last, is_transfer } => {
             let wanted = if is_transfer { ", as the leader wants" } else { "" };
-            format!("vote! last={}{wanted}", id(last))
+            format!("vote! last={}{wanted}", format_entry_id(last))
         }
         Body::VoteReply { granted } => format!("votes: {}", yes(granted)),
         Body::Append(Append { prev, commit, round, entries }) => {
-            let entries: Vec<_> = entries.iter().map(entry).collect();
+            let entries: Vec<_> = entries.iter().map(format_entry).collect();
             let entries =
                 if entries.is_empty() { "nothing".to_owned() } else { entries.join(", ") };
-            format!("append {entries} after {} commit={}{}", id(prev), commit.0, of_round(round))
+            format!(
+                "append {entries} after {} commit={}{}",
+                format_entry_id(prev),
+                commit.0,
+                of_round(round)
+            )
         }
-        Body::AppendReply { outcome: Appended::Upto(index), round } => {
+        Body::AppendReply { outcome: AppendOutcome::Upto(index), round } => {
             format!("has {}{}", index.0, of_round(round))
         }
-        Body::AppendReply { outcome: Appended::Full(index), round } => {
+        Body::AppendReply { outcome: AppendOutcome::Full(index), round } => {
             format!("has {}, and no space{}", index.0, of_round(round))
         }
-        Body::AppendReply { outcome: Appended::Conflict { prev, term, first }, .. } => {
+        Body::AppendReply { outcome: AppendOutcome::Conflict { prev, term, first }, .. } => {
             let has = match term.0 {
                 0 => format!("ends before {}", first.0),
                 term => format!("has term {term} there, from {} on", first.0),
@@ -88,11 +95,13 @@ pub(crate) fn message(name: &str, body: &[u8], sender: Term) -> String {
         }
         Body::Beat { commit, round } => format!("beat commit={}{}", commit.0, of_round(round)),
         Body::BeatReply { round } => format!("hears{}", of_round(round)),
-        Body::Snapshot(Part { last, number, is_last, .. }) => {
+        Body::Snapshot(SnapshotPart { last, number, is_last, .. }) => {
             let end = if is_last { ", the last one" } else { "" };
-            format!("snapshot {} part {number}{end}", id(last))
+            format!("snapshot {} part {number}{end}", format_entry_id(last))
         }
-        Body::SnapshotReply { last, want } => format!("wants part {want} of {}", id(last)),
+        Body::SnapshotReply { last, want } => {
+            format!("wants part {want} of {}", format_entry_id(last))
+        }
         Body::TimeoutNow => "stand now".to_owned(),
         Body::Recover { .. } => "which is your term? my disk is lost".to_owned(),
         Body::RecoverReply { .. } => "in this one".to_owned(),

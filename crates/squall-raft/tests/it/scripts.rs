@@ -33,17 +33,17 @@ use goldenscript::{ArgumentConsumer, Command, Context};
 use squall_node::ActorId;
 use squall_raft::{Config, Members, RULES, Rule};
 
-use crate::group::{Flying, Group};
-use crate::host::id;
+use crate::group::{Group, InFlightMessage};
+use crate::host::actor_id;
 
-fn scripts() -> BTreeMap<String, PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/raft");
-    let files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
+fn script_paths() -> BTreeMap<String, PathBuf> {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/raft");
+    let files = fs::read_dir(dir).unwrap().map(|file| file.unwrap().path());
     files.map(|path| (path.file_name().unwrap().to_string_lossy().into_owned(), path)).collect()
 }
 
 /// Returns the rule named in the first line of a script, such as `# vote-once (R §5.2): …`.
-fn rule_of(name: &str, text: &str) -> Rule {
+fn parse_rule(name: &str, text: &str) -> Rule {
     let first = text.lines().next().unwrap_or_default();
     let known = RULES
         .iter()
@@ -53,7 +53,7 @@ fn rule_of(name: &str, text: &str) -> Rule {
 
 #[test]
 fn scripts_produce_their_expected_output() {
-    for path in scripts().values() {
+    for path in script_paths().values() {
         goldenscript::run(&mut Runner::new(None), path).unwrap();
     }
 }
@@ -62,12 +62,12 @@ fn scripts_produce_their_expected_output() {
 fn disabling_its_rule_changes_each_script() {
     let mut shown: BTreeMap<Rule, u32> = BTreeMap::new();
     let mut equal = Vec::new();
-    for (name, path) in scripts() {
+    for (name, path) in script_paths() {
         let text = fs::read_to_string(path).unwrap();
-        let rule = rule_of(&name, &text);
+        let rule = parse_rule(&name, &text);
         *shown.entry(rule).or_default() += 1;
         // A script that fails also counts as changed.
-        if without(rule, &text).as_deref() == Some(&*text) {
+        if run_without_rule(rule, &text).as_deref() == Some(&*text) {
             equal.push(name);
         }
     }
@@ -83,7 +83,7 @@ fn disabling_its_rule_changes_each_script() {
 }
 
 /// Returns the output of a script with `rule` disabled, or `None` if the script fails.
-fn without(rule: Rule, text: &str) -> Option<String> {
+fn run_without_rule(rule: Rule, text: &str) -> Option<String> {
     let run = || goldenscript::generate(&mut Runner::new(Some(rule)), text).ok();
     std::panic::catch_unwind(std::panic::AssertUnwindSafe(run)).ok().flatten()
 }
@@ -92,11 +92,11 @@ fn without(rule: Rule, text: &str) -> Option<String> {
 #[test]
 fn every_invariant_can_fail() {
     let mut broken = String::new();
-    for (name, path) in scripts() {
+    for (name, path) in script_paths() {
         let text = fs::read_to_string(path).unwrap();
-        broken.push_str(&without(rule_of(&name, &text), &text).unwrap_or_default());
+        broken.push_str(&run_without_rule(parse_rule(&name, &text), &text).unwrap_or_default());
     }
-    let source = source();
+    let source = read_crate_source();
     let named = |verb: &str| {
         let call = format!("{verb}(\"");
         let parts = source.split(&call).skip(1);
@@ -109,7 +109,7 @@ fn every_invariant_can_fail() {
     assert!(unseen.is_empty(), "no script breaks {unseen:#?}");
 }
 
-fn source() -> String {
+fn read_crate_source() -> String {
     let files = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap();
     files.map(|file| fs::read_to_string(file.unwrap().path()).unwrap()).collect()
 }
@@ -117,45 +117,45 @@ fn source() -> String {
 /// Every coverage mark in the source is reached by some script.
 #[test]
 fn every_mark_is_reached() {
-    let source = source();
+    let source = read_crate_source();
     let scripts: String =
-        scripts().values().map(|path| fs::read_to_string(path).unwrap()).collect();
+        script_paths().values().map(|path| fs::read_to_string(path).unwrap()).collect();
     let marks = source.split("mark(\"raft: ").skip(1).filter_map(|rest| rest.split('"').next());
     let unseen: Vec<_> = marks.filter(|mark| !scripts.contains(&format!("· {mark}"))).collect();
     assert!(unseen.is_empty(), "no script passes {unseen:#?}");
 }
 
 struct Runner {
-    without: Option<Rule>,
+    disabled_rule: Option<Rule>,
     group: Group,
 }
 
 type Args<'a> = ArgumentConsumer<'a>;
 
 impl Runner {
-    fn new(without: Option<Rule>) -> Self {
-        let config = Config { catch_up: 0, without, ..Config::usual() };
-        Self { without, group: Group::new(config, Members::default()) }
+    fn new(disabled_rule: Option<Rule>) -> Self {
+        let config = Config { catch_up: 0, without: disabled_rule, ..Config::standard() };
+        Self { disabled_rule, group: Group::new(config, Members::default()) }
     }
 
-    fn begin(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
+    fn start_cluster(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
         let count: u32 = args.next_pos().ok_or("how many?")?.parse()?;
         let nodes: Vec<_> = (0..count).map(ActorId).collect();
-        let mut config = Config { catch_up: 0, without: self.without, ..Config::usual() };
-        config.catch_up = number(args, "keep")?.unwrap_or(0);
-        if let Some(bytes) = number(args, "bytes")? {
+        let mut config = Config { catch_up: 0, without: self.disabled_rule, ..Config::standard() };
+        config.catch_up = parse_number_arg(args, "keep")?.unwrap_or(0);
+        if let Some(bytes) = parse_number_arg(args, "bytes")? {
             config.append_bytes = usize::try_from(bytes)?;
         }
-        self.group = Group::new(config, Members::voting(&nodes));
+        self.group = Group::new(config, Members::from_voters(&nodes));
         nodes.into_iter().for_each(|node| self.group.start(node));
         Ok(())
     }
 
-    fn cut(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
-        let one = node(args)?;
+    fn cut_links(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
+        let one = parse_node_arg(args)?;
         let others = match args.next_pos() {
-            Some(names) => names.split('/').map(id).collect(),
-            None => self.group.everybody(),
+            Some(names) => names.split('/').map(actor_id).collect(),
+            None => self.group.node_ids(),
         };
         let is_one_way = args.take_key("way") == Some("one");
         for other in others.into_iter().filter(|other| *other != one) {
@@ -167,11 +167,15 @@ impl Runner {
         Ok(())
     }
 
-    fn messages(&mut self, verb: &str, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
-        let most = number(args, "count")?.map_or(Ok(usize::MAX), usize::try_from)?;
-        let (from, to) = (args.take_key("from").map(id), args.take_key("to").map(id));
+    fn run_message_command(
+        &mut self,
+        verb: &str,
+        args: &mut Args<'_>,
+    ) -> Result<(), Box<dyn Error>> {
+        let most = parse_number_arg(args, "count")?.map_or(Ok(usize::MAX), usize::try_from)?;
+        let (from, to) = (args.take_key("from").map(actor_id), args.take_key("to").map(actor_id));
         let what = args.take_key("what").map(str::to_owned);
-        let is_meant = move |flying: &Flying| {
+        let is_meant = move |flying: &InFlightMessage| {
             from.is_none_or(|from| flying.from == from)
                 && to.is_none_or(|to| flying.message.to == to)
                 && what.as_ref().is_none_or(|what| flying.message.name == *what)
@@ -179,18 +183,18 @@ impl Runner {
         let group = &mut self.group;
         match verb {
             "deliver" => group.deliver(most, is_meant),
-            "late" => group.deliver_late(is_meant),
+            "late" => group.deliver_delayed(is_meant),
             _ => {
                 let meant: Vec<_> =
-                    group.flying.iter().filter(|it| is_meant(it)).take(most).cloned().collect();
+                    group.in_flight.iter().filter(|it| is_meant(it)).take(most).cloned().collect();
                 if meant.is_empty() {
                     return Err("there is no such message".into());
                 }
                 if verb != "copy" {
-                    group.lose(&is_meant);
+                    group.drop_messages(&is_meant);
                 }
                 if verb != "lose" {
-                    group.late.extend(meant);
+                    group.delayed.extend(meant);
                 }
             }
         }
@@ -205,62 +209,74 @@ impl goldenscript::Runner for Runner {
         let mut args = command.consume_args();
         let verb = command.name.as_str();
         match verb {
-            "group" => self.begin(&mut args)?,
-            "join" | "start" => self.group.start(node(&mut args)?),
-            "replace" => self.group.replace(node(&mut args)?),
-            "stand" => self.group.insist(node(&mut args)?, "Election"),
-            "beat" => self.group.insist(node(&mut args)?, "Beat"),
-            "count" => self.group.ring(node(&mut args)?, "Quorum"),
-            "expire" => self.group.ring(node(&mut args)?, "Transfer"),
-            "tick" => self.group.tick(),
-            "due" => self.group.due(),
+            "group" => self.start_cluster(&mut args)?,
+            "join" | "start" => self.group.start(parse_node_arg(&mut args)?),
+            "replace" => self.group.restart_with_empty_disk(parse_node_arg(&mut args)?),
+            "stand" => self.group.fire_timer_with_retry(parse_node_arg(&mut args)?, "Election"),
+            "beat" => self.group.fire_timer_with_retry(parse_node_arg(&mut args)?, "Beat"),
+            "count" => self.group.fire_timer(parse_node_arg(&mut args)?, "Quorum"),
+            "expire" => self.group.fire_timer(parse_node_arg(&mut args)?, "Transfer"),
+            "tick" => self.group.fire_next_election_timer(),
+            "due" => self.group.fire_due_election_timers(),
             "empty" => {
-                let (from, to) = (node(&mut args)?, node(&mut args)?);
+                let (from, to) = (parse_node_arg(&mut args)?, parse_node_arg(&mut args)?);
                 let number = |text: Option<&str>| text.unwrap_or("0").parse::<u64>();
                 let (index, term) = (number(args.take_key("after"))?, number(args.take_key("of"))?);
-                self.group.say_empty((from, to), (index, term), number(args.take_key("commit"))?);
+                self.group.deliver_empty_append(
+                    (from, to),
+                    (index, term),
+                    number(args.take_key("commit"))?,
+                );
             }
-            "gone" => self.group.gone(node(&mut args)?, node(&mut args)?),
+            "gone" => {
+                self.group.notify_peer_gone(parse_node_arg(&mut args)?, parse_node_arg(&mut args)?);
+            }
             "full" => {
-                let node = node(&mut args)?;
-                self.group.fill(node, number(&mut args, "left")?);
+                let node = parse_node_arg(&mut args)?;
+                self.group.limit_disk_space(node, parse_number_arg(&mut args, "left")?);
             }
             "propose" | "flood" | "read" | "transfer" | "snapshot" | "change" => {
-                let node = node(&mut args)?;
+                let node = parse_node_arg(&mut args)?;
                 let mut text = verb.to_owned();
                 while let Some(word) = args.next_pos() {
                     text = format!("{text} {word}");
                 }
-                self.group.ask(node, &text);
+                self.group.send_command(node, &text);
             }
-            "deliver" | "lose" | "keep" | "copy" | "late" => self.messages(verb, &mut args)?,
-            "cut" => self.cut(&mut args)?,
+            "deliver" | "lose" | "keep" | "copy" | "late" => {
+                self.run_message_command(verb, &mut args)?;
+            }
+            "cut" => self.cut_links(&mut args)?,
             "heal" => self.group.cuts.clear(),
-            "lie" => self.group.lie(node(&mut args)?),
-            "slow" => self.group.slow(node(&mut args)?, true),
-            "quick" => self.group.slow(node(&mut args)?, false),
-            "sync" => self.group.sync(node(&mut args)?),
+            "lie" => self.group.ignore_syncs(parse_node_arg(&mut args)?),
+            "slow" => self.group.set_slow_disk(parse_node_arg(&mut args)?, true),
+            "quick" => self.group.set_slow_disk(parse_node_arg(&mut args)?, false),
+            "sync" => self.group.complete_sync(parse_node_arg(&mut args)?),
             "kill" => {
-                let node = node(&mut args)?;
-                self.group.kill(node, number(&mut args, "power")?);
+                let node = parse_node_arg(&mut args)?;
+                self.group.kill(node, parse_number_arg(&mut args, "power")?);
             }
-            "wait" => self.group.wait(args.next_pos().ok_or("how long?")?.parse()?),
+            "wait" => self.group.advance_clock(args.next_pos().ok_or("how long?")?.parse()?),
             "status" => match args.next_pos() {
-                Some(names) => names.split('/').for_each(|name| self.group.status(id(name))),
-                None => self.group.everybody().into_iter().for_each(|id| self.group.status(id)),
+                Some(names) => {
+                    names.split('/').for_each(|name| self.group.write_status(actor_id(name)));
+                }
+                None => {
+                    self.group.node_ids().into_iter().for_each(|id| self.group.write_status(id));
+                }
             },
             other => return Err(format!("there is no command {other}").into()),
         }
         args.reject_next()?;
-        Ok(self.group.told())
+        Ok(self.group.take_transcript())
     }
 }
 
-fn node(args: &mut Args<'_>) -> Result<ActorId, Box<dyn Error>> {
-    Ok(id(args.next_pos().ok_or("which node?")?))
+fn parse_node_arg(args: &mut Args<'_>) -> Result<ActorId, Box<dyn Error>> {
+    Ok(actor_id(args.next_pos().ok_or("which node?")?))
 }
 
-fn number(args: &mut Args<'_>, key: &str) -> Result<Option<u64>, Box<dyn Error>> {
+fn parse_number_arg(args: &mut Args<'_>, key: &str) -> Result<Option<u64>, Box<dyn Error>> {
     Ok(args.take_key(key).map(str::parse).transpose()?)
 }
 
@@ -304,7 +320,7 @@ const OF_ETCD: &[&str] = &[
 
 #[test]
 fn every_etcd_scenario_is_covered() {
-    let told: Vec<String> = scripts()
+    let told: Vec<String> = script_paths()
         .values()
         .flat_map(|path| {
             let text = fs::read_to_string(path).unwrap();

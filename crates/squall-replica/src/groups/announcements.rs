@@ -9,18 +9,18 @@ use squall_node::binary::{Reader, put_u64};
 use squall_node::{Ctx, Form, Position, WireError};
 use squall_raft::Index;
 
-use super::{Carried, Groups, Message, Spread};
+use super::{EncodedMessage, Groups, Message, ShardedService};
 use crate::node::Announcement;
-use crate::record::{put_named_message, word};
+use crate::record::{put_named_message, read_named_message};
 
 /// The name of the message that carries an announcement to another member.
 pub(super) const NAME: &str = "announcement";
 
-impl<S: Spread> Groups<S> {
+impl<S: ShardedService> Groups<S> {
     /// Delivers the announcements of the groups that this member leads.
     pub(super) fn deliver_announcements(&mut self, ctx: &mut Ctx<'_, Self>) {
         let mut all = Vec::new();
-        for (&group, replica) in &mut self.kept {
+        for (&group, replica) in &mut self.replicas {
             all.extend(replica.node_mut().take_announcements().into_iter().map(|it| (group, it)));
         }
         for (group, Announcement { first, last, mut message }) in all {
@@ -31,9 +31,9 @@ impl<S: Spread> Groups<S> {
             [first, last].iter().for_each(|index| put_u64(&mut body, index.0));
             put_named_message(&mut body, &message);
             let (name, form) = (NAME.into(), Form::Binary);
-            let word = Carried { msg_id: None, in_reply_to: None, name, form, body };
+            let word = EncodedMessage { msg_id: None, in_reply_to: None, name, form, body };
             let carrier = Message::Within { group, word };
-            for peer in ctx.peers().into_iter().filter(|peer| self.others.contains_key(peer)) {
+            for peer in ctx.peers().into_iter().filter(|peer| self.peers.contains_key(peer)) {
                 ctx.send_after(Position(0), peer, &carrier);
             }
             self.announce_once(ctx, group, Announcement { first, last, message });
@@ -48,7 +48,7 @@ impl<S: Spread> Groups<S> {
     ) {
         let decode = |mut from: Reader<'_>| -> Result<_, WireError> {
             let (first, last) = (Index(from.u64()?), Index(from.u64()?));
-            Ok(Announcement { first, last, message: word(&mut from)? })
+            Ok(Announcement { first, last, message: read_named_message(&mut from)? })
         };
         if let Ok(announcement) = decode(Reader::new(body)) {
             self.announce_once(ctx, group, announcement);

@@ -4,40 +4,40 @@ use alloc::vec::Vec;
 
 use squall_node::{Ctx, Nested, Outgoing, Refusal, Sender, code};
 
-use super::{Groups, Message, Spread, read};
+use super::{Groups, Message, ShardedService, decode_response};
 use crate::message::Message as Word;
-use crate::service::Ask;
+use crate::service::StateOperation;
 
 /// A request that was sent to several groups, with their responses so far.
-pub(super) struct Gathering<M> {
+pub(super) struct ScatterGather<M> {
     from: Sender,
     request: M,
-    changes: bool,
+    is_write: bool,
     /// Number of responses still outstanding.
-    missing: usize,
-    answers: Vec<M>,
+    outstanding: usize,
+    responses: Vec<M>,
     refusal: Option<Refusal>,
 }
 
-impl<M: Clone> Clone for Gathering<M> {
+impl<M: Clone> Clone for ScatterGather<M> {
     fn clone(&self) -> Self {
-        let Self { from, changes, missing, .. } = *self;
-        let (request, answers) = (self.request.clone(), self.answers.clone());
-        Self { from, request, changes, missing, answers, refusal: self.refusal.clone() }
+        let Self { from, is_write, outstanding, .. } = *self;
+        let (request, responses) = (self.request.clone(), self.responses.clone());
+        Self { from, request, is_write, outstanding, responses, refusal: self.refusal.clone() }
     }
 }
 
-impl<S: Spread> Groups<S> {
+impl<S: ShardedService> Groups<S> {
     /// Sends a write to all groups, or a read to the groups that this member leads.
-    pub(super) fn ask_all(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, request: S::Message) {
+    pub(super) fn scatter(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, request: S::Message) {
         let me = ctx.me();
-        let changes = !matches!(S::ask(&request), Ok(Ask::Read(_)));
+        let is_write = !matches!(S::ask(&request), Ok(StateOperation::Read(_)));
         let mut groups: Vec<u16> = Vec::new();
-        if changes {
+        if is_write {
             groups.extend(0..self.layout.groups);
         }
         for (group, kept) in
-            self.kept.iter().filter(|(group, _)| !changes && self.votes_in(**group))
+            self.replicas.iter().filter(|(group, _)| !is_write && self.is_voter_in(**group))
         {
             match kept.node().leader() {
                 Some((_, leader)) if leader == me => groups.push(*group),
@@ -53,16 +53,16 @@ impl<S: Spread> Groups<S> {
         if groups.is_empty() {
             return ctx.reply(from, &Message::Client(S::together(&request, Vec::new())));
         }
-        let signed = Self::signed(ctx, from, S::for_one_group(&request));
-        self.asked += 1;
-        let (number, missing) = (self.asked, groups.len());
-        let (answers, refusal) = (Vec::with_capacity(missing), None);
-        let gathering = Gathering { from, request, changes, missing, answers, refusal };
-        self.gathering.insert(number, gathering);
+        let signed = Self::with_client_identity(ctx, from, S::for_one_group(&request));
+        self.last_request_id += 1;
+        let (number, outstanding) = (self.last_request_id, groups.len());
+        let (responses, refusal) = (Vec::with_capacity(outstanding), None);
+        let gathering = ScatterGather { from, request, is_write, outstanding, responses, refusal };
+        self.scatter_gathers.insert(number, gathering);
         let own = Sender { actor: me, msg_id: Some(number) };
         for group in groups {
-            match self.own(group) {
-                Some(kept) => ctx.ask_inner(kept, own, Word::Proxy(signed.clone())),
+            match self.serving_replica_mut(group) {
+                Some(kept) => ctx.request_inner(kept, own, Word::Proxy(signed.clone())),
                 None => self.relay(ctx, own, group, signed.clone()),
             }
         }
@@ -70,15 +70,15 @@ impl<S: Spread> Groups<S> {
 
     /// Collects the responses of local groups to this member's own requests.
     pub(super) fn gather(&mut self, ctx: &mut Ctx<'_, Self>) {
-        let answers = self.kept.values_mut().flat_map(Nested::take_answers);
+        let answers = self.replicas.values_mut().flat_map(Nested::take_responses);
         for Outgoing { in_reply_to, name, form, body, .. } in answers.collect::<Vec<_>>() {
             let own = Sender { actor: ctx.me(), msg_id: in_reply_to };
-            self.answer(ctx, own, read::<S::Message>(&name, form, &body));
+            self.respond(ctx, own, decode_response::<S::Message>(&name, form, &body));
         }
     }
 
     /// Responds to a client, or records the response if this member sent the request itself.
-    pub(super) fn answer(
+    pub(super) fn respond(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         to: Sender,
@@ -92,27 +92,27 @@ impl<S: Spread> Groups<S> {
         }
         let Some(number) = to.msg_id else { return };
         if answer.is_ok() {
-            self.pending.was_handed_over(number);
+            self.pending.remove_forwarded(number);
         }
-        let Some(waiting) = self.gathering.get_mut(&number) else { return };
+        let Some(waiting) = self.scatter_gathers.get_mut(&number) else { return };
         match answer {
-            Ok(answer) => waiting.answers.push(answer),
+            Ok(answer) => waiting.responses.push(answer),
             Err(refusal) => waiting.refusal = Some(refusal),
         }
-        waiting.missing -= 1;
-        if waiting.missing > 0 {
+        waiting.outstanding -= 1;
+        if waiting.outstanding > 0 {
             return;
         }
-        let Some(done) = self.gathering.remove(&number) else { return };
+        let Some(done) = self.scatter_gathers.remove(&number) else { return };
         match done.refusal {
             // Other groups have applied the write, so the failure is not definite.
-            Some(refusal) if done.changes && !done.answers.is_empty() => {
+            Some(refusal) if done.is_write && !done.responses.is_empty() => {
                 let text = alloc::format!("only some of the keys were changed: {}", refusal.text);
                 ctx.refuse(done.from, code::TIMEOUT, text);
             }
             Some(refusal) => ctx.refuse(done.from, refusal.code, refusal.text),
             None => {
-                let answer = S::together(&done.request, done.answers);
+                let answer = S::together(&done.request, done.responses);
                 ctx.reply(done.from, &Message::Client(answer));
             }
         }

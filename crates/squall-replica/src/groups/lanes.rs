@@ -9,16 +9,16 @@ use alloc::vec::Vec;
 
 use squall_node::{ActorId, Ctx, Instant, Sender};
 
-use super::{Groups, Level, Spread};
+use super::{Groups, Level, ShardedService};
 
 /// A client and a group.
-pub(super) type Key = (ActorId, u16);
+pub(super) type LaneKey = (ActorId, u16);
 
 /// The unanswered requests of all clients. Their number is bounded by the clients' windows.
 #[derive(Clone, Debug)]
 pub(super) struct Lanes<M> {
-    relayed: BTreeMap<Key, Lane>,
-    held: BTreeMap<Key, VecDeque<(Sender, M, Level)>>,
+    relayed: BTreeMap<LaneKey, Lane>,
+    held: BTreeMap<LaneKey, VecDeque<(Sender, M, Level)>>,
     /// See [`Groups::without_lanes`].
     is_disabled: bool,
 }
@@ -28,7 +28,7 @@ pub(super) struct Lanes<M> {
 struct Lane {
     /// The member that the last request was sent to.
     to: Option<ActorId>,
-    open: usize,
+    in_flight: usize,
     is_pipelined: bool,
     has_write: bool,
 }
@@ -38,37 +38,37 @@ impl<M> Lanes<M> {
         Self { relayed: BTreeMap::new(), held: BTreeMap::new(), is_disabled: false }
     }
 
-    pub(super) fn open(&mut self, key: Key, is_write: bool) {
+    pub(super) fn begin_request(&mut self, key: LaneKey, is_write: bool) {
         if self.is_disabled {
             return;
         }
         let lane = self.relayed.entry(key).or_default();
-        lane.is_pipelined |= lane.open > 0;
+        lane.is_pipelined |= lane.in_flight > 0;
         lane.has_write |= is_write;
-        lane.open += 1;
+        lane.in_flight += 1;
     }
 
-    pub(super) fn sent(&mut self, key: Key, to: Option<ActorId>) {
+    pub(super) fn record_target(&mut self, key: LaneKey, to: Option<ActorId>) {
         if let Some(lane) = self.relayed.get_mut(&key) {
             lane.to = to;
         }
     }
 
-    pub(super) fn close(&mut self, key: Key) {
+    pub(super) fn end_request(&mut self, key: LaneKey) {
         let Some(lane) = self.relayed.get_mut(&key) else { return };
-        lane.open -= 1;
-        if lane.open == 0 {
+        lane.in_flight -= 1;
+        if lane.in_flight == 0 {
             self.relayed.remove(&key);
         }
     }
 
     /// Returns whether retrying one of the lane's requests could reorder a read and a write.
-    pub(super) fn forbids_retry(&self, key: Key) -> bool {
+    pub(super) fn forbids_retry(&self, key: LaneKey) -> bool {
         self.relayed.get(&key).is_some_and(|lane| lane.is_pipelined && lane.has_write)
     }
 }
 
-impl<S: Spread> Groups<S> {
+impl<S: ShardedService> Groups<S> {
     /// Lets pipelined requests overtake each other when their route changes. This is a deliberate
     /// bug, which only simulated members are given.
     #[must_use]
@@ -78,7 +78,7 @@ impl<S: Spread> Groups<S> {
     }
 
     /// Dispatches a request now, or holds it behind earlier ones.
-    pub(super) fn ask_in_order(
+    pub(super) fn dispatch_in_order(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         group: u16,
@@ -86,8 +86,8 @@ impl<S: Spread> Groups<S> {
     ) {
         let key = (request.0.actor, group);
         let is_local = self.lanes.relayed.is_empty() && self.has_requests_for(group);
-        let must_wait =
-            self.lanes.held.contains_key(&key) || !is_local && self.has_other_route(key, ctx.now());
+        let must_wait = self.lanes.held.contains_key(&key)
+            || !is_local && self.has_route_changed(key, ctx.now());
         if must_wait && !self.lanes.is_disabled {
             ctx.reached("groups: a request waits for earlier ones on another route");
             self.lanes.held.entry(key).or_default().push_back(request);
@@ -99,7 +99,8 @@ impl<S: Spread> Groups<S> {
     /// Dispatches the held requests whose predecessors have been answered.
     pub(super) fn release_held(&mut self, ctx: &mut Ctx<'_, Self>) {
         let keys = self.lanes.held.keys().copied();
-        let free: Vec<Key> = keys.filter(|key| !self.has_other_route(*key, ctx.now())).collect();
+        let free: Vec<LaneKey> =
+            keys.filter(|key| !self.has_route_changed(*key, ctx.now())).collect();
         for key in free {
             for request in self.lanes.held.remove(&key).unwrap_or_default() {
                 self.dispatch(ctx, key.1, request);
@@ -108,13 +109,13 @@ impl<S: Spread> Groups<S> {
     }
 
     /// Returns whether an unanswered request took a different route than a new one would.
-    fn has_other_route(&self, key @ (client, group): Key, now: Instant) -> bool {
+    fn has_route_changed(&self, key @ (client, group): LaneKey, now: Instant) -> bool {
         let relayed = self.lanes.relayed.get(&key);
-        let kept = self.kept.get(&group);
-        if kept.is_some() && self.votes_in(group) {
+        let kept = self.replicas.get(&group);
+        if kept.is_some() && self.is_voter_in(group) {
             return relayed.is_some();
         }
         relayed.is_some_and(|lane| lane.to != self.relay_targets(group, now).first().copied())
-            || kept.is_some_and(|kept| kept.node().is_serving(client))
+            || kept.is_some_and(|kept| kept.node().has_pending_request(client))
     }
 }

@@ -21,7 +21,7 @@ impl Layout {
     /// Returns the default layout: twelve groups with three replicas each. Twelve groups divide
     /// evenly among two, three, four or six members.
     #[must_use]
-    pub const fn usual() -> Self {
+    pub const fn standard() -> Self {
         Self { groups: 12, copies: 3 }
     }
 
@@ -45,7 +45,7 @@ impl Layout {
     /// Returns the members that initially host `group`. The first is the preferred leader, which
     /// balances the load.
     #[must_use]
-    pub fn places(self, group: u16, members: &[ActorId]) -> Vec<ActorId> {
+    pub fn initial_members(self, group: u16, members: &[ActorId]) -> Vec<ActorId> {
         let from = usize::from(group) % members.len().max(1);
         members.iter().cycle().skip(from).take(self.copies.min(members.len())).copied().collect()
     }

@@ -90,7 +90,7 @@ impl Levels {
 
     /// Returns the level of `key`. The longest matching prefix wins; on a tie, the one added last.
     #[must_use]
-    pub fn of(&self, key: &[u8]) -> Level {
+    pub fn level_for(&self, key: &[u8]) -> Level {
         let fitting = self.0.iter().filter(|(prefix, _)| key.starts_with(prefix));
         fitting.max_by_key(|(prefix, _)| prefix.len()).map_or(Level::Leader, |(_, level)| *level)
     }

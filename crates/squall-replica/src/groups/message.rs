@@ -8,10 +8,10 @@ use squall_node::binary::{Reader, put_bytes, put_u32, put_u64};
 use squall_node::{ActorId, Form, Outgoing, Wire, WireError};
 use squall_raft::Term;
 
-use super::versions::{self, Exchange};
-use super::{Level, Places};
+use super::versions::{self, QuorumMessage};
+use super::{Level, Placement};
 use crate::message::ANYWAY;
-use crate::record::{put_named_message, word};
+use crate::record::{put_named_message, read_named_message};
 
 /// A message from a client or another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,17 +27,17 @@ pub enum Message<M> {
         /// The request's ID at the coordinating member.
         number: u64,
         /// The step.
-        step: Exchange,
+        step: QuorumMessage,
     },
     /// A message within one group.
     Within {
         /// The group's number.
         group: u16,
         /// The wrapped message.
-        word: Carried,
+        word: EncodedMessage,
     },
     /// Gossip about the cluster.
-    News(News),
+    News(Gossip),
     /// A request to add a member to the cluster or remove one.
     Seat {
         /// The member's name, address or client-facing ID.
@@ -49,7 +49,7 @@ pub enum Message<M> {
 
 /// A group's message in encoded form.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Carried {
+pub struct EncodedMessage {
     /// The message ID, if this is a request.
     pub msg_id: Option<u64>,
     /// The ID of the request that this message responds to.
@@ -64,13 +64,13 @@ pub struct Carried {
 
 /// The gossip that each member periodically sends to the others.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct News {
+pub struct Gossip {
     /// The address on which the member serves clients.
     pub address: String,
     /// The latest known term and leader of each group.
     pub leaders: Vec<(u16, Term, ActorId)>,
     /// The placement of groups on members.
-    pub places: Places,
+    pub places: Placement,
 }
 
 /// Reserved message names, which binary client messages must not use.
@@ -79,7 +79,7 @@ const NEWS: &str = "news";
 const SEAT: &str = "seat";
 const AT: &str = "at";
 
-impl From<&Outgoing> for Carried {
+impl From<&Outgoing> for EncodedMessage {
     fn from(message: &Outgoing) -> Self {
         let Outgoing { msg_id, in_reply_to, form, .. } = *message;
         Self { msg_id, in_reply_to, name: message.name.clone(), form, body: message.body.to_vec() }
@@ -87,15 +87,15 @@ impl From<&Outgoing> for Carried {
 }
 
 /// Appends an optional ID. `None` is encoded as `u64::MAX`, which no ID reaches.
-fn put_id(out: &mut Vec<u8>, id: Option<u64>) {
+fn put_optional_id(out: &mut Vec<u8>, id: Option<u64>) {
     put_u64(out, id.unwrap_or(u64::MAX));
 }
 
-fn id(from: &mut Reader<'_>) -> Result<Option<u64>, WireError> {
+fn read_optional_id(from: &mut Reader<'_>) -> Result<Option<u64>, WireError> {
     from.u64().map(|id| (id != u64::MAX).then_some(id))
 }
 
-pub(super) fn group(from: &mut Reader<'_>) -> Result<u16, WireError> {
+pub(super) fn read_group_id(from: &mut Reader<'_>) -> Result<u16, WireError> {
     let number = from.u32()?;
     u16::try_from(number).map_err(|_| WireError::Malformed("group number out of range".into()))
 }
@@ -125,8 +125,8 @@ impl<M: Wire> Wire for Message<M> {
             Self::Client(word) => word.encode(out),
             Self::Within { group, word } => {
                 put_u32(out, (*group).into());
-                put_id(out, word.msg_id);
-                put_id(out, word.in_reply_to);
+                put_optional_id(out, word.msg_id);
+                put_optional_id(out, word.in_reply_to);
                 put_bytes(out, word.name.as_bytes());
                 out.push(u8::from(word.form == Form::Json));
                 put_bytes(out, &word.body);
@@ -144,7 +144,7 @@ impl<M: Wire> Wire for Message<M> {
                 put_bytes(out, whom.as_bytes());
                 out.push(u8::from(*joins));
             }
-            Self::News(News { address, leaders, places }) => {
+            Self::News(Gossip { address, leaders, places }) => {
                 put_bytes(out, address.as_bytes());
                 put_u32(
                     out,
@@ -163,24 +163,30 @@ impl<M: Wire> Wire for Message<M> {
     fn decode(name: &str, form: Form, body: &[u8]) -> Result<Self, WireError> {
         if form == Form::Binary && name == WITHIN {
             let mut from = Reader::new(body);
-            let (group, msg_id, in_reply_to) = (group(&mut from)?, id(&mut from)?, id(&mut from)?);
+            let (group, msg_id, in_reply_to) = (
+                read_group_id(&mut from)?,
+                read_optional_id(&mut from)?,
+                read_optional_id(&mut from)?,
+            );
             let name = Cow::Owned(from.text()?);
             let form = if from.u8()? == 1 { Form::Json } else { Form::Binary };
-            let word = Carried { msg_id, in_reply_to, name, form, body: from.bytes()?.to_vec() };
+            let word =
+                EncodedMessage { msg_id, in_reply_to, name, form, body: from.bytes()?.to_vec() };
             return from.end().map(|()| Self::Within { group, word });
         }
         if form == Form::Binary && name == ANYWAY {
             let mut from = Reader::new(body);
-            let question = word(&mut from)?;
+            let question = read_named_message(&mut from)?;
             return from.end().map(|()| Self::Anyway(question));
         }
         if form == Form::Binary && name == NEWS {
             let mut from = Reader::new(body);
             let (address, count) = (from.text()?, from.u32()?);
-            let leader = |_| Ok((group(&mut from)?, Term(from.u64()?), ActorId(from.u32()?)));
+            let leader =
+                |_| Ok((read_group_id(&mut from)?, Term(from.u64()?), ActorId(from.u32()?)));
             let leaders = (0..count).map(leader).collect::<Result<_, WireError>>()?;
-            let places = Places::decode(&mut from)?;
-            return from.end().map(|()| Self::News(News { address, leaders, places }));
+            let places = Placement::decode(&mut from)?;
+            return from.end().map(|()| Self::News(Gossip { address, leaders, places }));
         }
         if form == Form::Binary && name == SEAT {
             let mut from = Reader::new(body);
@@ -190,12 +196,12 @@ impl<M: Wire> Wire for Message<M> {
         if form == Form::Binary && name == AT {
             let mut from = Reader::new(body);
             let level = from.text()?.parse().map_err(WireError::Malformed)?;
-            let request = word(&mut from)?;
+            let request = read_named_message(&mut from)?;
             return from.end().map(|()| Self::At(level, request));
         }
         if form == Form::Binary && versions::NAMES.contains(&name) {
             let mut from = Reader::new(body);
-            let (number, step) = (from.u64()?, Exchange::decode(name, &mut from)?);
+            let (number, step) = (from.u64()?, QuorumMessage::decode(name, &mut from)?);
             return from.end().map(|()| Self::Exchange { number, step });
         }
         M::decode(name, form, body).map(Self::Client)

@@ -14,13 +14,13 @@ use alloc::vec::Vec;
 use squall_node::binary::Reader;
 use squall_node::{Ctx, DiskError, Duration, Instant, Position, Sender};
 
-use super::versions::{Place, Version, Versioned};
-use super::{Groups, Mistake, Spread, is_led_by};
+use super::versions::{GroupKey, Version, Versioned};
+use super::{Groups, InjectedBug, ShardedService, is_led_by};
 use crate::message::Message as Word;
-use crate::record::{Forward, RequestId};
+use crate::record::{ForwardedRequest, RequestId};
 use crate::state::Owner;
 
-/// The log of pending writes. Each record is a [`Place`] followed by a [`Versioned`].
+/// The log of pending writes. Each record is a [`GroupKey`] followed by a [`Versioned`].
 const LOG: &str = "pending";
 /// Maximum size of the log of pending writes. At the limit, this replica stops acknowledging
 /// writes.
@@ -39,54 +39,54 @@ const IN_FLIGHT_BYTES_MAX: u64 = 4 << 20;
 ///
 /// - Each write has a record in the log. Records before the oldest write can be compacted.
 #[derive(Clone, Debug)]
-pub(super) struct Pending {
-    writes: BTreeMap<Place, Write>,
+pub(super) struct PendingWrites {
+    writes: BTreeMap<GroupKey, PendingWrite>,
     /// The index of the last record, the total size of all records, and the size of those before
     /// the oldest write.
-    last: u64,
+    last_index: u64,
     bytes: u64,
     dropped_bytes: u64,
     /// Records up to this index can be compacted once this position is durable, because the groups'
     /// logs then contain their writes.
-    outdated: Option<(u64, Position)>,
+    compactable: Option<(u64, Position)>,
     /// Writes submitted to groups that have left this member, by request ID.
-    handed: BTreeMap<u64, (Place, Version)>,
+    forwarded: BTreeMap<u64, (GroupKey, Version)>,
 }
 
 #[derive(Clone, Debug)]
-struct Write {
-    new: Versioned,
+struct PendingWrite {
+    value: Versioned,
     /// The index of the write's record, and the total size of all earlier records.
     index: u64,
     offset: u64,
     /// When the write arrived or was last submitted to its group.
-    handed: Instant,
+    last_attempt: Instant,
     is_submitted: bool,
 }
 
-impl Write {
+impl PendingWrite {
     fn bytes(&self) -> u64 {
-        self.new.value.as_ref().map_or(0, Vec::len) as u64
+        self.value.value.as_ref().map_or(0, Vec::len) as u64
     }
 
     /// Returns whether the write should be submitted now. A write in flight gets an extra
     /// microsecond per byte.
     fn is_due(&self, now: Instant) -> bool {
         let more = Duration(if self.is_submitted { self.bytes() * 1_000 } else { 0 });
-        now.since(self.handed + more) >= HAND_OVER_EVERY
+        now.since(self.last_attempt + more) >= HAND_OVER_EVERY
     }
 }
 
-impl Pending {
+impl PendingWrites {
     pub(super) const fn new() -> Self {
         let writes = BTreeMap::new();
         Self {
             writes,
-            last: 0,
+            last_index: 0,
             bytes: 0,
             dropped_bytes: 0,
-            outdated: None,
-            handed: BTreeMap::new(),
+            compactable: None,
+            forwarded: BTreeMap::new(),
         }
     }
 
@@ -99,30 +99,41 @@ impl Pending {
         self.bytes - self.dropped_bytes >= BYTES_MAX
     }
 
-    fn add(&mut self, (place, new): (Place, Versioned), (index, size): (u64, usize), now: Instant) {
-        let write = Write { new, index, offset: self.bytes, handed: now, is_submitted: false };
+    fn add(
+        &mut self,
+        (place, value): (GroupKey, Versioned),
+        (index, size): (u64, usize),
+        now: Instant,
+    ) {
+        let write = PendingWrite {
+            value,
+            index,
+            offset: self.bytes,
+            last_attempt: now,
+            is_submitted: false,
+        };
         self.writes.insert(place, write);
-        self.last = index;
+        self.last_index = index;
         self.bytes += size as u64 + OVERHEAD_BYTES;
     }
 
     /// Removes the pending write, if any, that the successful request `number` submitted.
-    pub(super) fn was_handed_over(&mut self, number: u64) {
-        if let Some((place, version)) = self.handed.remove(&number)
-            && self.writes.get(&place).is_some_and(|write| write.new.version == version)
+    pub(super) fn remove_forwarded(&mut self, number: u64) {
+        if let Some((place, version)) = self.forwarded.remove(&number)
+            && self.writes.get(&place).is_some_and(|write| write.value.version == version)
         {
             self.writes.remove(&place);
         }
     }
 }
 
-impl<S: Spread> Groups<S> {
+impl<S: ShardedService> Groups<S> {
     /// Loads the pending writes of earlier incarnations.
-    pub(super) fn open_pending(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), String> {
+    pub(super) fn load_pending_writes(&mut self, ctx: &mut Ctx<'_, Self>) -> Result<(), String> {
         let (now, pending, mut wrong) = (ctx.now(), &mut self.pending, None);
         let read = ctx.disk().read_all(LOG, |record| {
             let from = &mut Reader::new(record.payload);
-            match Place::decode(from).and_then(|place| Ok((place, Versioned::decode(from)?))) {
+            match GroupKey::decode(from).and_then(|place| Ok((place, Versioned::decode(from)?))) {
                 Ok(write) => pending.add(write, (record.index, record.payload.len()), now),
                 Err(error) => wrong = Some(error.to_string()),
             }
@@ -133,27 +144,34 @@ impl<S: Spread> Groups<S> {
 
     /// Returns the local state of a group in which this member votes. After a restart the state is
     /// stale until the log is replayed, and is returned only if `is_strict` is false.
-    pub(super) fn state_of(&self, group: u16, is_strict: bool) -> Option<&S::State> {
-        let node = self.kept.get(&group).filter(|_| self.votes_in(group))?.node();
+    pub(super) fn local_state(&self, group: u16, is_strict: bool) -> Option<&S::State> {
+        let node = self.replicas.get(&group).filter(|_| self.is_voter_in(group))?.node();
         node.state().filter(|_| !is_strict || node.has_replayed())
     }
 
     /// Returns the newest known write of a key, or `None` if this member cannot act as its replica.
-    pub(super) fn find(&self, place: &Place, is_strict: bool) -> Option<Versioned> {
-        let stored = S::versioned(self.state_of(place.group, is_strict)?, &place.key);
-        let is_newer =
-            |write: &&Write| write.new.version > stored.version || self.makes(Mistake::LastArrival);
+    pub(super) fn newest_write(&self, place: &GroupKey, is_strict: bool) -> Option<Versioned> {
+        let stored = S::versioned(self.local_state(place.group, is_strict)?, &place.key);
+        let is_newer = |write: &&PendingWrite| {
+            write.value.version > stored.version || self.has_injected_bug(InjectedBug::LastArrival)
+        };
         let pending = self.pending.writes.get(place).filter(is_newer);
-        let found = pending.map_or(stored, |write| write.new.clone());
-        let is_forgotten = found.value.is_none() && self.makes(Mistake::NoTombstones);
+        let found = pending.map_or(stored, |write| write.value.clone());
+        let is_forgotten =
+            found.value.is_none() && self.has_injected_bug(InjectedBug::NoTombstones);
         Some(if is_forgotten { Versioned::default() } else { found })
     }
 
     /// Stores a write. Returns whether it, or a newer write, will be durable once this step's
     /// writes are.
-    pub(super) fn keep(&mut self, ctx: &mut Ctx<'_, Self>, place: Place, new: Versioned) -> bool {
-        let Some(known) = self.find(&place, false) else { return false };
-        if known.version >= new.version && !self.makes(Mistake::LastArrival) {
+    pub(super) fn store_pending_write(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        place: GroupKey,
+        new: Versioned,
+    ) -> bool {
+        let Some(known) = self.newest_write(&place, false) else { return false };
+        if known.version >= new.version && !self.has_injected_bug(InjectedBug::LastArrival) {
             return true;
         }
         if self.pending.is_full() {
@@ -162,75 +180,81 @@ impl<S: Spread> Groups<S> {
         let mut record = Vec::new();
         place.encode(&mut record);
         new.encode(&mut record);
-        let appended = match self.makes(Mistake::NoDisk) {
+        let appended = match self.has_injected_bug(InjectedBug::NoDisk) {
             true => Ok(0),
             false => ctx.disk().append(LOG, 0, 0, &record),
         };
         let Ok(index) = appended else { return false };
         self.pending.add((place.clone(), new), (index, record.len()), ctx.now());
-        if self.kept.get(&place.group).is_some_and(|kept| is_led_by(kept, self.me)) {
-            self.merge(ctx, &place);
+        if self.replicas.get(&place.group).is_some_and(|kept| is_led_by(kept, self.me)) {
+            self.submit_pending_write(ctx, &place);
         }
         true
     }
 
     /// Drops the writes that have reached the state, and submits due ones to their groups.
     pub(super) fn flush_pending(&mut self, ctx: &mut Ctx<'_, Self>) {
-        if self.pending.bytes == self.pending.dropped_bytes && self.pending.outdated.is_none() {
+        if self.pending.bytes == self.pending.dropped_bytes && self.pending.compactable.is_none() {
             return;
         }
         let mut writes = core::mem::take(&mut self.pending.writes);
         writes.retain(|place, write| {
-            let state = self.state_of(place.group, false);
-            state.is_none_or(|state| S::version(state, &place.key) < write.new.version)
+            let state = self.local_state(place.group, false);
+            state.is_none_or(|state| S::version(state, &place.key) < write.value.version)
         });
         let now = ctx.now();
         let under_way = writes.values().filter(|write| write.is_submitted && !write.is_due(now));
-        let mut bytes: u64 = under_way.map(Write::bytes).sum();
-        let due = writes.iter().filter(|(place, it)| it.is_due(now) && self.may_merge(place.group));
+        let mut bytes: u64 = under_way.map(PendingWrite::bytes).sum();
+        let due =
+            writes.iter().filter(|(place, it)| it.is_due(now) && self.can_submit(place.group));
         let due = due.take(SUBMIT_MAX).take_while(|(_, write)| {
             bytes += write.bytes();
             bytes - write.bytes() < IN_FLIGHT_BYTES_MAX
         });
-        let due: Vec<Place> = due.map(|(place, _)| place.clone()).collect();
+        let due: Vec<GroupKey> = due.map(|(place, _)| place.clone()).collect();
         self.pending.writes = writes;
-        due.iter().for_each(|place| self.merge(ctx, place));
+        due.iter().for_each(|place| self.submit_pending_write(ctx, place));
         self.compact_pending(ctx);
     }
 
     /// Returns whether the group may currently have a leader to accept a command.
-    fn may_merge(&self, group: u16) -> bool {
-        let own = self.kept.get(&group).filter(|_| self.votes_in(group));
+    fn can_submit(&self, group: u16) -> bool {
+        let own = self.replicas.get(&group).filter(|_| self.is_voter_in(group));
         own.is_none_or(|kept| kept.node().leader().is_some())
     }
 
     /// Submits a pending write to its group.
-    fn merge(&mut self, ctx: &mut Ctx<'_, Self>, place: &Place) {
+    fn submit_pending_write(&mut self, ctx: &mut Ctx<'_, Self>, place: &GroupKey) {
         let Some(write) = self.pending.writes.get_mut(place) else { return };
-        (write.handed, write.is_submitted) = (ctx.now(), true);
-        let mut new = write.new.clone();
-        if self.makes(Mistake::NoHandOver) || new.value.is_none() && self.makes(Mistake::NoRemovals)
+        (write.last_attempt, write.is_submitted) = (ctx.now(), true);
+        let mut new = write.value.clone();
+        if self.has_injected_bug(InjectedBug::NoHandOver)
+            || new.value.is_none() && self.has_injected_bug(InjectedBug::NoRemovals)
         {
             return;
         }
-        if self.makes(Mistake::NewVersion) {
+        if self.has_injected_bug(InjectedBug::NewVersion) {
             new.version.time_us = new.version.time_us.max(ctx.wall() / 1_000);
         }
-        self.asked += 1;
+        self.last_request_id += 1;
         let version = new.version;
         // A merge is idempotent, so it needs no session.
         let id = RequestId { owner: Owner::default(), number: None };
-        let request =
-            Forward { id, seat: None, is_async: false, request: S::merge(&place.key, new) };
-        let own = Sender { actor: self.me, msg_id: Some(self.asked) };
-        if let Some(kept) = self.own(place.group) {
-            return ctx.ask_inner(kept, own, Word::Proxy(request));
+        let request = ForwardedRequest {
+            id,
+            origin: None,
+            is_async: false,
+            request: S::merge(&place.key, new),
+        };
+        let own = Sender { actor: self.me, msg_id: Some(self.last_request_id) };
+        if let Some(kept) = self.serving_replica_mut(place.group) {
+            return ctx.request_inner(kept, own, Word::Proxy(request));
         }
         ctx.reached("groups: a pending write follows its group to other members");
-        self.pending.handed.insert(self.asked, (place.clone(), version));
+        self.pending.forwarded.insert(self.last_request_id, (place.clone(), version));
         // Unanswered requests are retried under a new ID, so old entries can be dropped.
-        if self.pending.handed.len() > 4 * SUBMIT_MAX {
-            self.pending.handed.pop_first();
+        if self.pending.forwarded.len() > 4 * SUBMIT_MAX {
+            self.pending.forwarded.pop_first();
         }
         self.relay(ctx, own, place.group, request);
     }
@@ -238,7 +262,8 @@ impl<S: Spread> Groups<S> {
     /// Compacts the records before the oldest pending write.
     fn compact_pending(&mut self, ctx: &mut Ctx<'_, Self>) {
         let durable = ctx.durable();
-        if let Some((index, _)) = self.pending.outdated.take_if(|(_, written)| *written <= durable)
+        if let Some((index, _)) =
+            self.pending.compactable.take_if(|(_, written)| *written <= durable)
         {
             match ctx.disk().compact(LOG, index) {
                 // If the disk is full, the next compaction removes these records.
@@ -248,11 +273,13 @@ impl<S: Spread> Groups<S> {
                 }
             }
         }
-        let Pending { writes, last, bytes, dropped_bytes, outdated, .. } = &mut self.pending;
+        let PendingWrites { writes, last_index, bytes, dropped_bytes, compactable, .. } =
+            &mut self.pending;
         let oldest = writes.values().map(|write| (write.offset, write.index)).min();
-        let (offset, next) = oldest.unwrap_or((*bytes, *last + 1));
-        if offset > *dropped_bytes && outdated.is_none() {
-            (*dropped_bytes, *outdated) = (offset, Some((next.saturating_sub(1), ctx.position())));
+        let (offset, next) = oldest.unwrap_or((*bytes, *last_index + 1));
+        if offset > *dropped_bytes && compactable.is_none() {
+            (*dropped_bytes, *compactable) =
+                (offset, Some((next.saturating_sub(1), ctx.position())));
         }
     }
 }

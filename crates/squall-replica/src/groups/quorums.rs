@@ -12,8 +12,8 @@ use alloc::vec::Vec;
 
 use squall_node::{ActorId, Ctx, Duration, Instant, Position, Refusal, Sender, code};
 
-use super::versions::{Access, Exchange, Place, Version, Versioned};
-use super::{Groups, Message, Mistake, Spread};
+use super::versions::{GroupKey, KeyAccess, QuorumMessage, Version, Versioned};
+use super::{Groups, InjectedBug, Message, ShardedService};
 
 /// Request timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
@@ -26,33 +26,33 @@ const NO_RESPONSE: u64 = 0;
 
 /// The leaderless requests that this member coordinates.
 ///
-/// - `rows` has one queue per client and key. Only the first request in each queue is active, so
+/// - `queues` has one queue per client and key. Only the first request in each queue is active, so
 ///   requests take effect in the order the client sent them.
 #[derive(Clone, Debug)]
-pub(super) struct Quorums<M> {
-    open: BTreeMap<u64, Operation<M>>,
-    rows: BTreeMap<(ActorId, Place), VecDeque<u64>>,
+pub(super) struct QuorumCoordinator<M> {
+    operations: BTreeMap<u64, Operation<M>>,
+    queues: BTreeMap<(ActorId, GroupKey), VecDeque<u64>>,
     /// Responses from this member's own replicas, each with the position that must be durable
     /// before it counts.
-    own: VecDeque<(Position, u64, Exchange)>,
+    local_responses: VecDeque<(Position, u64, QuorumMessage)>,
 }
 
 #[derive(Clone, Debug)]
 struct Operation<M> {
     from: Sender,
     request: M,
-    place: Place,
+    key: GroupKey,
     /// The quorum sizes R and W, and whether the quorums overlap.
-    read: usize,
-    write: usize,
+    read_quorum: usize,
+    write_quorum: usize,
     is_strict: bool,
-    since: Instant,
-    sent: Instant,
+    started_at: Instant,
+    sent_at: Instant,
     phase: Phase,
     /// The newest value that the query has found.
     newest: Versioned,
     /// The replicas that have responded in this phase, with their versions.
-    answered: BTreeMap<ActorId, Version>,
+    responses: BTreeMap<ActorId, Version>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,36 +63,40 @@ enum Phase {
     Stores(Versioned),
 }
 
-impl<M> Quorums<M> {
+impl<M> QuorumCoordinator<M> {
     pub(super) const fn new() -> Self {
-        Self { open: BTreeMap::new(), rows: BTreeMap::new(), own: VecDeque::new() }
+        Self {
+            operations: BTreeMap::new(),
+            queues: BTreeMap::new(),
+            local_responses: VecDeque::new(),
+        }
     }
 }
 
-impl<S: Spread> Groups<S> {
+impl<S: ShardedService> Groups<S> {
     /// Starts a leaderless request with the given read and write quorum sizes.
-    pub(super) fn ask_quorums(
+    pub(super) fn start_quorum_request(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         (from, request): (Sender, S::Message),
         group: u16,
         (read, write): (u8, u8),
     ) {
-        let Some(Access::Read(key) | Access::Write(key, _)) = S::access(&request) else {
+        let Some(KeyAccess::Read(key) | KeyAccess::Write(key, _)) = S::access(&request) else {
             let text = format!(
                 "level r{read}w{write} can only read, write or delete a single key, without \
                  conditions or a time to live"
             );
             return ctx.refuse(from, code::PRECONDITION_FAILED, text);
         };
-        if let (Some(limit), Some(Access::Write(_, Some(value)))) =
+        if let (Some(limit), Some(KeyAccess::Write(_, Some(value)))) =
             (&self.memory_limit, S::access(&request))
             && !limit.has_room_for(value.len())
         {
             return ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, crate::OUT_OF_MEMORY);
         }
-        let copies = self.copies_of(group).len();
-        if copies == 0 || self.quorums.open.len() >= OPEN_MAX {
+        let copies = self.group_replicas(group).len();
+        if copies == 0 || self.quorums.operations.len() >= OPEN_MAX {
             return ctx.refuse(
                 from,
                 code::TEMPORARILY_UNAVAILABLE,
@@ -100,46 +104,46 @@ impl<S: Spread> Groups<S> {
             );
         }
         let [read, write] = [read, write].map(|count| usize::from(count).min(copies));
-        let place = Place { group, key: key.to_vec() };
-        self.asked += 1;
-        let row = self.quorums.rows.entry((from.actor, place.clone())).or_default();
-        row.push_back(self.asked);
+        let place = GroupKey { group, key: key.to_vec() };
+        self.last_request_id += 1;
+        let row = self.quorums.queues.entry((from.actor, place.clone())).or_default();
+        row.push_back(self.last_request_id);
         let is_first = row.len() == 1;
         let operation = Operation {
             from,
             request,
-            place,
-            read: if self.makes(Mistake::OneRead) { 1 } else { read },
-            write: if self.makes(Mistake::OneWrite) { 1 } else { write },
+            key: place,
+            read_quorum: if self.has_injected_bug(InjectedBug::OneRead) { 1 } else { read },
+            write_quorum: if self.has_injected_bug(InjectedBug::OneWrite) { 1 } else { write },
             is_strict: read + write > copies,
-            since: ctx.now(),
-            sent: ctx.now(),
+            started_at: ctx.now(),
+            sent_at: ctx.now(),
             phase: if is_first { Phase::Queries } else { Phase::Waits },
             newest: Versioned::default(),
-            answered: BTreeMap::new(),
+            responses: BTreeMap::new(),
         };
-        self.quorums.open.insert(self.asked, operation);
-        self.ask_copies(ctx, self.asked);
+        self.quorums.operations.insert(self.last_request_id, operation);
+        self.send_current_phase(ctx, self.last_request_id);
     }
 
     /// Returns the replicas of `group`.
-    fn copies_of(&self, group: u16) -> Vec<ActorId> {
-        self.places.members(group).map(|members| members.voters.clone()).unwrap_or_default()
+    fn group_replicas(&self, group: u16) -> Vec<ActorId> {
+        self.placement.members(group).map(|members| members.voters.clone()).unwrap_or_default()
     }
 
     /// Sends the message for a request's current phase to the replicas that have not responded.
-    fn ask_copies(&mut self, ctx: &mut Ctx<'_, Self>, number: u64) {
-        let Some(operation) = self.quorums.open.get_mut(&number) else { return };
-        operation.sent = ctx.now();
-        let (place, is_strict) = (operation.place.clone(), operation.is_strict);
+    fn send_current_phase(&mut self, ctx: &mut Ctx<'_, Self>, number: u64) {
+        let Some(operation) = self.quorums.operations.get_mut(&number) else { return };
+        operation.sent_at = ctx.now();
+        let (place, is_strict) = (operation.key.clone(), operation.is_strict);
         let group = place.group;
         let step = match &operation.phase {
             Phase::Waits => return,
-            Phase::Queries => Exchange::Query { place, is_strict },
-            Phase::Stores(new) => Exchange::Keep(place, new.clone()),
+            Phase::Queries => QuorumMessage::Query { place, is_strict },
+            Phase::Stores(new) => QuorumMessage::Keep(place, new.clone()),
         };
-        let mut silent = self.copies_of(group);
-        silent.retain(|member| !self.quorums.open[&number].answered.contains_key(member));
+        let mut silent = self.group_replicas(group);
+        silent.retain(|member| !self.quorums.operations[&number].responses.contains_key(member));
         self.send_to_replicas(ctx, &silent, number, step);
     }
 
@@ -148,37 +152,39 @@ impl<S: Spread> Groups<S> {
         ctx: &mut Ctx<'_, Self>,
         copies: &[ActorId],
         number: u64,
-        step: Exchange,
+        step: QuorumMessage,
     ) {
         let (me, message) = (self.me, Message::Exchange { number, step });
         copies.iter().filter(|&&it| it != me).for_each(|&it| ctx.send_early(it, &message));
         if let Message::Exchange { step, .. } = message
             && copies.contains(&me)
         {
-            self.exchange(ctx, me, number, step);
+            self.handle_quorum_message(ctx, me, number, step);
         }
     }
 
     /// Handles a coordinator's request or a replica's response. A response is sent only once the
     /// data that it reports is durable.
-    pub(super) fn exchange(
+    pub(super) fn handle_quorum_message(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: ActorId,
         number: u64,
-        step: Exchange,
+        step: QuorumMessage,
     ) {
         let answer = match step {
-            Exchange::Query { place, is_strict } => {
-                self.find(&place, is_strict).map(Exchange::Found)
+            QuorumMessage::Query { place, is_strict } => {
+                self.newest_write(&place, is_strict).map(QuorumMessage::Found)
             }
-            Exchange::Keep(place, new) => self.keep(ctx, place, new).then_some(Exchange::Kept),
-            answer => return self.count_answer(ctx, from, number, answer),
+            QuorumMessage::Keep(place, new) => {
+                self.store_pending_write(ctx, place, new).then_some(QuorumMessage::Kept)
+            }
+            answer => return self.count_response(ctx, from, number, answer),
         };
         match answer.filter(|_| number != NO_RESPONSE) {
             Some(step) if from == self.me => {
-                self.quorums.own.push_back((ctx.position(), number, step));
-                ctx.tell_when_durable();
+                self.quorums.local_responses.push_back((ctx.position(), number, step));
+                ctx.notify_when_durable();
             }
             Some(step) => ctx.send(from, &Message::Exchange { number, step }),
             None => {}
@@ -186,38 +192,42 @@ impl<S: Spread> Groups<S> {
     }
 
     /// Counts the responses of this member's own replicas that have become durable.
-    pub(super) fn count_own(&mut self, ctx: &mut Ctx<'_, Self>) {
-        while self.quorums.own.front().is_some_and(|(written, ..)| *written <= ctx.durable())
-            && let Some((_, number, answer)) = self.quorums.own.pop_front()
+    pub(super) fn count_local_responses(&mut self, ctx: &mut Ctx<'_, Self>) {
+        while self
+            .quorums
+            .local_responses
+            .front()
+            .is_some_and(|(written, ..)| *written <= ctx.durable())
+            && let Some((_, number, answer)) = self.quorums.local_responses.pop_front()
         {
-            self.count_answer(ctx, self.me, number, answer);
+            self.count_response(ctx, self.me, number, answer);
         }
     }
 
-    fn count_answer(
+    fn count_response(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: ActorId,
         number: u64,
-        answer: Exchange,
+        answer: QuorumMessage,
     ) {
-        let takes_first = self.makes(Mistake::FirstAnswer);
-        let Some(operation) = self.quorums.open.get_mut(&number) else { return };
+        let takes_first = self.has_injected_bug(InjectedBug::FirstAnswer);
+        let Some(operation) = self.quorums.operations.get_mut(&number) else { return };
         match (&operation.phase, answer) {
-            (Phase::Queries, Exchange::Found(found)) => {
-                let is_first = operation.answered.is_empty();
-                operation.answered.insert(from, found.version);
+            (Phase::Queries, QuorumMessage::Found(found)) => {
+                let is_first = operation.responses.is_empty();
+                operation.responses.insert(from, found.version);
                 if is_first || (found.version > operation.newest.version && !takes_first) {
                     operation.newest = found;
                 }
-                if operation.answered.len() >= operation.read {
-                    self.end_query(ctx, number);
+                if operation.responses.len() >= operation.read_quorum {
+                    self.finish_query_phase(ctx, number);
                 }
             }
-            (Phase::Stores(new), Exchange::Kept) => {
-                operation.answered.insert(from, new.version);
-                if operation.answered.len() >= operation.write {
-                    self.end_operation(ctx, number, None);
+            (Phase::Stores(new), QuorumMessage::Kept) => {
+                operation.responses.insert(from, new.version);
+                if operation.responses.len() >= operation.write_quorum {
+                    self.finish_operation(ctx, number, None);
                 }
             }
             // A late response to an earlier phase.
@@ -226,39 +236,42 @@ impl<S: Spread> Groups<S> {
     }
 
     /// Ends the query phase once a read quorum has responded.
-    fn end_query(&mut self, ctx: &mut Ctx<'_, Self>, number: u64) {
-        let (is_by_clock, writes_back) =
-            (self.makes(Mistake::ClockOnly), !self.makes(Mistake::NoWriteBack));
-        let Some(operation) = self.quorums.open.get_mut(&number) else { return };
+    fn finish_query_phase(&mut self, ctx: &mut Ctx<'_, Self>, number: u64) {
+        let (is_by_clock, writes_back) = (
+            self.has_injected_bug(InjectedBug::ClockOnly),
+            !self.has_injected_bug(InjectedBug::NoWriteBack),
+        );
+        let Some(operation) = self.quorums.operations.get_mut(&number) else { return };
         let seen = operation.newest.version;
-        if let Some(Access::Write(_, value)) = S::access(&operation.request) {
+        if let Some(KeyAccess::Write(_, value)) = S::access(&operation.request) {
             let above = if is_by_clock { 0 } else { seen.time_us.saturating_add(1) };
             let (time_us, tie) = (above.max(ctx.wall() / 1_000), ctx.random().next_u64());
             let (version, value) = (Version { time_us, tie }, value.map(<[u8]>::to_vec));
             operation.phase = Phase::Stores(Versioned { version, value });
-            operation.answered.clear();
-            return self.ask_copies(ctx, number);
+            operation.responses.clear();
+            return self.send_current_phase(ctx, number);
         }
-        let behind = operation.answered.iter().filter(|(_, version)| **version < seen);
+        let behind = operation.responses.iter().filter(|(_, version)| **version < seen);
         let behind: Vec<ActorId> = behind.map(|(member, _)| *member).collect();
-        operation.answered.retain(|_, version| *version >= seen);
-        let is_safe = operation.answered.len() >= operation.write || seen == Version::default();
+        operation.responses.retain(|_, version| *version >= seen);
+        let is_safe =
+            operation.responses.len() >= operation.write_quorum || seen == Version::default();
         if operation.is_strict && writes_back && !is_safe {
             ctx.reached("groups: a read writes its result back");
             operation.phase = Phase::Stores(operation.newest.clone());
-            return self.ask_copies(ctx, number);
+            return self.send_current_phase(ctx, number);
         }
         if !behind.is_empty() && writes_back {
             ctx.reached("groups: a read repairs a replica");
-            let repair = Exchange::Keep(operation.place.clone(), operation.newest.clone());
+            let repair = QuorumMessage::Keep(operation.key.clone(), operation.newest.clone());
             self.send_to_replicas(ctx, &behind, NO_RESPONSE, repair);
         }
-        self.end_operation(ctx, number, None);
+        self.finish_operation(ctx, number, None);
     }
 
     /// Responds to the client, and starts its next request for the same key.
-    fn end_operation(&mut self, ctx: &mut Ctx<'_, Self>, number: u64, refusal: Option<Refusal>) {
-        let Some(ended) = self.quorums.open.remove(&number) else { return };
+    fn finish_operation(&mut self, ctx: &mut Ctx<'_, Self>, number: u64, refusal: Option<Refusal>) {
+        let Some(ended) = self.quorums.operations.remove(&number) else { return };
         match refusal {
             Some(refusal) => ctx.refuse_after(Position(0), ended.from, &refusal),
             None => {
@@ -266,42 +279,53 @@ impl<S: Spread> Groups<S> {
                 ctx.reply_after(Position(0), ended.from, &Message::Client(answer));
             }
         }
-        let name = (ended.from.actor, ended.place);
-        let Some(row) = self.quorums.rows.get_mut(&name) else { return };
+        let name = (ended.from.actor, ended.key);
+        let Some(row) = self.quorums.queues.get_mut(&name) else { return };
         // Requests end in queue order, even when they time out.
         row.pop_front();
-        let Some(&next) = row.front() else { return drop(self.quorums.rows.remove(&name)) };
-        if let Some(operation) = self.quorums.open.get_mut(&next) {
-            (operation.phase, operation.since) = (Phase::Queries, ctx.now());
+        let Some(&next) = row.front() else { return drop(self.quorums.queues.remove(&name)) };
+        if let Some(operation) = self.quorums.operations.get_mut(&next) {
+            (operation.phase, operation.started_at) = (Phase::Queries, ctx.now());
         }
-        self.ask_copies(ctx, next);
+        self.send_current_phase(ctx, next);
     }
 
     /// Retries replicas that have not responded, and fails requests that have timed out.
-    pub(super) fn retry_quorums(&mut self, ctx: &mut Ctx<'_, Self>) {
+    pub(super) fn retry_quorum_requests(&mut self, ctx: &mut Ctx<'_, Self>) {
         let now = ctx.now();
         let is_due = |(_, it): &(&u64, &Operation<S::Message>)| {
-            it.phase != Phase::Waits && now.since(it.sent) >= RETRY_INTERVAL
+            it.phase != Phase::Waits && now.since(it.sent_at) >= RETRY_INTERVAL
         };
-        let due: Vec<u64> = self.quorums.open.iter().filter(is_due).map(|(n, _)| *n).collect();
+        let due: Vec<u64> =
+            self.quorums.operations.iter().filter(is_due).map(|(n, _)| *n).collect();
         for number in due {
-            match self.quorums.open.get(&number).filter(|it| now.since(it.since) >= REQUEST_TIMEOUT)
+            match self
+                .quorums
+                .operations
+                .get(&number)
+                .filter(|it| now.since(it.started_at) >= REQUEST_TIMEOUT)
             {
-                Some(operation) => self.end_operation(ctx, number, Some(self.missed(operation))),
-                None => self.ask_copies(ctx, number),
+                Some(operation) => {
+                    self.finish_operation(ctx, number, Some(self.quorum_error(operation)));
+                }
+                None => self.send_current_phase(ctx, number),
             }
         }
     }
 
     /// Returns the error for a request that missed its quorum. A write's outcome is unknown,
     /// because even a single replica may still propagate it.
-    fn missed(&self, operation: &Operation<S::Message>) -> Refusal {
+    fn quorum_error(&self, operation: &Operation<S::Message>) -> Refusal {
         let is_storing = matches!(operation.phase, Phase::Stores(_));
-        let is_write = matches!(S::access(&operation.request), Some(Access::Write(..)));
-        let is_unknown = is_storing && is_write && !self.makes(Mistake::FalseRefusal);
-        let (what, needed) =
-            if is_storing { ("write", operation.write) } else { ("read", operation.read) };
-        let count = operation.answered.len();
+        let is_write = matches!(S::access(&operation.request), Some(KeyAccess::Write(..)));
+        let is_unknown =
+            is_storing && is_write && !self.has_injected_bug(InjectedBug::FalseRefusal);
+        let (what, needed) = if is_storing {
+            ("write", operation.write_quorum)
+        } else {
+            ("read", operation.read_quorum)
+        };
+        let count = operation.responses.len();
         let full = match is_storing && self.pending.is_full() {
             true => "; this member has too many writes waiting for a leader",
             false => "",

@@ -10,11 +10,11 @@ use alloc::vec::Vec;
 
 use squall_node::{ActorId, Ctx, Duration, Form, Instant, Refusal, Sender, Wire, code};
 
-use super::{Carried, Groups, Message, Spread, read};
+use super::{EncodedMessage, Groups, Message, ShardedService, decode_response};
 use crate::message::Message as Word;
 use crate::node::name_of_client;
-use crate::record::{Forward, RequestId};
-use crate::service::Ask;
+use crate::record::{ForwardedRequest, RequestId};
+use crate::service::StateOperation;
 use crate::state::Owner;
 
 /// How long to wait for a response before trying the next replica. If no replica is reachable by
@@ -23,35 +23,35 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A relayed request that is waiting for a response.
 #[derive(Clone, Debug)]
-pub(super) struct Relayed {
+pub(super) struct RelayedRequest {
     from: Sender,
     group: u16,
-    word: Carried,
-    changes: bool,
-    since: Instant,
+    message: EncodedMessage,
+    is_write: bool,
+    started_at: Instant,
     /// The target and time of the last attempt, and the number of attempts.
     to: Option<ActorId>,
-    said: Instant,
-    times: usize,
+    sent_at: Instant,
+    attempts: usize,
 }
 
-impl<S: Spread> Groups<S> {
+impl<S: ShardedService> Groups<S> {
     /// Returns a `MOVED` redirection for `slot`, or `None` if its leader's address is unknown.
-    pub(super) fn elsewhere(&self, slot: u16) -> Option<String> {
+    pub(super) fn moved_redirection(&self, slot: u16) -> Option<String> {
         let leader = self.leader(self.layout.group(slot))?;
-        let address = &self.others.get(&leader)?.address;
+        let address = &self.peers.get(&leader)?.address;
         (!address.is_empty()).then(|| format!("MOVED {slot} {address}"))
     }
 
     /// Wraps a request with the identity of the client that sent it.
-    pub(super) fn signed(
+    pub(super) fn with_client_identity(
         ctx: &Ctx<'_, Self>,
         from: Sender,
         request: S::Message,
-    ) -> Forward<S::Message> {
+    ) -> ForwardedRequest<S::Message> {
         let client = name_of_client(ctx, from.actor);
         let id = RequestId { owner: Owner { client, first: 0 }, number: from.msg_id };
-        Forward { id, seat: None, is_async: false, request }
+        ForwardedRequest { id, origin: None, is_async: false, request }
     }
 
     /// Relays a request to the replicas of its group.
@@ -60,9 +60,9 @@ impl<S: Spread> Groups<S> {
         ctx: &mut Ctx<'_, Self>,
         from: Sender,
         group: u16,
-        request: Forward<S::Message>,
+        request: ForwardedRequest<S::Message>,
     ) {
-        let changes = !matches!(S::ask(&request.request), Ok(Ask::Read(_)));
+        let changes = !matches!(S::ask(&request.request), Ok(StateOperation::Read(_)));
         self.relay_message(ctx, from, group, (&Word::Proxy(request), changes));
     }
 
@@ -72,42 +72,51 @@ impl<S: Spread> Groups<S> {
         ctx: &mut Ctx<'_, Self>,
         from: Sender,
         group: u16,
-        (word, changes): (&Word<S::Message>, bool),
+        (message, is_write): (&Word<S::Message>, bool),
     ) {
-        self.asked += 1;
+        self.last_request_id += 1;
         let mut body = Vec::new();
-        word.encode(&mut body);
-        let (msg_id, in_reply_to, form) = (Some(self.asked), None, Form::Binary);
-        let word = Carried { msg_id, in_reply_to, name: word.name(), form, body };
-        let (since, said) = (ctx.now(), ctx.now());
-        let mut new = Relayed { from, group, word, changes, since, to: None, said, times: 0 };
+        message.encode(&mut body);
+        let (msg_id, in_reply_to, form) = (Some(self.last_request_id), None, Form::Binary);
+        let message = EncodedMessage { msg_id, in_reply_to, name: message.name(), form, body };
+        let (started_at, sent_at) = (ctx.now(), ctx.now());
+        let mut new = RelayedRequest {
+            from,
+            group,
+            message,
+            is_write,
+            started_at,
+            to: None,
+            sent_at,
+            attempts: 0,
+        };
         // This member's own requests are independent of each other.
         if from.actor != self.me {
-            self.lanes.open((from.actor, group), changes);
+            self.lanes.begin_request((from.actor, group), is_write);
         }
         self.send_to_next_target(ctx, &mut new);
-        self.relayed.insert(self.asked, new);
+        self.relayed.insert(self.last_request_id, new);
     }
 
     /// Returns the reachable replicas of a group on other members, leader first.
     pub(super) fn relay_targets(&self, group: u16, now: Instant) -> Vec<ActorId> {
-        let is_heard = |member: &ActorId| *member != self.me && self.reaches(*member, now);
+        let is_heard = |member: &ActorId| *member != self.me && self.can_reach(*member, now);
         let leader = self.leader(group);
-        let others = self.places.members(group).into_iter().flat_map(|it| &it.voters);
+        let others = self.placement.members(group).into_iter().flat_map(|it| &it.voters);
         let others = others.copied().filter(|member| leader != Some(*member));
         leader.into_iter().chain(others).filter(is_heard).collect()
     }
 
     /// Sends a request to the next target.
-    fn send_to_next_target(&mut self, ctx: &mut Ctx<'_, Self>, it: &mut Relayed) {
+    fn send_to_next_target(&mut self, ctx: &mut Ctx<'_, Self>, it: &mut RelayedRequest) {
         let now = ctx.now();
         let places = self.relay_targets(it.group, now);
-        it.said = now;
-        it.to = places.get(it.times % places.len().max(1)).copied();
-        self.lanes.sent((it.from.actor, it.group), it.to);
+        it.sent_at = now;
+        it.to = places.get(it.attempts % places.len().max(1)).copied();
+        self.lanes.record_target((it.from.actor, it.group), it.to);
         if let Some(to) = it.to {
-            it.times += 1;
-            ctx.send_early(to, &Message::Within { group: it.group, word: it.word.clone() });
+            it.attempts += 1;
+            ctx.send_early(to, &Message::Within { group: it.group, word: it.message.clone() });
         }
     }
 
@@ -120,10 +129,10 @@ impl<S: Spread> Groups<S> {
         let (now, mut over) = (ctx.now(), Vec::new());
         let mut relayed = core::mem::take(&mut self.relayed);
         for (number, it) in &mut relayed {
-            let is_in_vain = it.to.is_none() && now.since(it.since) >= RETRY_INTERVAL;
+            let is_in_vain = it.to.is_none() && now.since(it.started_at) >= RETRY_INTERVAL;
             let is_lost = gone.is_some() && it.to == gone;
-            let is_due = is_lost || now.since(it.said) >= RETRY_INTERVAL;
-            if is_in_vain || now.since(it.since) >= self.options.patience {
+            let is_due = is_lost || now.since(it.sent_at) >= RETRY_INTERVAL;
+            if is_in_vain || now.since(it.started_at) >= self.options.patience {
                 over.push(*number);
             } else if is_due && !self.lanes.forbids_retry((it.from.actor, it.group)) {
                 ctx.reached("groups: a request is retried at another member");
@@ -135,32 +144,32 @@ impl<S: Spread> Groups<S> {
             }
         }
         for it in over.into_iter().filter_map(|number| relayed.remove(&number)) {
-            self.lanes.close((it.from.actor, it.group));
+            self.lanes.end_request((it.from.actor, it.group));
             let text = "the replicas of this key did not respond";
             // A write's outcome is unknown, unless it was never sent.
-            let is_lost = it.changes && it.times > 0;
+            let is_lost = it.is_write && it.attempts > 0;
             let code = if is_lost { code::TIMEOUT } else { code::TEMPORARILY_UNAVAILABLE };
-            self.answer(ctx, it.from, Err(Refusal { code, text: text.into() }));
+            self.respond(ctx, it.from, Err(Refusal { code, text: text.into() }));
         }
         self.relayed = relayed;
     }
 
     /// Handles another member's response to a relayed request.
-    pub(super) fn answered(&mut self, ctx: &mut Ctx<'_, Self>, word: &Carried) {
+    pub(super) fn handle_relay_response(&mut self, ctx: &mut Ctx<'_, Self>, word: &EncodedMessage) {
         let relayed = word.in_reply_to.and_then(|number| self.relayed.remove(&number));
         let Some(it) = relayed else { return };
-        self.lanes.close((it.from.actor, it.group));
-        let answer = read::<S::Message>(&word.name, word.form, &word.body);
+        self.lanes.end_request((it.from.actor, it.group));
+        let answer = decode_response::<S::Message>(&word.name, word.form, &word.body);
         // A refusal is not definite if a duplicate may have been applied, whether from a retry or
         // from the network.
-        let is_only_copy = it.times < 2 && self.options.is_once;
+        let is_only_copy = it.attempts < 2 && self.options.is_once;
         let is_sure = |refusal: &Refusal| {
-            !it.changes || is_only_copy || refusal.is_of_the_state() || !refusal.is_definite()
+            !it.is_write || is_only_copy || refusal.is_state_error() || !refusal.is_definite()
         };
         let answer = answer.map_err(|refusal| match is_sure(&refusal) {
             true => refusal,
             false => Refusal { code: code::TIMEOUT, ..refusal },
         });
-        self.answer(ctx, it.from, answer);
+        self.respond(ctx, it.from, answer);
     }
 }

@@ -9,15 +9,15 @@ use alloc::vec::Vec;
 
 use squall_node::{Duration, Instant};
 
-use super::{Groups, Spread, is_led_by};
+use super::{Groups, ShardedService, is_led_by};
 
 /// How long a former leader still includes a group in new scans.
 const RECENTLY: Duration = Duration::from_secs(60);
 
-impl<S: Spread> Groups<S> {
+impl<S: ShardedService> Groups<S> {
     /// Records the non-empty groups that this member leads.
-    pub(super) fn note_led_groups(&mut self, now: Instant) {
-        for (group, kept) in &self.kept {
+    pub(super) fn record_led_groups(&mut self, now: Instant) {
+        for (group, kept) in &self.replicas {
             let has_keys = kept.node().state().is_some_and(|state| S::keys_count(state) > 0);
             if has_keys && is_led_by(kept, self.me) {
                 self.last_led.insert(*group, now);

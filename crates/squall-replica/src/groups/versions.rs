@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u32, put_u64};
 
-use super::message::group;
+use super::message::read_group_id;
 
 /// The version of a write; the highest wins. Zero means that the key has had no leaderless write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,7 +49,7 @@ impl Versioned {
 
 /// A request that needs no leader, because it depends only on the last write to one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Access<'r> {
+pub enum KeyAccess<'r> {
     /// Reads a key.
     Read(&'r [u8]),
     /// Sets a key, or deletes it if the value is `None`.
@@ -58,29 +58,29 @@ pub enum Access<'r> {
 
 /// A key and the group that owns it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct GroupKey {
     pub(super) group: u16,
     pub(super) key: Vec<u8>,
 }
 
-impl Place {
+impl GroupKey {
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         put_u32(out, self.group.into());
         put_bytes(out, &self.key);
     }
 
     pub(super) fn decode(from: &mut Reader<'_>) -> Result<Self, WireError> {
-        Ok(Self { group: group(from)?, key: from.bytes()?.to_vec() })
+        Ok(Self { group: read_group_id(from)?, key: from.bytes()?.to_vec() })
     }
 }
 
 /// A message between the coordinator of a leaderless request and a replica of the key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Exchange {
+pub enum QuorumMessage {
     /// Asks a replica for a key's value and version.
     Query {
         /// The key to look up.
-        place: Place,
+        place: GroupKey,
         /// If set, a replica responds only if it has every write that it ever reported or
         /// acknowledged.
         is_strict: bool,
@@ -88,7 +88,7 @@ pub enum Exchange {
     /// The response to `Query`.
     Found(Versioned),
     /// Asks a replica to store a value, unless it has a newer one.
-    Keep(Place, Versioned),
+    Keep(GroupKey, Versioned),
     /// The response to `Keep`: the value, or a newer one, is durable.
     Kept,
 }
@@ -100,7 +100,7 @@ const KEPT: &str = "kept";
 /// Reserved message names, which binary client messages must not use.
 pub(super) const NAMES: [&str; 4] = [QUERY, FOUND, KEEP, KEPT];
 
-impl Exchange {
+impl QuorumMessage {
     pub(super) const fn name(&self) -> &'static str {
         match self {
             Self::Query { .. } => QUERY,
@@ -127,9 +127,9 @@ impl Exchange {
 
     pub(super) fn decode(name: &str, from: &mut Reader<'_>) -> Result<Self, WireError> {
         Ok(match name {
-            QUERY => Self::Query { place: Place::decode(from)?, is_strict: from.u8()? == 1 },
+            QUERY => Self::Query { place: GroupKey::decode(from)?, is_strict: from.u8()? == 1 },
             FOUND => Self::Found(Versioned::decode(from)?),
-            KEEP => Self::Keep(Place::decode(from)?, Versioned::decode(from)?),
+            KEEP => Self::Keep(GroupKey::decode(from)?, Versioned::decode(from)?),
             KEPT => Self::Kept,
             _ => return Err(WireError::UnknownName),
         })

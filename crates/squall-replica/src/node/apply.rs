@@ -4,18 +4,18 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use squall_node::{Ctx, Duration, Sender, WireError, hash_text};
-use squall_raft::{Entry, Index, Kind};
+use squall_raft::{Entry, EntryKind, Index};
 
-use super::{APPLY_BYTES, Alarm, Group, PREFETCH_MIN, Replicated};
+use super::{APPLY_BYTES, Group, PREFETCH_MIN, ReplicaTimer, Replicated};
 use crate::record::{Departure, Event, Record, records};
 use crate::service::Service;
-use crate::sessions::{Outcome, unknown};
+use crate::sessions::{Outcome, indefinite_error};
 use crate::state::State;
 
 impl<S: Service> Group<S> {
     /// Applies committed entries in order and responds to their clients. It yields to other inputs
     /// during a long backlog, such as after a restart.
-    pub(super) fn apply(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+    pub(super) fn apply_committed(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let next = self.applied.next();
         let entries = match self.raft.entries(ctx, next, APPLY_BYTES) {
             Ok(entries) => entries,
@@ -23,22 +23,22 @@ impl<S: Service> Group<S> {
         };
         for entry in entries {
             assert_eq!(entry.id.index, self.applied.next(), "entries are applied in order");
-            entry.claim_applied(ctx);
-            if let Err(error) = self.apply_one(ctx, &entry) {
+            entry.assert_state_machine_safety(ctx);
+            if let Err(error) = self.apply_entry(ctx, &entry) {
                 return ctx
                     .halt(format!("entry {} is not a valid command: {error}", entry.id.index.0));
             }
             self.applied = entry.id.index;
-            self.keeping.fresh_bytes += entry.data.len() as u64;
+            self.snapshots.bytes_since_snapshot += entry.data.len() as u64;
         }
-        assert!(self.applied <= self.raft.commit(), "only committed entries are applied");
-        self.raft.applied(self.applied);
-        if self.applied < self.raft.commit() {
-            ctx.arm(Duration::ZERO, Alarm::Piece);
+        assert!(self.applied <= self.raft.commit_index(), "only committed entries are applied");
+        self.raft.set_applied(self.applied);
+        if self.applied < self.raft.commit_index() {
+            ctx.arm(Duration::ZERO, ReplicaTimer::Piece);
         }
     }
 
-    fn apply_one(
+    fn apply_entry(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         entry: &Entry,
@@ -46,13 +46,13 @@ impl<S: Service> Group<S> {
         let index = entry.id.index;
         // If another entry was committed at this index, these requests will never take effect.
         let (own, overwritten) = match self.writes.remove(&index) {
-            Some(writing) if writing.placed == entry.id => (writing.senders, None),
+            Some(writing) if writing.entry_id == entry.id => (writing.senders, None),
             other => (Vec::new(), other),
         };
-        if entry.kind == Kind::Command {
+        if entry.kind == EntryKind::Command {
             let (before_ms, mut senders) = (self.state.time_ms, own.into_iter());
             let records: Vec<_> = records(&entry.data).collect::<Result<_, _>>()?;
-            self.keeping.batched += records.len().saturating_sub(1) as u64;
+            self.snapshots.batched += records.len().saturating_sub(1) as u64;
             if records.len() >= PREFETCH_MIN {
                 self.state.state.prefetch(&mut records.iter().filter_map(|record| match record {
                     Record::Command(record) => Some((record.command.name, record.command.body)),
@@ -70,7 +70,7 @@ impl<S: Service> Group<S> {
             self.restored.take_if(|restore| restore.end < index);
             self.set_clock(ctx.now());
         }
-        overwritten.into_iter().for_each(|writing| self.has_lost_its_place(ctx, writing));
+        overwritten.into_iter().for_each(|writing| self.abort_overwritten_write(ctx, writing));
         Ok(())
     }
 
@@ -81,11 +81,15 @@ impl<S: Service> Group<S> {
         record: &Record<'_>,
     ) -> Result<Outcome<<S::State as State>::Answer>, WireError> {
         match record {
-            Record::Command(command) if !self.reads_of.is_empty() => {
-                self.answer_before(ctx, hash_text(command.client), command.number.unwrap_or(0));
+            Record::Command(command) if !self.reads_by_client.is_empty() => {
+                self.serve_reads_before(
+                    ctx,
+                    hash_text(command.client),
+                    command.number.unwrap_or(0),
+                );
             }
             Record::Event(Event::Departure(Departure::Client { owner, .. }), _) => {
-                self.has_left(owner);
+                self.on_departure_logged(owner);
             }
             Record::Command(_) | Record::Event(..) => {}
         }
@@ -104,7 +108,7 @@ impl<S: Service> Group<S> {
                 ctx.reached("replica: a duplicate request gets its original response");
                 answer
             }
-            Outcome::Old => Err(unknown("the client has since sent a newer request")),
+            Outcome::Old => Err(indefinite_error("the client has since sent a newer request")),
         };
         self.reply(ctx, to, answer);
     }

@@ -7,13 +7,15 @@ use alloc::vec::Vec;
 use core::mem;
 
 use squall_node::{Ctx, Duration, Wire};
-use squall_raft::{Denied, EntryId};
+use squall_raft::{EntryId, RejectReason};
 
-use super::forwarding::Waiting;
-use super::writes::Writing;
+use super::forwarding::PendingRequest;
+use super::writes::ProposedWrite;
 use super::{Group, Replicated};
 use crate::message::Message;
-use crate::record::{BATCH_HEADER, Event, Forward, put_command, put_guard, put_with_length};
+use crate::record::{
+    BATCH_HEADER, Event, ForwardedRequest, put_command, put_guard, put_with_length,
+};
 use crate::service::Service;
 
 /// A batch is appended once it has this size, so that it fits the reserve of a nearly full disk.
@@ -33,7 +35,7 @@ pub(super) struct Batch<S: Service> {
 }
 
 /// A request, and its timeout if it may be forwarded.
-type Request<S> = (Waiting<S>, Option<Duration>);
+type Request<S> = (PendingRequest<S>, Option<Duration>);
 
 impl<S: Service> Batch<S> {
     pub(super) const fn new() -> Self {
@@ -57,7 +59,7 @@ impl<S: Service> Batch<S> {
     /// [`Batch::reject`] must follow.
     pub(super) fn encode(
         &mut self,
-        request: &Forward<S::Message>,
+        request: &ForwardedRequest<S::Message>,
         command: &impl Wire,
         time_ms: u64,
         is_guarded: bool,
@@ -75,7 +77,7 @@ impl<S: Service> Batch<S> {
         self.entry.len() - start
     }
 
-    pub(super) fn accept(&mut self, request: Waiting<S>, timeout: Option<Duration>) {
+    pub(super) fn accept(&mut self, request: PendingRequest<S>, timeout: Option<Duration>) {
         self.clients.push(squall_node::hash_text(&request.forward.id.owner.client));
         self.requests.push((request, timeout));
     }
@@ -107,7 +109,7 @@ impl<S: Service> Group<S> {
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         event: &Event,
-    ) -> Result<EntryId, Denied> {
+    ) -> Result<EntryId, RejectReason> {
         self.propose_batch(ctx);
         let entry = event.encode(self.time_ms(ctx.now()));
         self.raft.propose(ctx, &entry)
@@ -118,6 +120,7 @@ impl<S: Service> Group<S> {
         if self.batch.is_empty() {
             return;
         }
+        assert_eq!(self.batch.clients.len(), self.batch.requests.len(), "a request has a client");
         let proposed = self.raft.propose(ctx, self.batch.entry());
         self.batch.clear_entry();
         let mut requests = mem::take(&mut self.batch.requests);
@@ -140,7 +143,7 @@ impl<S: Service> Group<S> {
     fn await_commit(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        placed: EntryId,
+        entry_id: EntryId,
         requests: &[Request<S>],
     ) {
         if requests.len() > 1 {
@@ -148,9 +151,10 @@ impl<S: Service> Group<S> {
         }
         self.full_since = None;
         self.batch.clients.dedup();
-        self.latest.extend(self.batch.clients.iter().map(|&client| (client, placed.index)));
+        self.last_write_by_client
+            .extend(self.batch.clients.iter().map(|&client| (client, entry_id.index)));
         let mut senders = Vec::with_capacity(requests.len());
-        for (Waiting { from, forward, .. }, _) in requests {
+        for (PendingRequest { from, forward, .. }, _) in requests {
             let early = forward.is_async.then(|| S::answer_in_advance(&forward.request)).flatten();
             senders.push(early.is_none().then_some(*from));
             if let Some(answer) = early {
@@ -158,10 +162,13 @@ impl<S: Service> Group<S> {
             }
         }
         let before = match senders.iter().any(Option::is_some) {
-            true => self.writes.insert(placed.index, Writing { placed, senders, since: ctx.now() }),
-            false => self.writes.remove(&placed.index),
+            true => self.writes.insert(
+                entry_id.index,
+                ProposedWrite { entry_id, senders, received_at: ctx.now() },
+            ),
+            false => self.writes.remove(&entry_id.index),
         };
         // Requests already at this index date from an earlier term in which this member led.
-        before.into_iter().for_each(|writing| self.has_lost_its_place(ctx, writing));
+        before.into_iter().for_each(|writing| self.abort_overwritten_write(ctx, writing));
     }
 }

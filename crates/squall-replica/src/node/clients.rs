@@ -9,7 +9,7 @@ use squall_node::{ActorId, Ctx, Duration, Instant, Node, PeerHint, Sender};
 
 use super::{Group, Replicated};
 use crate::message::Message;
-use crate::record::{Departure, Event, Seat, Turn};
+use crate::record::{Departure, Event, Origin, RequestMode};
 use crate::service::Service;
 use crate::state::Owner;
 
@@ -23,28 +23,28 @@ const SILENCE_MAX: Duration = Duration::from_secs(10);
 pub(super) struct Clients {
     /// See [`Presence`](crate::presence::Presence).
     era: u64,
-    there: BTreeMap<ActorId, Client>,
+    connected: BTreeMap<ActorId, Client>,
     /// Disconnected clients, each with its last request ID and the time when the leader was
     /// notified.
     leaving: BTreeMap<Owner, (u64, Option<Instant>)>,
     /// When the leader was last notified of a new era.
     era_announced_at: Option<Instant>,
     /// When this member last heard from each of the others. Used only while it leads.
-    heard: BTreeMap<ActorId, Instant>,
+    last_seen: BTreeMap<ActorId, Instant>,
     /// The time of the last check for silent members.
-    looked: Instant,
+    last_expiry_check: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Client {
-    first: u64,
-    last: u64,
+    first_request_id: u64,
+    last_request_id: u64,
     /// Whether the client has sent a command.
-    has_changed: bool,
+    has_written: bool,
 }
 
 /// Returns the name that identifies a client on all members.
-pub(crate) fn name<N: Node>(ctx: &Ctx<'_, N>, actor: ActorId) -> String {
+pub(crate) fn global_client_name<N: Node>(ctx: &Ctx<'_, N>, actor: ActorId) -> String {
     ctx.name(actor).map_or_else(|| format!("{actor:?}"), String::from)
 }
 
@@ -52,32 +52,32 @@ impl Clients {
     pub(super) const fn new(incarnation: u32, now: Instant) -> Self {
         Self {
             era: (incarnation as u64) << 32,
-            there: BTreeMap::new(),
+            connected: BTreeMap::new(),
             leaving: BTreeMap::new(),
             era_announced_at: None,
-            heard: BTreeMap::new(),
-            looked: now,
+            last_seen: BTreeMap::new(),
+            last_expiry_check: now,
         }
     }
 
     /// Returns the origin to attach to a request from one of this member's clients.
-    pub(super) const fn seat(&self, member: ActorId, turn: Turn) -> Seat {
-        Seat { member, era: self.era, turn }
+    pub(super) const fn origin(&self, member: ActorId, mode: RequestMode) -> Origin {
+        Origin { member, era: self.era, mode }
     }
 
     /// Records a request from a client. Returns the ID of the client's first request.
-    pub(super) fn meet(&mut self, from: Sender) -> u64 {
+    pub(super) fn record_request(&mut self, from: Sender) -> u64 {
         let number = from.msg_id.unwrap_or(0);
-        let new = Client { first: number, last: number, has_changed: false };
-        let client = self.there.entry(from.actor).or_insert(new);
-        client.last = client.last.max(number);
-        client.first
+        let new = Client { first_request_id: number, last_request_id: number, has_written: false };
+        let client = self.connected.entry(from.actor).or_insert(new);
+        client.last_request_id = client.last_request_id.max(number);
+        client.first_request_id
     }
 
     /// Records that a client has sent a command, so that the state is notified when it disconnects.
-    pub(super) fn changes(&mut self, actor: ActorId) {
-        if let Some(client) = self.there.get_mut(&actor) {
-            client.has_changed = true;
+    pub(super) fn record_write(&mut self, actor: ActorId) {
+        if let Some(client) = self.connected.get_mut(&actor) {
+            client.has_written = true;
         }
     }
 }
@@ -85,33 +85,34 @@ impl Clients {
 impl<S: Service> Group<S> {
     /// Cancels a departed client's blocking requests. If it had a connection, the state is
     /// notified.
-    pub(super) fn client_gone(
+    pub(super) fn on_client_disconnected(
         &mut self,
         ctx: &Ctx<'_, Replicated<S>>,
         actor: ActorId,
         hint: PeerHint,
     ) {
-        self.waits.leave(actor, ctx.now());
-        let Some(client) = self.clients.there.remove(&actor) else { return };
-        if client.has_changed && hint != PeerHint::Left {
-            let owner = Owner { client: name(ctx, actor), first: client.first };
-            self.clients.leaving.insert(owner, (client.last, None));
+        self.blocking.cancel_for_client(actor, ctx.now());
+        let Some(client) = self.clients.connected.remove(&actor) else { return };
+        if client.has_written && hint != PeerHint::Left {
+            let owner =
+                Owner { client: global_client_name(ctx, actor), first: client.first_request_id };
+            self.clients.leaving.insert(owner, (client.last_request_id, None));
         }
     }
 
     /// Records that a message has arrived from `member`.
-    pub(super) fn hear(&mut self, member: ActorId, now: Instant) {
-        self.clients.heard.insert(member, now);
+    pub(super) fn record_member_contact(&mut self, member: ActorId, now: Instant) {
+        self.clients.last_seen.insert(member, now);
     }
 
     /// Reports departures to the leader, repeating each until it appears in the log.
     pub(super) fn report_departures(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let (me, now) = (ctx.me(), ctx.now());
-        let first = self.state.presence.era_of(me);
+        let first = self.state.presence.current_era(me);
         if first > self.clients.era {
             ctx.reached("replica: a member learns that its clients were expired");
             // The state treats clients that are still connected as new ones.
-            (self.clients.era, self.clients.there) = (first, BTreeMap::new());
+            (self.clients.era, self.clients.connected) = (first, BTreeMap::new());
         }
         let Some(leader) = self.leader(me) else { return };
         let is_due = |told: Option<Instant>| told.is_none_or(|at| now.since(at) >= REPEAT_AFTER);
@@ -137,7 +138,7 @@ impl<S: Service> Group<S> {
                 ctx.send(leader, &Message::Departure(departure));
             }
         }
-        if leader == me && now.since(self.clients.looked) >= REPEAT_AFTER {
+        if leader == me && now.since(self.clients.last_expiry_check) >= REPEAT_AFTER {
             self.expire_silent_members(ctx);
         }
     }
@@ -152,7 +153,7 @@ impl<S: Service> Group<S> {
     }
 
     /// Stops reporting a departure once it is in the log.
-    pub(super) fn has_left(&mut self, owner: &Owner) {
+    pub(super) fn on_departure_logged(&mut self, owner: &Owner) {
         self.clients.leaving.remove(owner);
     }
 
@@ -160,18 +161,18 @@ impl<S: Service> Group<S> {
     fn expire_silent_members(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let (me, now) = (ctx.me(), ctx.now());
         // A new leader restarts the silence timers, since it has not yet heard from anyone.
-        let is_fresh = now.since(self.clients.looked) >= REPEAT_AFTER.times(3);
-        self.clients.looked = now;
+        let is_fresh = now.since(self.clients.last_expiry_check) >= REPEAT_AFTER.saturating_mul(3);
+        self.clients.last_expiry_check = now;
         if is_fresh {
-            self.clients.heard.clear();
+            self.clients.last_seen.clear();
         }
         let with_clients: Vec<_> = self.state.presence.members().collect();
         for (member, era) in with_clients {
-            let heard = *self.clients.heard.entry(member).or_insert(now);
+            let heard = *self.clients.last_seen.entry(member).or_insert(now);
             if member != me && now.since(heard) >= SILENCE_MAX {
                 ctx.reached("replica: a leader expires the clients of an unresponsive member");
                 self.propose_departure(ctx, Departure::Era { member, era });
-                self.clients.heard.insert(member, now);
+                self.clients.last_seen.insert(member, now);
             }
         }
     }

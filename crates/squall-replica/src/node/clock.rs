@@ -14,7 +14,7 @@ use crate::state::State;
 
 /// The timers of the node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Alarm {
+pub enum ReplicaTimer {
     /// A Raft timer.
     Raft(Timer),
     /// A deadline of the state has passed, or a blocking request is due.
@@ -24,13 +24,13 @@ pub enum Alarm {
     Piece,
 }
 
-impl From<Timer> for Alarm {
+impl From<Timer> for ReplicaTimer {
     fn from(timer: Timer) -> Self {
         Self::Raft(timer)
     }
 }
 
-impl fmt::Debug for Alarm {
+impl fmt::Debug for ReplicaTimer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Raft(timer) => timer.fmt(f),
@@ -46,21 +46,21 @@ impl fmt::Debug for Alarm {
 /// runs; a follower keeps the time of the last applied entry. If the state has no deadlines,
 /// nothing can expire early, so all clocks run.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Clock {
-    shown: (u64, Instant),
+pub(super) struct GroupClock {
+    last_reading: (u64, Instant),
     is_running: bool,
     /// The leader has stopped the clock because disks are full.
     is_paused: bool,
     /// The last tick: its index, its deadline, and when it was proposed.
-    ticked: Option<(Index, u64, Instant)>,
+    last_tick: Option<(Index, u64, Instant)>,
     /// The index and time of the last tick that was proposed for a read.
-    read_at: Option<(Index, u64)>,
+    last_read_tick: Option<(Index, u64)>,
     /// When the timer fires.
-    alarm: Option<Instant>,
+    timer_deadline: Option<Instant>,
     /// The term and time that a leader last announced, and when this member last announced the
     /// time.
-    heard: (Term, u64),
-    told: Instant,
+    leader_time: (Term, u64),
+    last_announced_at: Instant,
     /// The term of the last entry that this member had as a follower.
     last_term: Term,
 }
@@ -68,50 +68,50 @@ pub(super) struct Clock {
 /// Interval at which the leader announces the time while a deadline is pending.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(500);
 
-impl Clock {
+impl GroupClock {
     pub(super) const fn new(now: Instant, has_deadlines: bool) -> Self {
-        let (heard, last_term) = ((Term(0), 0), Term(0));
-        let (is_running, told) = (!has_deadlines, now);
-        let (ticked, read_at, alarm) = (None, None, None);
+        let (leader_time, last_term) = ((Term(0), 0), Term(0));
+        let (is_running, last_announced_at) = (!has_deadlines, now);
+        let (last_tick, last_read_tick, timer_deadline) = (None, None, None);
         Self {
-            shown: (0, now),
+            last_reading: (0, now),
             is_running,
             is_paused: false,
-            ticked,
-            read_at,
-            alarm,
-            heard,
-            told,
+            last_tick,
+            last_read_tick,
+            timer_deadline,
+            leader_time,
+            last_announced_at,
             last_term,
         }
     }
 
     /// Records the time that a leader has announced.
-    pub(super) fn hear(&mut self, term: Term, time_ms: u64) {
-        self.heard = self.heard.max((term, time_ms));
+    pub(super) fn record_leader_time(&mut self, term: Term, time_ms: u64) {
+        self.leader_time = self.leader_time.max((term, time_ms));
     }
 
     /// Records that the state has changed. If the deadline is still the same, the last tick left
     /// work to do, and the next one may follow immediately.
-    pub(super) const fn has_moved(&mut self) {
-        if let Some((_, due, _)) = &mut self.ticked {
+    pub(super) const fn mark_state_changed(&mut self) {
+        if let Some((_, due, _)) = &mut self.last_tick {
             *due = u64::MAX;
         }
     }
 
     /// Records that the timer has fired.
     pub(super) const fn mark_fired(&mut self) {
-        self.alarm = None;
+        self.timer_deadline = None;
     }
 
     fn time_ms(&self, now: Instant) -> u64 {
-        let (time_ms, then) = self.shown;
+        let (time_ms, then) = self.last_reading;
         if self.is_paused { time_ms } else { time_ms + now.since(then).as_millis() }
     }
 
     /// Returns when the clock will reach `time_ms` if it keeps running, or `None` on overflow.
-    fn when(&self, time_ms: u64) -> Option<Instant> {
-        let (shown, then) = self.shown;
+    fn instant_at(&self, time_ms: u64) -> Option<Instant> {
+        let (shown, then) = self.last_reading;
         then.checked_add(Duration::from_millis(time_ms.saturating_sub(shown)))
     }
 }
@@ -125,7 +125,7 @@ impl<S: Service> Group<S> {
     /// Sets the clock to the time of the last applied entry. A running clock never moves back.
     pub(super) fn set_clock(&mut self, now: Instant) {
         if !self.clock.is_running || self.state.time_ms > self.time_ms(now) {
-            self.clock.shown = (self.state.time_ms, now);
+            self.clock.last_reading = (self.state.time_ms, now);
         }
     }
 
@@ -137,9 +137,9 @@ impl<S: Service> Group<S> {
         if !S::State::HAS_DEADLINES {
             return;
         }
-        let pauses = S::pauses_when_full() && self.is_short_of_space();
+        let pauses = S::pauses_when_full() && self.is_low_on_space();
         if pauses != self.clock.is_paused {
-            (self.clock.shown, self.clock.is_paused) = ((self.time_ms(now), now), pauses);
+            (self.clock.last_reading, self.clock.is_paused) = ((self.time_ms(now), now), pauses);
         }
         if !leads {
             self.clock.last_term = self.raft.status().last.term;
@@ -150,10 +150,11 @@ impl<S: Service> Group<S> {
         // Trust only the last leader's announcement, since an earlier leader's clock may have been
         // ahead. Every leader writes an entry, which this member has unless the term was very
         // short.
-        let (term, heard_ms) = self.clock.heard;
+        let (term, heard_ms) = self.clock.leader_time;
         let known_ms = if leads && term == self.clock.last_term { heard_ms } else { 0 };
-        self.clock.shown = (self.state.time_ms.max(known_ms), now);
-        (self.clock.is_running, self.clock.ticked, self.clock.read_at) = (leads, None, None);
+        self.clock.last_reading = (self.state.time_ms.max(known_ms), now);
+        (self.clock.is_running, self.clock.last_tick, self.clock.last_read_tick) =
+            (leads, None, None);
     }
 
     /// Proposes a tick if the state's deadline has passed. Going through the log makes the deadline
@@ -167,26 +168,26 @@ impl<S: Service> Group<S> {
             self.probe_space(ctx);
         }
         let (now, time_ms) = (ctx.now(), self.time_ms(ctx.now()));
-        if now.since(self.clock.told) >= ANNOUNCE_INTERVAL {
-            self.clock.told = now;
+        if now.since(self.clock.last_announced_at) >= ANNOUNCE_INTERVAL {
+            self.clock.last_announced_at = now;
             let term = self.raft.status().term;
             let me = ctx.me();
-            for peer in self.raft.members().everybody().into_iter().filter(|&peer| peer != me) {
+            for peer in self.raft.members().all_nodes().into_iter().filter(|&peer| peer != me) {
                 ctx.send_early(peer, &Message::Time { term, time_ms });
             }
         }
         if time_ms < due {
             return;
         }
-        if let Some((index, same, at)) = self.clock.ticked
+        if let Some((index, same, at)) = self.clock.last_tick
             && (self.applied < index || same == due && now.since(at) < pause)
         {
             // A tick is in flight, or a recent one left the deadline unchanged.
             return;
         }
         // If the proposal fails, it is retried at the next heartbeat.
-        if let Some(index) = self.tick(ctx) {
-            self.clock.ticked = Some((index, due, now));
+        if let Some(index) = self.propose_tick(ctx) {
+            self.clock.last_tick = Some((index, due, now));
         }
     }
 
@@ -203,17 +204,17 @@ impl<S: Service> Group<S> {
         if self.state.state.deadline().is_none_or(|due| due > time_ms) {
             return Index::ZERO;
         }
-        if let Some((index, same)) = self.clock.read_at
+        if let Some((index, same)) = self.clock.last_read_tick
             && same == time_ms
         {
             return index;
         }
-        let index = self.tick(ctx);
-        self.clock.read_at = index.map(|index| (index, time_ms));
+        let index = self.propose_tick(ctx);
+        self.clock.last_read_tick = index.map(|index| (index, time_ms));
         index.unwrap_or(Index::ZERO)
     }
 
-    pub(super) fn tick(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> Option<Index> {
+    pub(super) fn propose_tick(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> Option<Index> {
         // Time stands still during an evaluation, which any new entry would invalidate.
         if self.evaluator.is_running() {
             return None;
@@ -222,16 +223,16 @@ impl<S: Service> Group<S> {
     }
 
     /// Arms the timer for the next deadline or blocking request.
-    pub(super) fn set_alarm(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+    pub(super) fn arm_timer(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         let now = ctx.now();
         let ticks = self.clock.is_running && S::State::HAS_DEADLINES;
         let deadline = if ticks { self.state.state.deadline() } else { None };
         // A deadline that has already passed is checked at every heartbeat instead.
-        let deadline = deadline.and_then(|due| self.clock.when(due)).filter(|&at| at > now);
-        let Some(next) = deadline.into_iter().chain(self.waits.next_due()).min() else { return };
-        if self.clock.alarm.is_none_or(|set| next < set) {
-            self.clock.alarm = Some(next);
-            ctx.arm(next.since(now), Alarm::Due);
+        let deadline = deadline.and_then(|due| self.clock.instant_at(due)).filter(|&at| at > now);
+        let Some(next) = deadline.into_iter().chain(self.blocking.next_due()).min() else { return };
+        if self.clock.timer_deadline.is_none_or(|set| next < set) {
+            self.clock.timer_deadline = Some(next);
+            ctx.arm(next.since(now), ReplicaTimer::Due);
         }
     }
 }

@@ -10,18 +10,18 @@ pub(crate) const CUT_OFF_AFTER: Duration = Duration::from_secs(2);
 
 /// When this member started, and when it last heard from each of the others.
 #[derive(Clone, Debug)]
-pub(crate) struct Contact {
+pub(crate) struct ContactTracker {
     started: Instant,
-    heard: BTreeMap<ActorId, Instant>,
+    last_seen: BTreeMap<ActorId, Instant>,
 }
 
-impl Contact {
+impl ContactTracker {
     pub(crate) const fn new(started: Instant) -> Self {
-        Self { started, heard: BTreeMap::new() }
+        Self { started, last_seen: BTreeMap::new() }
     }
 
-    pub(crate) fn hear(&mut self, member: ActorId, now: Instant) {
-        self.heard.insert(member, now);
+    pub(crate) fn record_contact(&mut self, member: ActorId, now: Instant) {
+        self.last_seen.insert(member, now);
     }
 
     /// Returns whether `me` can reach at most half of the voters.
@@ -33,7 +33,7 @@ impl Contact {
     ) -> bool {
         let (mut count, mut reached) = (0, 0);
         for voter in voters {
-            let heard = *self.heard.get(voter).unwrap_or(&self.started);
+            let heard = *self.last_seen.get(voter).unwrap_or(&self.started);
             count += 1;
             reached += usize::from(*voter == me || now.since(heard) < CUT_OFF_AFTER);
         }

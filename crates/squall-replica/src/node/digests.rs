@@ -26,15 +26,15 @@ const STEP_BYTES: usize = 128 << 10;
 const KEPT_MAX: usize = 3;
 
 pub(super) struct Digests<S: Service> {
-    hashing: Option<Hashing<S>>,
-    done: VecDeque<Digest>,
+    hashing: Option<PartialDigest<S>>,
+    completed: VecDeque<Digest>,
     /// The applied index at the last inspection, and since when it has been the same.
     applied: (Index, Instant),
     /// The earliest time for the next digest of an idle log.
     idle_due: Instant,
 }
 
-struct Hashing<S: Service> {
+struct PartialDigest<S: Service> {
     view: <S::State as State>::View,
     cursor: u64,
     digest: Digest,
@@ -42,28 +42,33 @@ struct Hashing<S: Service> {
 
 impl<S: Service> Digests<S> {
     const fn new(now: Instant) -> Self {
-        Self { hashing: None, done: VecDeque::new(), applied: (Index::ZERO, now), idle_due: now }
+        Self {
+            hashing: None,
+            completed: VecDeque::new(),
+            applied: (Index::ZERO, now),
+            idle_due: now,
+        }
     }
 
     /// Starts a digest, unless one is in progress.
     fn begin(&mut self, state: &S::State, index: Index) {
         let digest = Digest { group: 0, index: index.0, value: 0 };
-        self.hashing.get_or_insert_with(|| Hashing { view: state.view(), cursor: 0, digest });
+        self.hashing.get_or_insert_with(|| PartialDigest { view: state.view(), cursor: 0, digest });
     }
 
-    fn hash_more(&mut self) {
-        let Some(Hashing { view, cursor, digest }) = &mut self.hashing else { return };
+    fn hash_next_chunk(&mut self) {
+        let Some(PartialDigest { view, cursor, digest }) = &mut self.hashing else { return };
         let mut hashed = 0;
         while hashed < STEP_BYTES {
             // A skipped entry costs time too.
             hashed += 64;
-            let next = S::State::canonical_from(view, *cursor, &mut |piece| {
+            let next = S::State::canonical_snapshot_from(view, *cursor, &mut |piece| {
                 hashed += piece.len();
                 digest.value = mix(digest.value ^ hash_bytes(piece));
             });
             let Some(next) = next else {
-                self.done.push_front(*digest);
-                self.done.truncate(KEPT_MAX);
+                self.completed.push_front(*digest);
+                self.completed.truncate(KEPT_MAX);
                 self.hashing = None;
                 return;
             };
@@ -93,7 +98,7 @@ impl<S: Service> Group<S> {
         inspection.is_running = true;
         inspection.is_recovering |= self.raft.is_recovering();
         inspection.state_bytes += self.state.state.bytes();
-        if !S::State::IS_COMPARABLE || self.raft.members().everybody().len() < 2 {
+        if !S::State::IS_COMPARABLE || self.raft.members().all_nodes().len() < 2 {
             self.digests = None;
             return;
         }
@@ -101,14 +106,14 @@ impl<S: Service> Group<S> {
         if digests.applied.0 != self.applied {
             digests.applied = (self.applied, now);
         }
-        let is_known = digests.done.front().map_or(0, |digest| digest.index) == self.applied.0;
+        let is_known = digests.completed.front().map_or(0, |digest| digest.index) == self.applied.0;
         let is_idle = now.since(digests.applied.1) >= IDLE_AFTER;
         if is_idle && !is_known && now >= digests.idle_due && digests.hashing.is_none() {
             digests.idle_due = now + Duration::from_millis(period_ms(&self.state.state));
             digests.begin(&self.state.state, self.applied);
         }
-        digests.hash_more();
+        digests.hash_next_chunk();
         inspection.is_hashing |= digests.hashing.is_some();
-        inspection.digests.extend(&digests.done);
+        inspection.digests.extend(&digests.completed);
     }
 }

@@ -11,15 +11,15 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 
 use squall_node::{Ctx, Duration, Refusal, Sender, hash_text};
-use squall_raft::{EntryId, Index, Kind};
+use squall_raft::{EntryId, EntryKind, Index};
 
-use super::forwarding::{NO_ANSWER, Waiting, try_again};
+use super::forwarding::{NO_ANSWER, PendingRequest, retryable_refusal};
 use super::writes::Proposal;
-use super::{APPLY_BYTES, Alarm, Group, Replicated};
+use super::{APPLY_BYTES, Group, ReplicaTimer, Replicated};
 
 use crate::service::Service;
 use crate::sessions::Sessions;
-use crate::state::{Applied, Evaluation, Progress, State};
+use crate::state::{ApplyContext, Evaluation, Progress, State};
 
 /// Maximum number of unapplied entries. With more, evaluations are refused.
 const BACKLOG_MAX: u64 = 200_000;
@@ -36,11 +36,11 @@ type Command<S> = <<S as Service>::State as State>::Command;
 
 pub(super) struct Evaluator<S: Service> {
     /// A fork that is ahead of the state, with the leader's term and the fork's last index.
-    ahead: Option<(EntryId, Sessions<S::State>)>,
+    fork: Option<(EntryId, Sessions<S::State>)>,
     /// The time spent on evaluations in this slice.
-    pub(super) busy: Duration,
-    running: Option<Running<S>>,
-    queue: VecDeque<Queued<S>>,
+    pub(super) busy_time: Duration,
+    running: Option<RunningEvaluation<S>>,
+    queue: VecDeque<QueuedRequest<S>>,
     /// The number of queued and running requests of each client, by hash of its name.
     clients: BTreeMap<u64, usize>,
     /// Whether the request that is being served comes from the queue.
@@ -49,29 +49,29 @@ pub(super) struct Evaluator<S: Service> {
 }
 
 /// A request that waits for its turn, and its timeout if it may be forwarded.
-struct Queued<S: Service> {
-    asked: Waiting<S>,
+struct QueuedRequest<S: Service> {
+    request: PendingRequest<S>,
     timeout: Option<Duration>,
 }
 
 /// An evaluation in the background.
-struct Running<S: Service> {
-    request: Queued<S>,
+struct RunningEvaluation<S: Service> {
+    request: QueuedRequest<S>,
     poll: Box<dyn FnMut() -> Option<(Command<S>, Evaluation)> + Send + Sync>,
     /// The entry that the result must follow, and the result's time.
     after: EntryId,
     time_ms: u64,
 }
 
-fn client_of<S: Service>(asked: &Waiting<S>) -> u64 {
+fn client_hash<S: Service>(asked: &PendingRequest<S>) -> u64 {
     hash_text(&asked.forward.id.owner.client)
 }
 
 impl<S: Service> Evaluator<S> {
     pub(super) const fn new() -> Self {
         Self {
-            ahead: None,
-            busy: Duration::ZERO,
+            fork: None,
+            busy_time: Duration::ZERO,
             running: None,
             queue: VecDeque::new(),
             clients: BTreeMap::new(),
@@ -81,8 +81,8 @@ impl<S: Service> Evaluator<S> {
     }
 
     /// Drops the fork once the state has caught up with it.
-    pub(super) fn applied(&mut self, index: Index) {
-        self.ahead.take_if(|(last, _)| last.index <= index);
+    pub(super) fn on_applied(&mut self, index: Index) {
+        self.fork.take_if(|(last, _)| last.index <= index);
     }
 
     pub(super) const fn is_running(&self) -> bool {
@@ -90,30 +90,30 @@ impl<S: Service> Evaluator<S> {
     }
 
     /// Returns whether a request would overtake an earlier one from the same client.
-    pub(super) fn has_earlier(&self, asked: &Waiting<S>) -> bool {
+    pub(super) fn has_earlier_request(&self, asked: &PendingRequest<S>) -> bool {
         !self.clients.is_empty()
             && !self.is_draining
-            && self.clients.contains_key(&client_of(asked))
+            && self.clients.contains_key(&client_hash(asked))
     }
 
     /// Returns whether the leader must queue a command.
     pub(super) fn must_wait(&self, command: &Command<S>) -> bool {
-        let is_busy = self.busy >= SLICE || !self.queue.is_empty() && !self.is_draining;
+        let is_busy = self.busy_time >= SLICE || !self.queue.is_empty() && !self.is_draining;
         self.running.is_some() || is_busy && S::State::needs_evaluation(command)
     }
 
     pub(super) fn senders(&self) -> impl Iterator<Item = Sender> {
         let running = self.running.iter().map(|running| &running.request);
-        running.chain(&self.queue).map(|request| request.asked.from)
+        running.chain(&self.queue).map(|request| request.request.from)
     }
 
-    fn hold(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, asked: &Waiting<S>) {
-        *self.clients.entry(client_of(asked)).or_default() += 1;
+    fn track_request(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, asked: &PendingRequest<S>) {
+        *self.clients.entry(client_hash(asked)).or_default() += 1;
         self.set_timer(ctx);
     }
 
-    fn release(&mut self, asked: &Waiting<S>) {
-        let client = client_of(asked);
+    fn untrack_request(&mut self, asked: &PendingRequest<S>) {
+        let client = client_hash(asked);
         if let Some(count @ 2..) = self.clients.remove(&client) {
             self.clients.insert(client, count - 1);
         }
@@ -121,7 +121,7 @@ impl<S: Service> Evaluator<S> {
 
     fn set_timer(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         if !core::mem::replace(&mut self.is_timer_set, true) {
-            ctx.arm(PAUSE, Alarm::Piece);
+            ctx.arm(PAUSE, ReplicaTimer::Piece);
         }
     }
 }
@@ -131,32 +131,38 @@ impl<S: Service> Group<S> {
     pub(super) fn defer(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        asked: Waiting<S>,
+        request: PendingRequest<S>,
         timeout: Option<Duration>,
     ) {
         if self.evaluator.queue.len() >= QUEUED_MAX {
-            let refusal = try_again("too many requests are pending: try again later");
-            return self.answer(ctx, asked.from, Err(refusal));
+            let refusal = retryable_refusal("too many requests are pending: try again later");
+            return self.respond(ctx, request.from, Err(refusal));
         }
-        self.evaluator.hold(ctx, &asked);
-        self.evaluator.queue.push_back(Queued { asked, timeout });
+        self.evaluator.track_request(ctx, &request);
+        self.evaluator.queue.push_back(QueuedRequest { request, timeout });
     }
 
     /// Starts a new slice. A request that has waited for `wait_max` is refused.
-    pub(super) fn next_slice(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, wait_max: Duration) {
-        (self.evaluator.busy, self.evaluator.is_timer_set) = (Duration::ZERO, false);
+    pub(super) fn start_time_slice(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        wait_max: Duration,
+    ) {
+        (self.evaluator.busy_time, self.evaluator.is_timer_set) = (Duration::ZERO, false);
         self.poll_evaluation(ctx);
         self.evaluator.is_draining = true;
         for _ in 0..SLICE_REQUESTS_MAX {
-            if self.evaluator.is_running() || self.evaluator.busy >= SLICE {
+            if self.evaluator.is_running() || self.evaluator.busy_time >= SLICE {
                 break;
             }
-            let Some(Queued { asked, timeout }) = self.evaluator.queue.pop_front() else { break };
-            self.evaluator.release(&asked);
-            if ctx.now().since(asked.since) >= wait_max {
-                self.answer(ctx, asked.from, Err(try_again(NO_ANSWER)));
+            let Some(QueuedRequest { request, timeout }) = self.evaluator.queue.pop_front() else {
+                break;
+            };
+            self.evaluator.untrack_request(&request);
+            if ctx.now().since(request.received_at) >= wait_max {
+                self.respond(ctx, request.from, Err(retryable_refusal(NO_ANSWER)));
             } else {
-                self.request(ctx, asked, timeout);
+                self.handle_request(ctx, request, timeout);
             }
         }
         self.evaluator.is_draining = false;
@@ -172,11 +178,12 @@ impl<S: Service> Group<S> {
         if !self.raft.is_leader() || self.log_end() != running.after {
             self.evaluator.queue.push_front(running.request);
         } else if let Some((command, evaluation)) = (running.poll)() {
-            let Running { request: Queued { asked, timeout }, time_ms, .. } = running;
-            self.evaluator.release(&asked);
+            let RunningEvaluation { request: QueuedRequest { request, timeout }, time_ms, .. } =
+                running;
+            self.evaluator.untrack_request(&request);
             self.propose(
                 ctx,
-                asked,
+                request,
                 Proposal { command: Some(command), time_ms, evaluation },
                 timeout,
             );
@@ -195,7 +202,7 @@ impl<S: Service> Group<S> {
     pub(super) fn evaluate(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        asked: Waiting<S>,
+        asked: PendingRequest<S>,
         mut command: Command<S>,
         timeout: Option<Duration>,
     ) {
@@ -203,7 +210,7 @@ impl<S: Service> Group<S> {
         let time_ms = self.time_ms(ctx.now());
         match self.begin_evaluation(ctx, &mut command, time_ms) {
             Ok(Progress::Done(evaluation)) => {
-                self.evaluator.busy = Duration(self.evaluator.busy.0 + evaluation.took.0);
+                self.evaluator.busy_time = Duration(self.evaluator.busy_time.0 + evaluation.took.0);
                 self.propose(
                     ctx,
                     asked,
@@ -212,11 +219,11 @@ impl<S: Service> Group<S> {
                 );
             }
             Ok(Progress::Running(poll)) => {
-                self.evaluator.hold(ctx, &asked);
-                let (request, after) = (Queued { asked, timeout }, self.log_end());
-                self.evaluator.running = Some(Running { request, poll, after, time_ms });
+                self.evaluator.track_request(ctx, &asked);
+                let (request, after) = (QueuedRequest { request: asked, timeout }, self.log_end());
+                self.evaluator.running = Some(RunningEvaluation { request, poll, after, time_ms });
             }
-            Err(refusal) => self.answer(ctx, asked.from, Err(refusal)),
+            Err(refusal) => self.respond(ctx, asked.from, Err(refusal)),
         }
     }
 
@@ -227,32 +234,33 @@ impl<S: Service> Group<S> {
         time_ms: u64,
     ) -> Result<Progress<Command<S>>, Refusal> {
         let last = self.log_end();
-        self.evaluator.applied(self.applied);
-        let is_behind = self.keeping.is_reading() || last.index.0 - self.applied.0 > BACKLOG_MAX;
-        if is_behind || self.applied < last.index && self.run_ahead(ctx, last).is_none() {
-            return Err(try_again("the leader is still applying its log: try again"));
+        self.evaluator.on_applied(self.applied);
+        let is_behind =
+            self.snapshots.is_restoring() || last.index.0 - self.applied.0 > BACKLOG_MAX;
+        if is_behind || self.applied < last.index && self.advance_fork(ctx, last).is_none() {
+            return Err(retryable_refusal("the leader is still applying its log: try again"));
         }
-        let ahead = self.evaluator.ahead.as_ref().filter(|(at, _)| *at == last);
+        let ahead = self.evaluator.fork.as_ref().filter(|(at, _)| *at == last);
         let state = ahead.map_or(&self.state, |(_, fork)| fork);
-        let at = Applied { index: last.index.next(), time_ms: time_ms.max(state.time_ms) };
+        let at = ApplyContext { index: last.index.next(), time_ms: time_ms.max(state.time_ms) };
         Ok(state.state.begin_evaluation(at, command))
     }
 
     /// Applies all entries up to `last` to the fork.
-    fn run_ahead(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, last: EntryId) -> Option<()> {
-        let (mut index, mut fork) = match self.evaluator.ahead.take() {
+    fn advance_fork(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, last: EntryId) -> Option<()> {
+        let (mut index, mut fork) = match self.evaluator.fork.take() {
             Some((at, fork)) if at.term == last.term => (at.index, fork),
             _ => (self.applied, self.state.fork()?),
         };
         while index < last.index {
             for entry in self.raft.all_entries(ctx, index.next(), APPLY_BYTES).ok()? {
                 index = entry.id.index;
-                if entry.kind == Kind::Command {
+                if entry.kind == EntryKind::Command {
                     fork.apply_ahead(&self.state, index, &entry.data).ok()?;
                 }
             }
         }
-        self.evaluator.ahead = Some((last, fork));
+        self.evaluator.fork = Some((last, fork));
         Some(())
     }
 }

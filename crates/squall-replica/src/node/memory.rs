@@ -12,12 +12,12 @@ pub const OUT_OF_MEMORY: &str = "out of memory: delete data, or raise --max-memo
 
 /// One member's limit, shared by all its groups.
 #[derive(Clone, Debug)]
-pub(crate) struct Limit {
+pub(crate) struct MemoryLimit {
     bytes: usize,
     used: Arc<AtomicUsize>,
 }
 
-impl Limit {
+impl MemoryLimit {
     pub(crate) fn new(bytes: usize) -> Self {
         Self { bytes, used: Arc::default() }
     }
@@ -31,15 +31,15 @@ impl Limit {
 ///
 /// - `limit.used` includes `state_bytes` and everything in `reserved`.
 #[derive(Debug)]
-pub(super) struct Memory {
-    limit: Limit,
+pub(super) struct MemoryUsage {
+    limit: MemoryLimit,
     state_bytes: usize,
     /// The estimated growth of each proposed write that is not yet applied.
     reserved: VecDeque<(Index, usize)>,
 }
 
-impl Memory {
-    pub(super) const fn new(limit: Limit) -> Self {
+impl MemoryUsage {
+    pub(super) const fn new(limit: MemoryLimit) -> Self {
         Self { limit, state_bytes: 0, reserved: VecDeque::new() }
     }
 
@@ -77,13 +77,13 @@ impl Memory {
     }
 }
 
-impl Clone for Memory {
+impl Clone for MemoryUsage {
     fn clone(&self) -> Self {
         Self::new(self.limit.clone())
     }
 }
 
-impl Drop for Memory {
+impl Drop for MemoryUsage {
     fn drop(&mut self) {
         self.update(Index(u64::MAX), 0);
     }

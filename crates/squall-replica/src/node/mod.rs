@@ -1,15 +1,17 @@
 //! The node that hosts a Raft member and serves client requests.
 
+mod admin;
 mod apply;
 mod batch;
+mod blocking;
 mod clients;
 mod clock;
 mod contact;
 mod digests;
+mod disk_space;
 mod evaluation;
 mod forwarding;
 mod memory;
-mod operations;
 mod options;
 mod order;
 mod progress;
@@ -17,8 +19,6 @@ mod reads;
 mod requests;
 mod resume;
 mod snapshots;
-mod space;
-mod waits;
 mod writes;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -31,27 +31,27 @@ use core::fmt;
 use squall_node::{ActorId, Ctx, Duration, Input, Instant, Node, PeerHint, Sender, View, code};
 use squall_raft::{EntryId, Index, Members, Raft, Term, Timer};
 
+use self::admin::Exports;
 use self::batch::Batch;
+use self::blocking::BlockingRequests;
+pub use self::blocking::{TOPICS_MAX, WAIT_MAX, WAITS_MAX};
 use self::clients::Clients;
-pub(crate) use self::clients::name as name_of_client;
-pub use self::clock::Alarm;
-use self::clock::Clock;
-pub(crate) use self::contact::Contact;
+pub(crate) use self::clients::global_client_name as name_of_client;
+use self::clock::GroupClock;
+pub use self::clock::ReplicaTimer;
+pub(crate) use self::contact::ContactTracker;
 use self::digests::Digests;
+pub use self::disk_space::is_disk_full;
 use self::evaluation::Evaluator;
-use self::forwarding::Waiting;
-pub(crate) use self::memory::Limit;
-use self::memory::Memory;
+use self::forwarding::PendingRequest;
+pub(crate) use self::memory::MemoryLimit;
+use self::memory::MemoryUsage;
 pub use self::memory::OUT_OF_MEMORY;
-use self::operations::Exports;
 pub use self::options::{Options, SHUFFLES};
-use self::reads::Reading;
-use self::resume::Restore;
+use self::reads::PendingRead;
+use self::resume::PendingRestore;
 use self::snapshots::Snapshots;
-pub use self::space::is_disk_full;
-use self::waits::Waits;
-pub use self::waits::{TOPICS_MAX, WAIT_MAX, WAITS_MAX};
-use self::writes::Writing;
+use self::writes::ProposedWrite;
 use crate::control::{Control, Inspection};
 use crate::message::Message;
 
@@ -67,7 +67,7 @@ const PREFETCH_MIN: usize = 4;
 
 /// The number of a request that was forwarded to the leader.
 #[derive(Clone, Copy, Debug)]
-pub struct Pending(u64);
+pub struct ForwardId(u64);
 
 /// A member of a group that replicates the state of `S`.
 pub struct Replicated<S: Service> {
@@ -82,7 +82,7 @@ pub struct Replicated<S: Service> {
     announcements: Option<Vec<Announcement<S::Message>>>,
     /// Whether it serves stale reads only while it is cut off.
     guards_stale_reads: bool,
-    memory_limit: Option<Limit>,
+    memory_limit: Option<MemoryLimit>,
     /// `None` until everything that the disk holds is durable.
     group: Option<Group<S>>,
 }
@@ -99,8 +99,9 @@ pub(crate) struct Announcement<M> {
 ///
 /// - `applied` never exceeds the commit index, and `state` reflects all entries up to it.
 /// - `writes` holds the commands that this member proposed as leader and has not yet responded to.
-/// - The commands in `handed` and the `reads` wait for `asked`, which is the leader and may be this
-///   member. If `asked` is `None`, the leader was lost and reads wait for the next one.
+/// - The commands in `forwarded` and the `reads` wait for `forward_target`, which is the leader and
+///   may be this member. If `forward_target` is `None`, the leader was lost and reads wait for the
+///   next one.
 struct Group<S: Service> {
     raft: Raft,
     state: Sessions<S::State>,
@@ -108,56 +109,56 @@ struct Group<S: Service> {
     /// The last entry that an earlier incarnation may have applied.
     replay_end: Index,
     batch: Batch<S>,
-    writes: BTreeMap<Index, Writing>,
+    writes: BTreeMap<Index, ProposedWrite>,
     /// The last command of each client, by hash of its name, which the client's next read must see.
     /// Those that have been applied are removed at each heartbeat.
-    latest: BTreeMap<u64, Index>,
+    last_write_by_client: BTreeMap<u64, Index>,
     /// Reads by number and by client. Once its read index is known, a read is added to
     /// `ready_reads` and waits for that entry to be applied.
-    reads: BTreeMap<u64, Reading<S>>,
-    reads_of: BTreeSet<(u64, u64, u64)>,
+    reads: BTreeMap<u64, PendingRead<S>>,
+    reads_by_client: BTreeSet<(u64, u64, u64)>,
     ready_reads: BTreeSet<(Index, u64)>,
-    handed: BTreeMap<u64, Waiting<S>>,
+    forwarded: BTreeMap<u64, PendingRequest<S>>,
     /// The unanswered commands that an earlier leader may have accepted.
     resent: BTreeSet<Sender>,
-    asked: Option<ActorId>,
+    forward_target: Option<ActorId>,
     /// When the connection to the leader broke. The leader counts as reachable again after its next
     /// message.
-    cut: Option<Instant>,
+    leader_disconnected_at: Option<Instant>,
     /// The last number assigned to a read or a forwarded request.
-    count: u64,
-    /// If there is no leader, the deadline for finding one. `waiting` holds the requests queued in
-    /// the meantime.
-    leaderless: Option<Instant>,
-    waiting: BTreeMap<u64, Waiting<S>>,
+    last_request_id: u64,
+    /// If there is no leader, the deadline for finding one. `awaiting_leader` holds the requests
+    /// queued in the meantime.
+    leader_deadline: Option<Instant>,
+    awaiting_leader: BTreeMap<u64, PendingRequest<S>>,
     /// Whether requests are also queued during a leadership transfer, and after a leader is lost.
     queues_during_transfer: bool,
     /// This member's name.
     name: String,
     /// The leader and its name, for display.
-    shown: (Option<ActorId>, String),
-    keeping: Snapshots<S>,
+    leader_name: (Option<ActorId>, String),
+    snapshots: Snapshots<S>,
     /// When the leader's disk became full.
     full_since: Option<Instant>,
     /// When a command was last attempted despite a full disk.
-    tried: Instant,
+    last_full_disk_attempt: Instant,
     /// When a tick was last written to probe for free space.
-    probed: Instant,
-    clock: Clock,
+    last_space_probe: Instant,
+    clock: GroupClock,
     clients: Clients,
-    waits: Waits<S>,
+    blocking: BlockingRequests<S>,
     /// When the leader last shuffled the membership.
-    shuffled: Instant,
-    memory: Option<Memory>,
+    last_shuffle: Instant,
+    memory: Option<MemoryUsage>,
     /// Present only if stale reads depend on it.
-    contact: Option<Contact>,
+    contact: Option<ContactTracker>,
     evaluator: Evaluator<S>,
     exports: Exports<S>,
     /// Whether this member has tried to transfer leadership because it is leaving.
-    has_abdicated: bool,
+    has_tried_transfer: bool,
     /// Present once an operator's tool has asked for them.
     digests: Option<Digests<S>>,
-    restored: Option<Restore>,
+    restored: Option<PendingRestore>,
 }
 
 impl<S: Service> Replicated<S> {
@@ -179,7 +180,7 @@ impl<S: Service> Replicated<S> {
     /// Overrides the initial state, for example with one that disables a rule. It must be the same
     /// on all members of a group.
     #[must_use]
-    pub const fn beginning_with(mut self, initial: fn() -> S::State) -> Self {
+    pub const fn with_initial_state(mut self, initial: fn() -> S::State) -> Self {
         self.initial = initial;
         self
     }
@@ -187,14 +188,14 @@ impl<S: Service> Replicated<S> {
     /// Sets the group's initial membership. It must be the same on all members and must never
     /// change; later membership changes are recorded in the log.
     #[must_use]
-    pub fn founded_by(mut self, founders: Members) -> Self {
+    pub fn with_founders(mut self, founders: Members) -> Self {
         self.founders = Some(founders);
         self
     }
 
     /// Makes only the leader send the state's [announcements](State::announcement).
     #[must_use]
-    pub const fn announcing_as_leader(mut self) -> Self {
+    pub const fn with_leader_only_announcements(mut self) -> Self {
         self.announces_always = false;
         self
     }
@@ -212,7 +213,8 @@ impl<S: Service> Replicated<S> {
     #[must_use]
     pub fn state(&self) -> Option<&S::State> {
         let group = self.group.as_ref()?;
-        (!group.raft.is_recovering() && !group.keeping.is_reading()).then_some(&group.state.state)
+        (!group.raft.is_recovering() && !group.snapshots.is_restoring())
+            .then_some(&group.state.state)
     }
 
     /// Returns whether the state is at least as new as in any earlier incarnation.
@@ -225,7 +227,7 @@ impl<S: Service> Replicated<S> {
     /// changing or unknown.
     #[must_use]
     pub fn members(&self) -> Option<(Index, &Members)> {
-        self.group.as_ref()?.raft.settled_members()
+        self.group.as_ref()?.raft.stable_members()
     }
 
     /// Returns whether this member is recovering from a lost disk, and does not yet count toward
@@ -252,9 +254,9 @@ impl<S: Service> Replicated<S> {
     }
 
     /// Counts this group's state toward a limit that other groups may share.
-    pub(crate) fn share_memory_limit(&mut self, limit: Limit) {
+    pub(crate) fn share_memory_limit(&mut self, limit: MemoryLimit) {
         if let Some(group) = &mut self.group {
-            group.memory = Some(Memory::new(limit.clone()));
+            group.memory = Some(MemoryUsage::new(limit.clone()));
         }
         self.memory_limit = Some(limit);
     }
@@ -264,7 +266,7 @@ impl<S: Service> Replicated<S> {
         let Some(group) = &mut self.group else { return };
         group.propose_batch(ctx);
         if let Some(every) = self.options.shuffle {
-            group.shuffle(ctx, every);
+            group.shuffle_membership(ctx, every);
         }
         group.raft.recover_without(&ctx.cluster().retired);
         let (is_replaying, first) = (group.applied < group.replay_end, group.applied.next());
@@ -285,7 +287,7 @@ impl<S: Service> Replicated<S> {
                 None => ctx.announce(&Message::Client(message)),
             }
             // The followers' subscribers should not have to wait for the next heartbeat.
-            group.raft.tell_commit(ctx);
+            group.raft.broadcast_commit(ctx);
         }
     }
 
@@ -293,8 +295,8 @@ impl<S: Service> Replicated<S> {
     fn open(&mut self, ctx: &mut Ctx<'_, Self>) {
         // A member that has lost its disk recovers from the current members.
         let all = || match self.options.recovers {
-            true => Members::voting(&operations::active(ctx)),
-            false => Members::voting(ctx.founders()),
+            true => Members::from_voters(&admin::active_members(ctx)),
+            false => Members::from_voters(ctx.founders()),
         };
         let members = self.founders.clone().unwrap_or_else(all);
         let me = ctx.me();
@@ -310,43 +312,43 @@ impl<S: Service> Replicated<S> {
         }
         let mut group = Group {
             replay_end: raft.status().last.index,
-            restored: Restore::of(&mut raft),
+            restored: PendingRestore::from_log(&mut raft),
             digests: None,
             raft,
             state: Sessions::new((self.initial)(), self.options.raft.without),
             applied: Index::ZERO,
             batch: Batch::new(),
             writes: BTreeMap::new(),
-            latest: BTreeMap::new(),
+            last_write_by_client: BTreeMap::new(),
             reads: BTreeMap::new(),
-            reads_of: BTreeSet::new(),
+            reads_by_client: BTreeSet::new(),
             ready_reads: BTreeSet::new(),
-            handed: BTreeMap::new(),
+            forwarded: BTreeMap::new(),
             resent: BTreeSet::new(),
-            asked: None,
-            cut: None,
-            count: 0,
-            leaderless: Some(ctx.now() + self.options.wait),
-            waiting: BTreeMap::new(),
+            forward_target: None,
+            leader_disconnected_at: None,
+            last_request_id: 0,
+            leader_deadline: Some(ctx.now() + self.options.wait),
+            awaiting_leader: BTreeMap::new(),
             queues_during_transfer: self.options.wait > Duration(0),
             name: ctx.name(me).unwrap_or_default().into(),
-            shown: (None, String::new()),
-            keeping: Snapshots::new(ctx.now()),
+            leader_name: (None, String::new()),
+            snapshots: Snapshots::new(ctx.now()),
             full_since: None,
-            tried: ctx.now(),
-            probed: ctx.now(),
-            clock: Clock::new(ctx.now(), S::State::HAS_DEADLINES),
+            last_full_disk_attempt: ctx.now(),
+            last_space_probe: ctx.now(),
+            clock: GroupClock::new(ctx.now(), S::State::HAS_DEADLINES),
             clients: Clients::new(ctx.incarnation(), ctx.now()),
-            waits: Waits::new(),
-            contact: self.guards_stale_reads.then(|| Contact::new(ctx.now())),
-            shuffled: ctx.now(),
-            memory: self.memory_limit.clone().map(Memory::new),
+            blocking: BlockingRequests::new(),
+            contact: self.guards_stale_reads.then(|| ContactTracker::new(ctx.now())),
+            last_shuffle: ctx.now(),
+            memory: self.memory_limit.clone().map(MemoryUsage::new),
             evaluator: Evaluator::new(),
             exports: Exports::new(),
-            has_abdicated: false,
+            has_tried_transfer: false,
         };
         if group.raft.snapshot().last != EntryId::default() {
-            group.restore(ctx, self.options.raft.append_bytes);
+            group.begin_restore(ctx, self.options.raft.append_bytes);
         }
         self.group = Some(group);
     }
@@ -354,15 +356,15 @@ impl<S: Service> Replicated<S> {
 
 impl<S: Service> Node for Replicated<S> {
     type Message = Message<S::Message>;
-    type Timer = Alarm;
-    type Pending = Pending;
+    type Timer = ReplicaTimer;
+    type Pending = ForwardId;
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         let Some(group) = &mut self.group else {
             match input {
                 // Wait until the writes of the previous incarnation are durable before relying on
                 // them.
-                Input::Start if ctx.durable() < ctx.position() => ctx.tell_when_durable(),
+                Input::Start if ctx.durable() < ctx.position() => ctx.notify_when_durable(),
                 Input::Start | Input::Synced(_) => self.open(ctx),
                 Input::Message { from, .. } if from.msg_id.is_some() => {
                     ctx.refuse(from, code::TEMPORARILY_UNAVAILABLE, "this node is starting");
@@ -375,30 +377,32 @@ impl<S: Service> Node for Replicated<S> {
             // A client's request or another member's message.
             Input::Message { from, body } => group.receive(ctx, from, body, &self.options),
             // The leader's response to a forwarded request.
-            Input::Reply { pending: Pending(number), outcome } => {
-                group.answered(ctx, number, outcome, self.options.is_once);
+            Input::Reply { pending: ForwardId(number), outcome } => {
+                group.handle_leader_response(ctx, number, outcome, self.options.is_once);
             }
-            Input::Timer(Alarm::Piece) => group.continue_work(ctx, &self.options),
-            Input::Timer(Alarm::Raft(timer)) => {
+            Input::Timer(ReplicaTimer::Piece) => group.continue_work(ctx, &self.options),
+            Input::Timer(ReplicaTimer::Raft(timer)) => {
                 group.raft.step(ctx, squall_raft::Input::Timer(timer));
                 if matches!(timer, Timer::Beat(_)) {
                     group.after_heartbeat(ctx, self.founders.is_none());
                 }
             }
             // `end_step` handles whatever is due.
-            Input::Timer(Alarm::Due) => group.clock.mark_fired(),
+            Input::Timer(ReplicaTimer::Due) => group.clock.mark_fired(),
             Input::Synced(upto) => {
                 group.raft.step(ctx, squall_raft::Input::Synced(upto));
             }
 
             Input::PeerGone { peer, hint: PeerHint::Refused } if !ctx.members().contains(&peer) => {
-                group.waits.expire(peer, ctx.now());
+                group.blocking.expire_for_client(peer, ctx.now());
             }
             // A client has disconnected.
             Input::PeerGone { peer, hint } if !ctx.members().contains(&peer) => {
-                group.client_gone(ctx, peer, hint);
+                group.on_client_disconnected(ctx, peer, hint);
             }
-            Input::PeerGone { peer, hint } => group.member_gone(ctx, peer, hint, &self.options),
+            Input::PeerGone { peer, hint } => {
+                group.on_member_disconnected(ctx, peer, hint, &self.options);
+            }
             Input::Start | Input::Quorum { .. } | Input::Disk(_) | Input::Stop => {}
         }
         self.end_step(ctx);
@@ -410,7 +414,7 @@ impl<S: Service> Node for Replicated<S> {
         messages: Drain<'_, (Sender, Self::Message)>,
     ) {
         if let Some(group) = self.group.as_ref().filter(|_| messages.len() >= PREFETCH_MIN)
-            && group.raft.read_alone().is_some()
+            && group.raft.single_node_read_index().is_some()
         {
             let mut requests =
                 messages.as_slice().iter().filter_map(|(_, message)| match message {
@@ -434,7 +438,7 @@ impl<S: Service> Node for Replicated<S> {
     fn control(&mut self, ctx: &mut Ctx<'_, Self>, request: &mut dyn Any) {
         let Some(group) = &mut self.group else { return };
         if let Some(control) = request.downcast_mut::<Control>() {
-            control.response = Some(group.operate(ctx, &control.request));
+            control.response = Some(group.handle_admin_request(ctx, &control.request));
             self.end_step(ctx);
         } else if let Some(inspection) = request.downcast_mut::<Inspection>() {
             group.inspect(ctx.now(), inspection);
@@ -442,7 +446,7 @@ impl<S: Service> Node for Replicated<S> {
     }
 
     fn limit_memory(&mut self, bytes: usize) {
-        self.share_memory_limit(Limit::new(bytes));
+        self.share_memory_limit(MemoryLimit::new(bytes));
     }
 
     fn view(&self, out: &mut View) {
@@ -450,7 +454,7 @@ impl<S: Service> Node for Replicated<S> {
         let status = group.raft.status();
         out.set("role", status.role);
         out.set("term", status.term.0);
-        out.set("leader", &*group.shown.1);
+        out.set("leader", &*group.leader_name.1);
         out.set("last", status.last.index.0);
         out.set("commit", status.commit.0);
         out.set("applied", group.applied.0);
@@ -461,21 +465,21 @@ impl<S: Service> Node for Replicated<S> {
 impl<S: Service> Group<S> {
     /// Resumes the work that has yielded to other inputs.
     fn continue_work(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
-        self.read_more(ctx, options.raft.append_bytes);
-        self.next_slice(ctx, options.patience);
+        self.restore_snapshot_chunk(ctx, options.raft.append_bytes);
+        self.start_time_slice(ctx, options.patience);
     }
 
     /// Does a leader's periodic work. A group that spans the cluster follows the member list.
     fn after_heartbeat(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, spans_cluster: bool) {
-        self.evaluator.busy = Duration::ZERO;
-        self.latest.retain(|_, index| *index > self.applied);
+        self.evaluator.busy_time = Duration::ZERO;
+        self.last_write_by_client.retain(|_, index| *index > self.applied);
         if spans_cluster && ctx.cluster().version > 0 && self.raft.is_leader() {
-            self.follow_member_list(ctx);
+            self.sync_with_member_list(ctx);
         }
     }
 
     /// Handles a broken connection to another member.
-    fn member_gone(
+    fn on_member_disconnected(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         peer: ActorId,
@@ -484,22 +488,22 @@ impl<S: Service> Group<S> {
     ) {
         self.raft.step(ctx, squall_raft::Input::PeerGone { peer, hint });
         if self.raft.leader() == Some(peer) {
-            self.cut = Some(ctx.now());
+            self.leader_disconnected_at = Some(ctx.now());
         }
-        if self.asked == Some(peer) && hint == PeerHint::Refused && options.is_once {
-            self.take_back(ctx, options.wait);
-        } else if self.asked == Some(peer) {
-            self.lose_leader(ctx);
+        if self.forward_target == Some(peer) && hint == PeerHint::Refused && options.is_once {
+            self.requeue_forwarded(ctx, options.wait);
+        } else if self.forward_target == Some(peer) {
+            self.on_leader_lost(ctx);
         }
     }
 
     /// Randomly reassigns voters and learners, changing either one member or any number of them.
-    fn shuffle(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, every: Duration) {
-        let is_over = self.time_ms(ctx.now()) >= every.times(SHUFFLES).as_millis();
-        if is_over || !self.raft.is_leader() || ctx.now().since(self.shuffled) < every {
+    fn shuffle_membership(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, every: Duration) {
+        let is_over = self.time_ms(ctx.now()) >= every.saturating_mul(SHUFFLES).as_millis();
+        if is_over || !self.raft.is_leader() || ctx.now().since(self.last_shuffle) < every {
             return;
         }
-        self.shuffled = ctx.now();
+        self.last_shuffle = ctx.now();
         let mut random = ctx.random();
         let all = ctx.members();
         let one = if random.below(2) == 0 { random.pick(all).copied() } else { None };
@@ -509,7 +513,7 @@ impl<S: Service> Group<S> {
         });
         // The change fails if a member lags or another change is in progress. The next shuffle
         // tries again.
-        let target = Members { learners, ..Members::voting(&voters) };
+        let target = Members { learners, ..Members::from_voters(&voters) };
         self.raft.change_members(ctx, &target).ok();
     }
 }
@@ -539,33 +543,33 @@ where
             digests: None,
             batch: Batch::new(),
             writes: self.writes.clone(),
-            latest: self.latest.clone(),
+            last_write_by_client: self.last_write_by_client.clone(),
             reads: self.reads.clone(),
-            reads_of: self.reads_of.clone(),
+            reads_by_client: self.reads_by_client.clone(),
             ready_reads: self.ready_reads.clone(),
-            handed: self.handed.clone(),
+            forwarded: self.forwarded.clone(),
             resent: self.resent.clone(),
-            asked: self.asked,
-            cut: self.cut,
-            count: self.count,
-            leaderless: self.leaderless,
-            waiting: self.waiting.clone(),
+            forward_target: self.forward_target,
+            leader_disconnected_at: self.leader_disconnected_at,
+            last_request_id: self.last_request_id,
+            leader_deadline: self.leader_deadline,
+            awaiting_leader: self.awaiting_leader.clone(),
             queues_during_transfer: self.queues_during_transfer,
             name: self.name.clone(),
-            shown: self.shown.clone(),
-            keeping: self.keeping.clone(),
+            leader_name: self.leader_name.clone(),
+            snapshots: self.snapshots.clone(),
             full_since: self.full_since,
-            tried: self.tried,
-            probed: self.probed,
+            last_full_disk_attempt: self.last_full_disk_attempt,
+            last_space_probe: self.last_space_probe,
             clock: self.clock,
             clients: self.clients.clone(),
-            waits: self.waits.clone(),
+            blocking: self.blocking.clone(),
             contact: self.contact.clone(),
-            shuffled: self.shuffled,
+            last_shuffle: self.last_shuffle,
             memory: self.memory.clone(),
             evaluator: Evaluator::new(),
             exports: Exports::new(),
-            has_abdicated: false,
+            has_tried_transfer: false,
         }
     }
 }

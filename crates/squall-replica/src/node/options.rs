@@ -37,9 +37,9 @@ pub struct Options {
 impl Options {
     /// Returns the default options.
     #[must_use]
-    pub const fn usual() -> Self {
+    pub const fn standard() -> Self {
         Self {
-            raft: Config::usual(),
+            raft: Config::standard(),
             snapshot_entries: 100_000,
             snapshot_bytes: 64 << 20,
             recovers: false,
@@ -59,10 +59,10 @@ impl Options {
             election: Duration::from_millis(400),
             // A leader without a majority steps down after one election timeout.
             lonely: Duration::from_millis(400),
-            ..Config::usual()
+            ..Config::standard()
         };
         // An election rarely takes longer than this.
         let wait = Duration::from_millis(900);
-        Self { raft, recovers, wait, is_once: true, ..Self::usual() }
+        Self { raft, recovers, wait, is_once: true, ..Self::standard() }
     }
 }

@@ -8,16 +8,17 @@ use alloc::vec::Vec;
 
 use squall_node::{ActorId, hash_text};
 
-use super::forwarding::Waiting;
+use super::forwarding::PendingRequest;
 use super::{Group, Replicated};
 use crate::record::RequestId;
 use crate::service::Service;
 
 impl<S: Service> Replicated<S> {
     /// Returns whether `client` has an unanswered request here, other than a blocking one.
-    pub(crate) fn is_serving(&self, client: ActorId) -> bool {
+    pub(crate) fn has_pending_request(&self, client: ActorId) -> bool {
         self.group.as_ref().is_some_and(|group| {
-            let queued = group.waiting.values().chain(group.handed.values()).map(|it| it.from);
+            let queued =
+                group.awaiting_leader.values().chain(group.forwarded.values()).map(|it| it.from);
             let reads = group.reads.values().map(|it| it.from);
             let writes = group.writes.values().flat_map(|it| it.senders.iter().flatten().copied());
             let mut all = queued.chain(reads).chain(writes).chain(group.evaluator.senders());
@@ -28,21 +29,21 @@ impl<S: Service> Replicated<S> {
 
 impl<S: Service> Group<S> {
     /// Returns whether an earlier request from the same client is waiting for a leader.
-    pub(super) fn must_queue(&self, asked: &Waiting<S>) -> bool {
+    pub(super) fn must_queue(&self, asked: &PendingRequest<S>) -> bool {
         let id = &asked.forward.id;
         let is_earlier =
             |other: &RequestId| other.number < id.number && other.owner.client == id.owner.client;
-        self.waiting.values().rev().any(|queued| is_earlier(&queued.forward.id))
+        self.awaiting_leader.values().rev().any(|queued| is_earlier(&queued.forward.id))
     }
 
     /// Requeues the reads that were sent after `write`, so that they still follow it.
     pub(super) fn requeue_reads_after(&mut self, write: &RequestId) {
         let (client, number) = (hash_text(&write.owner.client), write.number.unwrap_or(0));
-        let later = self.reads_of.range((client, number, 0)..=(client, u64::MAX, u64::MAX));
+        let later = self.reads_by_client.range((client, number, 0)..=(client, u64::MAX, u64::MAX));
         let later: Vec<u64> = later.map(|&(.., read)| read).collect();
         for read in later {
-            if self.reads.get(&read).is_some_and(|reading| !reading.is_handed) {
-                self.read_later(read);
+            if self.reads.get(&read).is_some_and(|reading| !reading.is_forwarded) {
+                self.queue_read(read);
             }
         }
     }

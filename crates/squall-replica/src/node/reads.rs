@@ -7,11 +7,11 @@ use alloc::vec::Vec;
 use squall_node::{Ctx, Duration, Instant, Position, Refusal, Sender, code, hash_text};
 use squall_raft::Index;
 
-use super::forwarding::{NO_LEADER, Waiting, try_again};
+use super::forwarding::{NO_LEADER, PendingRequest, retryable_refusal};
 use super::{Group, Replicated};
 use crate::message::Message;
-use crate::record::Forward;
-use crate::service::{Ask, Service};
+use crate::record::ForwardedRequest;
+use crate::service::{Service, StateOperation};
 use crate::state::State;
 
 /// Maximum size of the answers produced for one client in one step. Its further reads are refused,
@@ -21,19 +21,19 @@ const TOO_MUCH: &str = "too many large replies are pending: try again";
 const OVERTAKEN: &str = "a later write on this connection was applied first: try again";
 
 /// A read in progress.
-pub(super) struct Reading<S: Service> {
+pub(super) struct PendingRead<S: Service> {
     /// The client, or the member that forwarded the read.
     pub(super) from: Sender,
-    pub(super) is_handed: bool,
+    pub(super) is_forwarded: bool,
     /// The hash of the client's name, and the client's ID for the request.
-    pub(super) client: u64,
-    pub(super) number: u64,
-    pub(super) forward: Forward<S::Message>,
+    pub(super) client_hash: u64,
+    pub(super) request_id: u64,
+    pub(super) forward: ForwardedRequest<S::Message>,
     /// The query, or `None` if only a read index is requested.
     pub(super) query: Option<<S::State as State>::Query>,
     /// The same client's last command, which the read must also see.
-    pub(super) after: Index,
-    pub(super) since: Instant,
+    pub(super) min_index: Index,
+    pub(super) received_at: Instant,
 }
 
 impl<S: Service> Group<S> {
@@ -41,50 +41,60 @@ impl<S: Service> Group<S> {
     pub(super) fn begin_read(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        asked: Waiting<S>,
+        asked: PendingRequest<S>,
         query: Option<<S::State as State>::Query>,
-        patience: Option<Duration>,
+        timeout: Option<Duration>,
     ) {
-        let Waiting { from, forward, since, .. } = asked;
-        let client = hash_text(&forward.id.owner.client);
-        if self.batch.has_command_of(client) {
+        let PendingRequest { from, forward, received_at, .. } = asked;
+        let client_hash = hash_text(&forward.id.owner.client);
+        if self.batch.has_command_of(client_hash) {
             self.propose_batch(ctx);
         }
-        let after = self.latest.get(&client).copied().unwrap_or(Index::ZERO);
-        let (is_handed, number) = (patience.is_none(), forward.id.number.unwrap_or(0));
+        let min_index = self.last_write_by_client.get(&client_hash).copied().unwrap_or(Index::ZERO);
+        let (is_forwarded, request_id) = (timeout.is_none(), forward.id.number.unwrap_or(0));
         // A group of one member needs no confirmation, and so no record of the read.
-        if let (Some(index), Some(query), false) = (self.raft.read_alone(), &query, is_handed)
-            && index.max(after).max(self.tick_for_read(ctx)) <= self.applied
-            && self.state.last_of_hash(client) <= number
+        if let (Some(index), Some(query), false) =
+            (self.raft.single_node_read_index(), &query, is_forwarded)
+            && index.max(min_index).max(self.tick_for_read(ctx)) <= self.applied
+            && self.state.last_of_hash(client_hash) <= request_id
         {
             let answer = self.state.state.query_now(query);
             return self.reply(ctx, from, answer);
         }
-        let reading = Reading { from, is_handed, client, number, forward, query, after, since };
-        self.read(ctx, reading, patience);
+        let reading = PendingRead {
+            from,
+            is_forwarded,
+            client_hash,
+            request_id,
+            forward,
+            query,
+            min_index,
+            received_at,
+        };
+        self.request_read_index(ctx, reading, timeout);
     }
 
     /// Serves a read from the local state without contacting other members. The result may be
     /// stale, but contains only committed data.
-    pub(super) fn answer_anyway(
+    pub(super) fn serve_stale_read(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
         from: Sender,
         question: &S::Message,
     ) {
         let (voters, has_replayed) = (&self.raft.members().voters, self.applied >= self.replay_end);
-        let may_be_stale = |contact: &super::Contact| {
+        let may_be_stale = |contact: &super::ContactTracker| {
             has_replayed && contact.is_cut_off(ctx.me(), voters, ctx.now())
         };
         let refusal = match S::ask(question) {
             Ok(_) if self.raft.is_recovering() => {
-                try_again("this member has lost its files and is still recovering")
+                retryable_refusal("this member has lost its files and is still recovering")
             }
-            Ok(_) if self.restored.is_some() => try_again(NO_LEADER),
-            Ok(Ask::Read(_)) if !self.contact.as_ref().is_none_or(may_be_stale) => {
-                try_again(NO_LEADER)
+            Ok(_) if self.restored.is_some() => retryable_refusal(NO_LEADER),
+            Ok(StateOperation::Read(_)) if !self.contact.as_ref().is_none_or(may_be_stale) => {
+                retryable_refusal(NO_LEADER)
             }
-            Ok(Ask::Read(query)) => {
+            Ok(StateOperation::Read(query)) => {
                 let answer = S::State::query(&self.state.state.view(), &query);
                 return self.reply(ctx, from, answer);
             }
@@ -94,95 +104,111 @@ impl<S: Service> Group<S> {
             },
             Err(refusal) => refusal,
         };
-        self.answer(ctx, from, Err(refusal));
+        self.respond(ctx, from, Err(refusal));
     }
 
     /// Starts a read, either as leader or by asking the leader for a read index.
-    pub(super) fn read(
+    pub(super) fn request_read_index(
         &mut self,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        mut reading: Reading<S>,
-        patience: Option<Duration>,
+        mut reading: PendingRead<S>,
+        timeout: Option<Duration>,
     ) {
-        let number = match (self.leader(ctx.me()), patience) {
+        let number = match (self.leader(ctx.me()), timeout) {
             (Some(leader), _) if leader == ctx.me() => {
-                reading.after = reading.after.max(self.tick_for_read(ctx));
-                self.count += 1;
-                self.asked = Some(leader);
+                reading.min_index = reading.min_index.max(self.tick_for_read(ctx));
+                self.last_request_id += 1;
+                self.forward_target = Some(leader);
                 // This cannot fail on the leader.
-                self.raft.read(ctx, self.count).ok();
-                self.count
+                self.raft.read(ctx, self.last_request_id).ok();
+                self.last_request_id
             }
-            (Some(leader), Some(patience)) => {
-                let until = reading.since + patience;
-                self.ask(ctx, leader, reading.forward.clone(), until).0
+            (Some(leader), Some(timeout)) => {
+                let until = reading.received_at + timeout;
+                self.forward_to_leader(ctx, leader, reading.forward.clone(), until).0
             }
             (None, Some(_)) if self.is_awaiting_leader(ctx.now()) => {
-                self.count += 1;
-                let Reading { from, forward, since, .. } = reading;
-                self.waiting.insert(self.count, Waiting::new(from, forward, since));
+                self.last_request_id += 1;
+                let PendingRead { from, forward, received_at, .. } = reading;
+                self.awaiting_leader
+                    .insert(self.last_request_id, PendingRequest::new(from, forward, received_at));
                 return;
             }
             (_, Some(_)) => {
-                return self.answer(ctx, reading.from, Err(try_again(NO_LEADER)));
+                return self.respond(ctx, reading.from, Err(retryable_refusal(NO_LEADER)));
             }
             (_, None) => {
                 return ctx.reply_after(Position(0), reading.from, &Message::Elsewhere);
             }
         };
-        self.reads_of.insert((reading.client, reading.number, number));
+        self.reads_by_client.insert((reading.client_hash, reading.request_id, number));
         self.reads.insert(number, reading);
     }
 
     /// Queues a read until there is a new leader.
-    pub(super) fn read_later(&mut self, number: u64) {
-        if let Some(Reading { from, forward, since, .. }) = self.take_reading(number) {
-            self.waiting.insert(number, Waiting::new(from, forward, since));
+    pub(super) fn queue_read(&mut self, number: u64) {
+        if let Some(PendingRead { from, forward, received_at, .. }) = self.take_pending_read(number)
+        {
+            self.awaiting_leader.insert(number, PendingRequest::new(from, forward, received_at));
         }
     }
 
-    pub(super) fn take_reading(&mut self, number: u64) -> Option<Reading<S>> {
+    pub(super) fn take_pending_read(&mut self, number: u64) -> Option<PendingRead<S>> {
         let reading = self.reads.remove(&number)?;
-        self.reads_of.remove(&(reading.client, reading.number, number));
+        self.reads_by_client.remove(&(reading.client_hash, reading.request_id, number));
         Some(reading)
     }
 
     /// Serves a client's earlier reads just before its command `id` is applied, so that they do not
     /// see it. They need no further confirmation: the command was sent after them, and only a
     /// leader that had every previously acknowledged entry can have committed it.
-    pub(super) fn answer_before(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, client: u64, id: u64) {
-        let earlier = self.reads_of.range((client, 0, 0)..(client, id, 0));
+    pub(super) fn serve_reads_before(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        client: u64,
+        id: u64,
+    ) {
+        let earlier = self.reads_by_client.range((client, 0, 0)..(client, id, 0));
         let earlier: Vec<u64> = earlier.map(|&(.., number)| number).collect();
-        self.answer_now(ctx, earlier);
+        self.serve_reads(ctx, earlier);
     }
 
     /// Serves reads from the current state. They share one view, which may be costly to create.
-    fn answer_now(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, numbers: Vec<u64>) {
+    fn serve_reads(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, numbers: Vec<u64>) {
         if numbers.is_empty() {
             return;
         }
         let (mut view, mut sizes) = (None, BTreeMap::<u64, usize>::new());
         for number in numbers {
-            let Some(reading) = self.take_reading(number) else { continue };
-            let Reading { from, is_handed, client, query, forward: Forward { id, .. }, .. } =
-                reading;
+            let Some(reading) = self.take_pending_read(number) else { continue };
+            let PendingRead {
+                from,
+                is_forwarded,
+                client_hash,
+                query,
+                forward: ForwardedRequest { id, .. },
+                ..
+            } = reading;
             if let Some(query) = query {
-                let size = sizes.entry(client).or_default();
+                let size = sizes.entry(client_hash).or_default();
                 let answer = if *size > ANSWERS_BYTES_MAX {
-                    Err(try_again(TOO_MUCH))
-                } else if id.number.is_some_and(|read| self.state.last_of(&id.owner.client) > read)
+                    Err(retryable_refusal(TOO_MUCH))
+                } else if id
+                    .number
+                    .is_some_and(|read| self.state.last_request_id(&id.owner.client) > read)
                 {
-                    Err(try_again(OVERTAKEN))
+                    Err(retryable_refusal(OVERTAKEN))
                 } else {
                     S::State::query(view.get_or_insert_with(|| self.state.state.view()), &query)
                 };
                 *size += answer.as_ref().map_or(0, S::State::answer_bytes);
                 self.reply(ctx, from, answer);
-            } else if is_handed {
-                let (index, is_there) = (self.applied, self.raft.has(from.actor, self.applied));
+            } else if is_forwarded {
+                let (index, is_there) =
+                    (self.applied, self.raft.is_committed_on(from.actor, self.applied));
                 ctx.reply_after(Position(0), from, &Message::ReadIndex { index, is_there });
             } else {
-                self.waits.is_current(from);
+                self.blocking.mark_read_index_reached(from);
             }
         }
     }
@@ -192,33 +218,37 @@ impl<S: Service> Group<S> {
     /// A forwarded read is sent back with its index if the follower has the entry, since the result
     /// may be large. It is also sent back if a later command from the same client has been applied
     /// here, since the follower can still read the state before that command.
-    pub(super) fn answer_reads(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+    pub(super) fn serve_ready_reads(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
         if self.ready_reads.is_empty() {
             return;
         }
         let later = self.ready_reads.split_off(&(self.applied.next(), 0));
         let mut own = Vec::new();
         for (index, number) in core::mem::replace(&mut self.ready_reads, later) {
-            let Some(reading) = self.reads.get(&number).filter(|it| it.is_handed) else {
+            let Some(reading) = self.reads.get(&number).filter(|it| it.is_forwarded) else {
                 own.push(number);
                 continue;
             };
-            let (member, is_there) = (reading.from, self.raft.has(reading.from.actor, index));
-            if is_there || self.state.last_of(&reading.forward.id.owner.client) > reading.number {
-                self.take_reading(number);
+            let (member, is_there) =
+                (reading.from, self.raft.is_committed_on(reading.from.actor, index));
+            if is_there
+                || self.state.last_request_id(&reading.forward.id.owner.client) > reading.request_id
+            {
+                self.take_pending_read(number);
                 ctx.reply_after(Position(0), member, &Message::ReadIndex { index, is_there });
             } else {
                 own.push(number);
             }
         }
-        self.answer_now(ctx, own);
+        self.serve_reads(ctx, own);
     }
 }
 
-impl<S: Service> Clone for Reading<S> {
+impl<S: Service> Clone for PendingRead<S> {
     fn clone(&self) -> Self {
-        let Self { from, is_handed, client, number, after, since, .. } = *self;
+        let Self { from, is_forwarded, client_hash, request_id, min_index, received_at, .. } =
+            *self;
         let (forward, query) = (self.forward.clone(), self.query.clone());
-        Self { from, is_handed, client, number, forward, query, after, since }
+        Self { from, is_forwarded, client_hash, request_id, forward, query, min_index, received_at }
     }
 }

@@ -8,7 +8,7 @@ use squall_node::Ctx;
 use squall_raft::{EntryId, Index, Raft};
 
 use super::{Group, Replicated};
-use crate::record::{Event, restored_entry};
+use crate::record::{Event, restore_marker_entry};
 use crate::service::Service;
 
 /// The feature level at which members can read the entry.
@@ -16,18 +16,19 @@ const LEVEL: u32 = 2;
 
 /// A restore that no later command has followed yet.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Restore {
+pub(super) struct PendingRestore {
     /// The entry that ends the backup.
     pub(super) end: Index,
     /// The entry that this member has proposed.
     proposed: Option<EntryId>,
 }
 
-impl Restore {
+impl PendingRestore {
     /// Returns the restore with which a newly opened log ends, if any.
-    pub(super) fn of(raft: &mut Raft) -> Option<Self> {
+    pub(super) fn from_log(raft: &mut Raft) -> Option<Self> {
         let last = raft.take_last_loaded_command()?;
-        (last.data[..] == restored_entry()).then_some(Self { end: last.id.index, proposed: None })
+        (last.data[..] == restore_marker_entry())
+            .then_some(Self { end: last.id.index, proposed: None })
     }
 
     /// Returns the entry that reads must wait for.
@@ -39,14 +40,14 @@ impl Restore {
 impl<S: Service> Group<S> {
     /// Proposes the entry if this member leads and has yet to. Returns `false` if that fails, in
     /// which case no request may be served.
-    pub(super) fn resume(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> bool {
+    pub(super) fn propose_resume(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> bool {
         let Some(restore) = self.restored else { return true };
         let is_proposed = restore.proposed.is_some_and(|it| it.term == self.raft.status().term);
         if is_proposed || !self.raft.is_leader() || ctx.cluster().level < LEVEL {
             return true;
         }
         let proposed = self.propose_event(ctx, &Event::Resumed(ctx.wall() / 1_000)).ok();
-        self.restored = Some(Restore { proposed, ..restore });
+        self.restored = Some(PendingRestore { proposed, ..restore });
         proposed.is_some()
     }
 }

@@ -5,14 +5,14 @@ use alloc::format;
 use alloc::string::String;
 
 use squall_node::{Bytes, Ctx, Duration, Instant, WireError};
-use squall_raft::{Draft, Index, Raft};
+use squall_raft::{Index, Raft, SnapshotProgress};
 
-use super::clock::Alarm;
-use super::space::RECLAIM_INTERVAL;
+use super::clock::ReplicaTimer;
+use super::disk_space::RECLAIM_INTERVAL;
 use super::{Group, Options, Replicated};
 use crate::service::Service;
 use crate::sessions::Sessions;
-use crate::state::{Source, State};
+use crate::state::{SnapshotSource, State};
 
 /// Pause for other work between two pieces of a restore.
 const BETWEEN_PIECES: Duration = Duration::from_micros(100);
@@ -27,58 +27,59 @@ const RETAINED_BYTES_MIN: u64 = 4 << 20;
 /// A member's snapshot progress. A piece is about the size of an append message.
 pub(super) struct Snapshots<S: Service> {
     /// Total size of the entries applied since the last snapshot.
-    pub(super) fresh_bytes: u64,
+    pub(super) bytes_since_snapshot: u64,
     /// Number of commands in those entries, beyond the first of each.
     pub(super) batched: u64,
     /// Size of the last snapshot.
-    kept_bytes: u64,
+    last_snapshot_bytes: u64,
     /// The time of the last attempt to free disk space with a snapshot.
     last_reclaim: Instant,
     /// The snapshot that is being written.
-    writing: Option<Writing<S>>,
+    writing: Option<SnapshotWriter<S>>,
     /// The snapshot that is being restored.
-    reading: Option<Reading<S>>,
+    restoring: Option<SnapshotReader<S>>,
     /// Whether a restore has failed, which stops the node.
-    is_lost: bool,
+    has_restore_failed: bool,
 }
 
 /// A partly written snapshot.
-struct Writing<S: Service> {
+struct SnapshotWriter<S: Service> {
     view: <S::State as State>::View,
     /// The position in the view at which writing resumes.
     cursor: u64,
     bytes: u64,
-    /// The values of [`Snapshots::fresh_bytes`] and [`Snapshots::batched`] when the snapshot began.
-    covers: (u64, u64),
+    /// The values of [`Snapshots::bytes_since_snapshot`] and [`Snapshots::batched`] when the
+    /// snapshot began.
+    covered_bytes: (u64, u64),
 }
 
 /// A partly restored state.
-struct Reading<S: Service> {
+struct SnapshotReader<S: Service> {
     sessions: Sessions<S::State>,
     /// The last entry that the snapshot covers.
     last: Index,
     /// The position in the state at which restoring resumes.
     cursor: u64,
-    parts: Parts,
+    parts: PartCursor,
 }
 
 impl<S: Service> Snapshots<S> {
     pub(super) const fn new(now: Instant) -> Self {
-        let (writing, reading) = (None, None);
+        let (writing, restoring) = (None, None);
         Self {
-            fresh_bytes: 0,
+            bytes_since_snapshot: 0,
             batched: 0,
-            kept_bytes: 0,
+            last_snapshot_bytes: 0,
             last_reclaim: now,
             writing,
-            reading,
-            is_lost: false,
+            restoring,
+            has_restore_failed: false,
         }
     }
 
     /// Returns whether a snapshot is being restored. No entries can be applied in the meantime.
-    pub(super) const fn is_reading(&self) -> bool {
-        self.reading.is_some() || self.is_lost
+    pub(super) const fn is_restoring(&self) -> bool {
+        self.restoring.is_some() || self.has_restore_failed
     }
 }
 
@@ -87,29 +88,29 @@ impl<S: Service> Group<S> {
     pub(super) fn maybe_snapshot(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, options: &Options) {
         let piece_bytes = options.raft.append_bytes;
         // A snapshot would hide an unfinished restore from the next incarnation.
-        if self.keeping.is_reading() || self.restored.is_some() {
+        if self.snapshots.is_restoring() || self.restored.is_some() {
             return;
         }
-        if self.keeping.writing.is_some() {
-            return self.write_more(ctx, piece_bytes);
+        if self.snapshots.writing.is_some() {
+            return self.write_snapshot_chunk(ctx, piece_bytes);
         }
         let since = self.applied.0.saturating_sub(self.raft.snapshot().last.index.0);
         let is_due = if self.raft.is_full() {
-            since > 0 && ctx.now().since(self.keeping.last_reclaim) >= RECLAIM_INTERVAL
+            since > 0 && ctx.now().since(self.snapshots.last_reclaim) >= RECLAIM_INTERVAL
         } else {
             // Stagger the members' snapshots, since they may share a disk.
             let members = ctx.members();
             let place = members.iter().position(|&node| node == ctx.me()).unwrap_or(0) as u64;
             let later = |most: u64| most + most / 2 * place / members.len().max(1) as u64;
-            let most_bytes = options.snapshot_bytes.max(self.keeping.kept_bytes);
-            let intervals = 1 + self.keeping.kept_bytes / BYTES_PER_INTERVAL;
-            (since + self.keeping.batched) / intervals >= later(options.snapshot_entries)
-                || self.keeping.fresh_bytes >= later(most_bytes)
+            let most_bytes = options.snapshot_bytes.max(self.snapshots.last_snapshot_bytes);
+            let intervals = 1 + self.snapshots.last_snapshot_bytes / BYTES_PER_INTERVAL;
+            (since + self.snapshots.batched) / intervals >= later(options.snapshot_entries)
+                || self.snapshots.bytes_since_snapshot >= later(most_bytes)
         };
         if !is_due {
             return;
         }
-        self.keeping.last_reclaim = ctx.now();
+        self.snapshots.last_reclaim = ctx.now();
         if !self.raft.begin_snapshot(ctx, self.applied) {
             return;
         }
@@ -118,45 +119,49 @@ impl<S: Service> Group<S> {
             bytes += piece.len() as u64;
             self.raft.extend_snapshot(ctx, piece);
         });
-        let (view, covers) =
-            (self.state.state.view(), (self.keeping.fresh_bytes, self.keeping.batched));
+        let (view, covered_bytes) = (
+            self.state.state.view(),
+            (self.snapshots.bytes_since_snapshot, self.snapshots.batched),
+        );
         self.limit_retained_log(since, options);
-        self.keeping.writing = Some(Writing { view, cursor: 0, bytes, covers });
-        self.write_more(ctx, piece_bytes);
+        self.snapshots.writing = Some(SnapshotWriter { view, cursor: 0, bytes, covered_bytes });
+        self.write_snapshot_chunk(ctx, piece_bytes);
     }
 
-    /// Limits the log that Raft retains for lagging members. Raft counts entries, which would be far
-    /// too many bytes if they are batches. `entries` were applied since the last snapshot.
+    /// Limits the log that Raft retains for lagging members. Raft counts entries, which would be
+    /// far too many bytes if they are batches. `entries` were applied since the last snapshot.
     fn limit_retained_log(&mut self, entries: u64, options: &Options) {
-        let Snapshots { fresh_bytes, batched, .. } = self.keeping;
+        let Snapshots { bytes_since_snapshot, batched, .. } = self.snapshots;
         let commands = options.raft.catch_up.saturating_mul(RETAINED_COMMANDS_PER_ENTRY);
-        let bytes = match self.raft.members().everybody().len() {
+        let bytes = match self.raft.members().all_nodes().len() {
             _ if batched == 0 => u64::MAX,
             1 => 0,
-            _ => commands.saturating_mul(fresh_bytes / (entries + batched)).max(RETAINED_BYTES_MIN),
+            _ => commands
+                .saturating_mul(bytes_since_snapshot / (entries + batched))
+                .max(RETAINED_BYTES_MIN),
         };
         self.raft.set_catch_up_bytes(bytes.min(options.raft.catch_up_bytes));
     }
 
     /// Writes the next piece once the previous one is durable. Commands thus wait for at most one
     /// piece, and only one is buffered in memory.
-    fn write_more(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, piece_bytes: usize) {
-        let Self { raft, keeping, .. } = self;
-        let Some(writing) = &mut keeping.writing else { return };
+    fn write_snapshot_chunk(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, piece_bytes: usize) {
+        let Self { raft, snapshots, .. } = self;
+        let Some(writing) = &mut snapshots.writing else { return };
         let is_first = writing.cursor == 0;
-        match raft.draft(ctx) {
-            Draft::None => {
+        match raft.snapshot_progress(ctx) {
+            SnapshotProgress::None => {
                 ctx.reached("replica: a snapshot in progress is abandoned");
-                keeping.writing = None;
+                snapshots.writing = None;
                 return;
             }
-            Draft::Waits if !is_first => return,
-            Draft::Waits | Draft::Ready => {}
+            SnapshotProgress::Waits if !is_first => return,
+            SnapshotProgress::Waits | SnapshotProgress::Ready => {}
         }
         let mut written = 0;
         // Keep going until a part is full: an incomplete part is not written, so no sync would
         // resume the snapshot.
-        while written < piece_bytes || raft.draft(ctx) == Draft::Ready {
+        while written < piece_bytes || raft.snapshot_progress(ctx) == SnapshotProgress::Ready {
             let mut sink = |bytes: &[u8]| {
                 written += bytes.len();
                 raft.extend_snapshot(ctx, bytes);
@@ -164,11 +169,11 @@ impl<S: Service> Group<S> {
             let next = S::State::snapshot_from(&mut writing.view, writing.cursor, &mut sink);
             let Some(next) = next else {
                 if raft.end_snapshot(ctx) {
-                    keeping.kept_bytes = writing.bytes + written as u64;
-                    keeping.fresh_bytes -= writing.covers.0;
-                    keeping.batched -= writing.covers.1;
+                    snapshots.last_snapshot_bytes = writing.bytes + written as u64;
+                    snapshots.bytes_since_snapshot -= writing.covered_bytes.0;
+                    snapshots.batched -= writing.covered_bytes.1;
                 }
-                keeping.writing = None;
+                snapshots.writing = None;
                 return;
             };
             writing.cursor = next;
@@ -177,60 +182,66 @@ impl<S: Service> Group<S> {
         if is_first {
             ctx.reached("replica: a snapshot takes several chunks");
         }
-        ctx.tell_when_durable();
+        ctx.notify_when_durable();
     }
 
     /// Starts restoring the state from the snapshot. The old state remains in use until that
     /// finishes.
-    pub(super) fn restore(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, piece_bytes: usize) {
-        let (mut parts, without) = (Parts::default(), self.state.without);
-        let read = |from: &mut Source<'_>| Sessions::restore(from, S::initial(), without);
+    pub(super) fn begin_restore(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, piece_bytes: usize) {
+        let (mut parts, without) = (PartCursor::default(), self.state.disabled_rule);
+        let read = |from: &mut SnapshotSource<'_>| Sessions::restore(from, S::initial(), without);
         match parts.read(&self.raft, ctx, read) {
             Ok(sessions) => {
                 let last = self.raft.snapshot().last.index;
-                self.keeping.writing = None;
-                self.keeping.reading = Some(Reading { sessions, last, cursor: 0, parts });
-                self.read_more(ctx, piece_bytes);
-                if self.keeping.reading.is_some() {
+                self.snapshots.writing = None;
+                self.snapshots.restoring =
+                    Some(SnapshotReader { sessions, last, cursor: 0, parts });
+                self.restore_snapshot_chunk(ctx, piece_bytes);
+                if self.snapshots.restoring.is_some() {
                     ctx.reached("replica: a state is read in several chunks");
                 }
             }
-            Err(error) => self.lose(ctx, error),
+            Err(error) => self.fail_restore(ctx, error),
         }
     }
 
     /// Restores the next piece of the state.
-    pub(super) fn read_more(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, piece_bytes: usize) {
-        let Some(mut reading) = self.keeping.reading.take() else { return };
-        let Reading { sessions, cursor, parts, .. } = &mut reading;
+    pub(super) fn restore_snapshot_chunk(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        piece_bytes: usize,
+    ) {
+        let Some(mut reading) = self.snapshots.restoring.take() else { return };
+        let SnapshotReader { sessions, cursor, parts, .. } = &mut reading;
         let upto = parts.bytes + piece_bytes as u64;
         while parts.bytes < upto {
-            let read =
-                |from: &mut Source<'_>| S::State::restore_from(&mut sessions.state, *cursor, from);
+            let read = |from: &mut SnapshotSource<'_>| {
+                S::State::restore_from(&mut sessions.state, *cursor, from)
+            };
             match parts.read(&self.raft, ctx, read) {
                 Ok(Some(next)) => *cursor = next,
                 Ok(None) => {
-                    self.keeping.kept_bytes = reading.parts.bytes;
+                    self.snapshots.last_snapshot_bytes = reading.parts.bytes;
                     (self.state, self.applied) = (reading.sessions, reading.last);
-                    self.waits.wake_all();
+                    self.blocking.wake_all();
                     return self.set_clock(ctx.now());
                 }
-                Err(error) => return self.lose(ctx, error),
+                Err(error) => return self.fail_restore(ctx, error),
             }
         }
-        self.keeping.reading = Some(reading);
-        ctx.arm(BETWEEN_PIECES, Alarm::Piece);
+        self.snapshots.restoring = Some(reading);
+        ctx.arm(BETWEEN_PIECES, ReplicaTimer::Piece);
     }
 
-    fn lose(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, why: String) {
-        self.keeping.is_lost = true;
+    fn fail_restore(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, why: String) {
+        self.snapshots.has_restore_failed = true;
         ctx.halt(why);
     }
 }
 
 /// A cursor over the parts of a snapshot.
 #[derive(Clone, Debug, Default)]
-struct Parts {
+struct PartCursor {
     /// The number of the next part.
     next: u32,
     /// The unread remainder of the current part.
@@ -239,17 +250,17 @@ struct Parts {
     bytes: u64,
 }
 
-impl Parts {
+impl PartCursor {
     /// Calls `read` on the remaining bytes. An error is fatal to the member.
     fn read<S: Service, T>(
         &mut self,
         raft: &Raft,
         ctx: &mut Ctx<'_, Replicated<S>>,
-        read: impl FnOnce(&mut Source<'_>) -> Result<T, WireError>,
+        read: impl FnOnce(&mut SnapshotSource<'_>) -> Result<T, WireError>,
     ) -> Result<T, String> {
         let rest = core::mem::take(&mut self.rest);
         let mut failure = None;
-        let mut next = || match raft.snapshot_piece(ctx, self.next) {
+        let mut next = || match raft.read_snapshot_chunk(ctx, self.next) {
             Ok(piece) => {
                 self.next += 1;
                 self.bytes += piece.as_ref().map_or(0, |piece| piece.len() as u64);
@@ -260,7 +271,7 @@ impl Parts {
                 None
             }
         };
-        let mut source = Source::behind(rest, &mut next);
+        let mut source = SnapshotSource::with_remainder(rest, &mut next);
         let outcome = read(&mut source);
         self.rest = source.into_rest();
         match (outcome, failure) {
@@ -277,20 +288,35 @@ where
     S::State: Clone,
 {
     fn clone(&self) -> Self {
-        let Self { fresh_bytes, batched, kept_bytes, last_reclaim, is_lost, .. } = *self;
-        let (writing, reading) = (self.writing.clone(), self.reading.clone());
-        Self { fresh_bytes, batched, kept_bytes, last_reclaim, writing, reading, is_lost }
+        let Self {
+            bytes_since_snapshot,
+            batched,
+            last_snapshot_bytes,
+            last_reclaim,
+            has_restore_failed,
+            ..
+        } = *self;
+        let (writing, restoring) = (self.writing.clone(), self.restoring.clone());
+        Self {
+            bytes_since_snapshot,
+            batched,
+            last_snapshot_bytes,
+            last_reclaim,
+            writing,
+            restoring,
+            has_restore_failed,
+        }
     }
 }
 
-impl<S: Service> Clone for Writing<S> {
+impl<S: Service> Clone for SnapshotWriter<S> {
     fn clone(&self) -> Self {
-        let Self { cursor, bytes, covers, .. } = *self;
-        Self { view: self.view.clone(), cursor, bytes, covers }
+        let Self { cursor, bytes, covered_bytes, .. } = *self;
+        Self { view: self.view.clone(), cursor, bytes, covered_bytes }
     }
 }
 
-impl<S: Service> Clone for Reading<S>
+impl<S: Service> Clone for SnapshotReader<S>
 where
     S::State: Clone,
 {

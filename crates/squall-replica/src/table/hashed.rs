@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::hint::black_box;
 
-use super::{Leaf, Spot, Table};
+use super::{Leaf, LeafPosition, Table};
 
 /// The usual distances between the position that a hash predicts and the actual one.
 const GUESS_ERRORS: [isize; 7] = [-6, -4, -2, 0, 2, 4, 6];
@@ -21,14 +21,14 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
     /// Returns the entry with the hash `number` for which `order` returns `Equal`. `order` compares
     /// a key that has this hash with the key being sought.
     pub fn find(&self, number: u64, order: impl Fn(&K) -> Ordering) -> Option<&(K, V)> {
-        let (at, found) = self.spot(number, order);
+        let (at, found) = self.locate_hashed(number, order);
         self.leaves.get(at)?.1.get(found.ok()?)
     }
 
     /// Like [`Table::insert`], but uses the hash to find the position faster.
     pub fn insert_hashed(&mut self, key: K, value: V) -> Option<(K, V)> {
-        let spot = self.spot(key.number(), |other| other.cmp(&key));
-        self.put(spot, key, value)
+        let spot = self.locate_hashed(key.number(), |other| other.cmp(&key));
+        self.insert_at(spot, key, value)
     }
 
     /// Like [`Table::find`], but returns the entry for modification. `change` must not alter the
@@ -39,7 +39,7 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
         order: impl Fn(&K) -> Ordering,
         change: impl FnOnce(&mut K, &mut V) -> Option<T>,
     ) -> Option<T> {
-        let (at, found) = self.spot(number, order);
+        let (at, found) = self.locate_hashed(number, order);
         let place = found.ok()?;
         let (key, value) = &mut Arc::make_mut(&mut self.leaves[at].1)[place];
         change(key, value)
@@ -56,7 +56,7 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
         };
         let leaves: Vec<_> = numbers.iter().filter_map(locate).collect();
         let guess = |(number, start, end, leaf): &(u64, u64, u64, &Leaf<K, V>)| {
-            share(number.saturating_sub(*start), end - start, leaf.len())
+            interpolate(number.saturating_sub(*start), end - start, leaf.len())
         };
         let guesses: Vec<usize> = leaves.iter().map(guess).collect();
         for ((.., leaf), guess) in leaves.iter().zip(&guesses) {
@@ -67,7 +67,7 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
             }
         }
         let places = leaves.iter().zip(guesses).map(|((number, .., leaf), guess)| {
-            gallop(guess, |at| leaf.get(at).is_some_and(|(key, _)| key.number() < *number))
+            gallop_search(guess, |at| leaf.get(at).is_some_and(|(key, _)| key.number() < *number))
         });
         let places: Vec<usize> = places.collect();
         for ((.., leaf), place) in leaves.iter().zip(places) {
@@ -77,32 +77,34 @@ impl<K: Hashed + Clone, V: Clone> Table<K, V> {
 
     /// Returns the leaf for a key with this hash, and the first hash of the next leaf.
     fn leaf_for(&self, number: u64, order: impl Fn(&K) -> Ordering) -> (usize, u64) {
-        let guess = share(number, u64::MAX, self.leaves.len());
+        let guess = interpolate(number, u64::MAX, self.leaves.len());
         let is_before = |at| self.leaves.get(at).is_some_and(|(first, _)| order(first).is_le());
-        let at = gallop(guess, is_before).saturating_sub(1);
+        let at = gallop_search(guess, is_before).saturating_sub(1);
         (at, self.leaves.get(at + 1).map_or(u64::MAX, |(next, _)| next.number()))
     }
 
-    fn spot(&self, number: u64, order: impl Fn(&K) -> Ordering) -> Spot {
+    fn locate_hashed(&self, number: u64, order: impl Fn(&K) -> Ordering) -> LeafPosition {
         let order = |key: &K| key.number().cmp(&number).then_with(|| order(key));
         let (at, end) = self.leaf_for(number, order);
         let Some((first, leaf)) = self.leaves.get(at) else { return (0, Err(0)) };
-        let guess = share(number.saturating_sub(first.number()), end - first.number(), leaf.len());
-        let place = gallop(guess, |at| leaf.get(at).is_some_and(|(key, _)| order(key).is_lt()));
+        let guess =
+            interpolate(number.saturating_sub(first.number()), end - first.number(), leaf.len());
+        let place =
+            gallop_search(guess, |at| leaf.get(at).is_some_and(|(key, _)| order(key).is_lt()));
         let is_there = leaf.get(place).is_some_and(|(key, _)| order(key).is_eq());
         (at, if is_there { Ok(place) } else { Err(place) })
     }
 }
 
 /// Scales `part` from the range `0..=whole` to `0..=count`.
-fn share(part: u64, whole: u64, count: usize) -> usize {
+fn interpolate(part: u64, whole: u64, count: usize) -> usize {
     let step = whole / (count as u64).max(1);
     usize::try_from(part / step.max(1)).unwrap_or(count).min(count)
 }
 
 /// Returns the first position that is not `is_before`, in time logarithmic in its distance from
 /// `guess`.
-fn gallop(guess: usize, is_before: impl Fn(usize) -> bool) -> usize {
+fn gallop_search(guess: usize, is_before: impl Fn(usize) -> bool) -> usize {
     let (mut low, mut high, mut step) = (guess, guess, 1);
     while is_before(high) {
         (low, high, step) = (high + 1, high + step, 2 * step);

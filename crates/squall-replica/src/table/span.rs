@@ -4,7 +4,7 @@ use core::borrow::Borrow;
 use core::ops::Range;
 
 use super::spine::GROUP;
-use super::{Leaf, Spine, Table, search};
+use super::{Leaf, Spine, Table, search_leaf};
 
 /// Consecutive entries of a [`Table`]. [`Iterator::count`], [`Iterator::nth`] and
 /// [`DoubleEndedIterator::nth_back`] step over whole leaves and groups of leaves.
@@ -24,13 +24,13 @@ impl<K: Ord + Clone, V: Clone> Table<K, V> {
         K: Borrow<Q>,
     {
         let leaves = &self.leaves;
-        let Some(last) = self.leaf_of(end).filter(|_| start < end) else {
+        let Some(last) = self.leaf_index(end).filter(|_| start < end) else {
             return Span { leaves, front: &[], middle: 0..0, back: &[] };
         };
-        let first = self.leaf_of(start).unwrap_or(0);
+        let first = self.leaf_index(start).unwrap_or(0);
         let (front, back) = (&self.leaves[first].1, &self.leaves[last].1);
-        let (Ok(from) | Err(from)) = search(front, start);
-        let (Ok(upto) | Err(upto)) = search(back, end);
+        let (Ok(from) | Err(from)) = search_leaf(front, start);
+        let (Ok(upto) | Err(upto)) = search_leaf(back, end);
         if first == last {
             return Span { leaves, front: &front[from..upto], middle: 0..0, back: &[] };
         }
@@ -47,7 +47,7 @@ impl<K, V> Span<'_, K, V> {
             let Range { start, end } = self.middle;
             let (edge, at) = if from_back { (end, end - 1) } else { (start, start) };
             let is_whole_group = edge % GROUP == 0 && end - start >= GROUP;
-            let group = is_whole_group.then(|| self.leaves.group_size(at, |(_, leaf)| leaf.len()));
+            let group = is_whole_group.then(|| self.leaves.chunk_size(at, |(_, leaf)| leaf.len()));
             let (leaves, entries) = match group {
                 Some(entries) if entries <= count - dropped => (GROUP, entries),
                 _ => (1, self.leaves[at].1.len()),

@@ -11,22 +11,22 @@ pub(super) const GROUP: usize = 64;
 /// A copy-on-write vector in two levels. The first change after a clone copies the list of groups
 /// and one group, so that a transaction or a script does not pay for the size of the whole table.
 #[derive(Debug)]
-pub(super) struct Spine<T>(Arc<Vec<Arc<Group<T>>>>);
+pub(super) struct Spine<T>(Arc<Vec<Arc<Chunk<T>>>>);
 
 #[derive(Debug)]
-struct Group<T> {
+struct Chunk<T> {
     items: Vec<T>,
     /// The total size of the items, or 0 if they have changed since it was computed.
     size: AtomicUsize,
 }
 
-impl<T: Clone> Clone for Group<T> {
+impl<T: Clone> Clone for Chunk<T> {
     fn clone(&self) -> Self {
         Self { items: self.items.clone(), size: AtomicUsize::new(0) }
     }
 }
 
-fn items_mut<T: Clone>(group: &mut Arc<Group<T>>) -> &mut Vec<T> {
+fn items_mut<T: Clone>(group: &mut Arc<Chunk<T>>) -> &mut Vec<T> {
     let group = Arc::make_mut(group);
     *group.size.get_mut() = 0;
     &mut group.items
@@ -51,8 +51,8 @@ impl<T> Spine<T> {
     }
 
     /// Returns the total size of the group that contains `at`. `size_of` must always be the same.
-    pub(super) fn group_size(&self, at: usize, size_of: impl Fn(&T) -> usize) -> usize {
-        let Group { items, size } = &*self.0[at / GROUP];
+    pub(super) fn chunk_size(&self, at: usize, size_of: impl Fn(&T) -> usize) -> usize {
+        let Chunk { items, size } = &*self.0[at / GROUP];
         if size.load(Relaxed) == 0 {
             size.store(items.iter().map(size_of).sum(), Relaxed);
         }
@@ -71,7 +71,7 @@ impl<T: Clone> Spine<T> {
             let Some(overflow) = overflow else { return };
             (place, carried) = (0, overflow);
         }
-        groups.push(Arc::new(Group { items: [carried].into(), size: AtomicUsize::new(0) }));
+        groups.push(Arc::new(Chunk { items: [carried].into(), size: AtomicUsize::new(0) }));
     }
 
     pub(super) fn remove(&mut self, at: usize) -> T {

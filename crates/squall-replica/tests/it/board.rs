@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_node::{Form, Refusal, Wire, WireError, code, mix};
-use squall_replica::{Applied, Ask, Owner, Service, Source, State, not_yet};
+use squall_replica::{
+    ApplyContext, Owner, Service, SnapshotSource, State, StateOperation, not_yet,
+};
 
 /// The topic for jobs that were added or released.
 const JOBS: u64 = 1;
@@ -19,9 +21,9 @@ const DONE: u64 = 2;
 /// - `used`, which returns the tickets that have been used;
 /// - `news WAIT_MS FROM`, which returns `news JOB…`: the completed jobs from position `FROM` on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Word(pub(crate) Cow<'static, str>, pub(crate) Vec<u64>);
+pub(crate) struct BoardMessage(pub(crate) Cow<'static, str>, pub(crate) Vec<u64>);
 
-impl Wire for Word {
+impl Wire for BoardMessage {
     fn name(&self) -> Cow<'static, str> {
         self.0.clone()
     }
@@ -45,104 +47,115 @@ impl Wire for Word {
 
 /// The state machine: ready jobs, leased jobs with their owners and deadlines, and completed jobs.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Board {
+pub(crate) struct JobBoard {
     ready: BTreeSet<u64>,
-    taken: BTreeMap<u64, (Owner, u64)>,
+    leased: BTreeMap<u64, (Owner, u64)>,
     done: Vec<u64>,
     tickets: BTreeSet<u64>,
-    gone: BTreeSet<Owner>,
+    disconnected: BTreeSet<Owner>,
     touched: Vec<u64>,
 }
 
 /// A read-only query.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Question {
+pub(crate) enum BoardQuery {
     News(usize),
     Used,
 }
 
-impl Board {
-    fn give_back(&mut self, jobs: Vec<u64>) {
+impl JobBoard {
+    fn requeue(&mut self, jobs: Vec<u64>) {
         for job in jobs {
-            self.taken.remove(&job);
+            self.leased.remove(&job);
             if self.ready.insert(job) {
                 self.touched.push(JOBS);
             }
         }
     }
 
-    fn taken_by(&self, is_meant: impl Fn(&(Owner, u64)) -> bool) -> Vec<u64> {
-        self.taken.iter().filter(|(_, taken)| is_meant(taken)).map(|(&job, _)| job).collect()
+    fn leased_jobs_matching(&self, is_meant: impl Fn(&(Owner, u64)) -> bool) -> Vec<u64> {
+        self.leased.iter().filter(|(_, taken)| is_meant(taken)).map(|(&job, _)| job).collect()
     }
 }
 
-impl Service for Board {
-    type Message = Word;
+impl Service for JobBoard {
+    type Message = BoardMessage;
     type State = Self;
 
     fn initial() -> Self {
         Self::default()
     }
 
-    fn ask(request: &Word) -> Result<Ask<Self>, Refusal> {
+    fn ask(request: &BoardMessage) -> Result<StateOperation<Self>, Refusal> {
         let wait_ms = request.1.first().copied().unwrap_or(0);
         Ok(match request.0.as_ref() {
-            "take" => Ask::Wait { topics: vec![JOBS], wait_ms, command: request.clone() },
-            "news" => {
-                let query = Question::News(usize::try_from(request.1[1]).unwrap());
-                Ask::Follow { topics: vec![DONE], wait_ms, query }
+            "take" => {
+                StateOperation::Wait { topics: vec![JOBS], wait_ms, command: request.clone() }
             }
-            "used" => Ask::Read(Question::Used),
-            _ => Ask::Change(request.clone()),
+            "news" => {
+                let query = BoardQuery::News(usize::try_from(request.1[1]).unwrap());
+                StateOperation::Follow { topics: vec![DONE], wait_ms, query }
+            }
+            "used" => StateOperation::Read(BoardQuery::Used),
+            _ => StateOperation::Change(request.clone()),
         })
     }
 
-    fn answer(answer: Word) -> Word {
+    fn answer(answer: BoardMessage) -> BoardMessage {
         answer
     }
 }
 
-impl State for Board {
-    type Command = Word;
-    type Answer = Word;
-    type Query = Question;
+impl State for JobBoard {
+    type Command = BoardMessage;
+    type Answer = BoardMessage;
+    type Query = BoardQuery;
     type View = Self;
 
     const KNOWS_OWNERS: bool = true;
 
-    fn apply(&mut self, _at: Applied, _command: &Word) -> Result<Word, Refusal> {
+    fn apply(
+        &mut self,
+        _at: ApplyContext,
+        _command: &BoardMessage,
+    ) -> Result<BoardMessage, Refusal> {
         unreachable!("it is always known who asks")
     }
 
-    fn apply_for(&mut self, at: Applied, who: &Owner, command: &Word) -> Result<Word, Refusal> {
-        let Word(name, numbers) = command;
+    fn apply_for(
+        &mut self,
+        at: ApplyContext,
+        who: &Owner,
+        command: &BoardMessage,
+    ) -> Result<BoardMessage, Refusal> {
+        let BoardMessage(name, numbers) = command;
         match name.as_ref() {
             "put" => {
                 let job = numbers[0];
-                if !self.taken.contains_key(&job) && !self.done.contains(&job) {
-                    self.give_back(vec![job]);
+                if !self.leased.contains_key(&job) && !self.done.contains(&job) {
+                    self.requeue(vec![job]);
                 }
                 Ok(command.clone())
             }
             "take" => {
                 let job = self.ready.pop_first().ok_or_else(not_yet)?;
-                assert!(!self.gone.contains(who), "{who:?} has left and takes {job}");
+                assert!(!self.disconnected.contains(who), "{who:?} has left and takes {job}");
                 if let Some(&ticket) = numbers.get(2) {
                     assert!(self.tickets.insert(ticket), "ticket {ticket} was used twice");
                 }
-                self.taken.insert(job, (who.clone(), at.time_ms + numbers[1]));
-                Ok(Word("taken".into(), vec![job]))
+                self.leased.insert(job, (who.clone(), at.time_ms + numbers[1]));
+                Ok(BoardMessage("taken".into(), vec![job]))
             }
             _ => {
                 let job = numbers[0];
                 if self.done.contains(&job) {
                     return Ok(command.clone());
                 }
-                if self.taken.get(&job).is_none_or(|(owner, _)| owner != who) {
+                if self.leased.get(&job).is_none_or(|(owner, _)| owner != who) {
                     let text = "somebody else has it".to_owned();
                     return Err(Refusal { code: code::PRECONDITION_FAILED, text });
                 }
-                self.taken.remove(&job);
+                self.leased.remove(&job);
                 self.done.push(job);
                 self.touched.push(DONE);
                 Ok(command.clone())
@@ -150,23 +163,23 @@ impl State for Board {
         }
     }
 
-    fn is_too_early(&self, _who: &Owner, command: &Word) -> bool {
+    fn is_too_early(&self, _who: &Owner, command: &BoardMessage) -> bool {
         command.0 == "take" && self.ready.is_empty()
     }
 
     fn deadline(&self) -> Option<u64> {
-        self.taken.values().map(|&(_, until_ms)| until_ms).min()
+        self.leased.values().map(|&(_, until_ms)| until_ms).min()
     }
 
-    fn tick(&mut self, at: Applied) {
-        let over = self.taken_by(|&(_, until_ms)| until_ms <= at.time_ms);
-        self.give_back(over);
+    fn tick(&mut self, at: ApplyContext) {
+        let over = self.leased_jobs_matching(|&(_, until_ms)| until_ms <= at.time_ms);
+        self.requeue(over);
     }
 
-    fn left(&mut self, _at: Applied, who: &Owner) {
-        let theirs = self.taken_by(|(owner, _)| owner == who);
-        self.give_back(theirs);
-        self.gone.insert(who.clone());
+    fn left(&mut self, _at: ApplyContext, who: &Owner) {
+        let theirs = self.leased_jobs_matching(|(owner, _)| owner == who);
+        self.requeue(theirs);
+        self.disconnected.insert(who.clone());
     }
 
     fn touched(&mut self, topics: &mut Vec<u64>) {
@@ -177,20 +190,20 @@ impl State for Board {
         self.clone()
     }
 
-    fn query(view: &Self, question: &Question) -> Result<Word, Refusal> {
-        let Question::News(from) = *question else {
-            return Ok(Word("used".into(), view.tickets.iter().copied().collect()));
+    fn query(view: &Self, question: &BoardQuery) -> Result<BoardMessage, Refusal> {
+        let BoardQuery::News(from) = *question else {
+            return Ok(BoardMessage("used".into(), view.tickets.iter().copied().collect()));
         };
         let news = view.done.get(from..).filter(|news| !news.is_empty()).ok_or_else(not_yet)?;
-        Ok(Word("news".into(), news.to_vec()))
+        Ok(BoardMessage("news".into(), news.to_vec()))
     }
 
     fn snapshot(view: &Self, sink: &mut dyn FnMut(&[u8])) {
         let mut out = Vec::new();
         put_u64(&mut out, view.ready.len() as u64);
         view.ready.iter().for_each(|&job| put_u64(&mut out, job));
-        put_u64(&mut out, view.taken.len() as u64);
-        for (job, (owner, until_ms)) in &view.taken {
+        put_u64(&mut out, view.leased.len() as u64);
+        for (job, (owner, until_ms)) in &view.leased {
             put_u64(&mut out, *job);
             put_owner(&mut out, owner);
             put_u64(&mut out, *until_ms);
@@ -199,19 +212,19 @@ impl State for Board {
         view.done.iter().for_each(|&job| put_u64(&mut out, job));
         put_u64(&mut out, view.tickets.len() as u64);
         view.tickets.iter().for_each(|&ticket| put_u64(&mut out, ticket));
-        put_u64(&mut out, view.gone.len() as u64);
-        view.gone.iter().for_each(|owner| put_owner(&mut out, owner));
+        put_u64(&mut out, view.disconnected.len() as u64);
+        view.disconnected.iter().for_each(|owner| put_owner(&mut out, owner));
         sink(&out);
     }
 
-    fn restore(from: &mut Source<'_>) -> Result<Self, WireError> {
+    fn restore(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
         let mut board = Self::default();
         for _ in 0..from.u64()? {
             board.ready.insert(from.u64()?);
         }
         for _ in 0..from.u64()? {
-            let (job, owner) = (from.u64()?, owner(from)?);
-            board.taken.insert(job, (owner, from.u64()?));
+            let (job, owner) = (from.u64()?, read_owner(from)?);
+            board.leased.insert(job, (owner, from.u64()?));
         }
         for _ in 0..from.u64()? {
             board.done.push(from.u64()?);
@@ -220,7 +233,7 @@ impl State for Board {
             board.tickets.insert(from.u64()?);
         }
         for _ in 0..from.u64()? {
-            board.gone.insert(owner(from)?);
+            board.disconnected.insert(read_owner(from)?);
         }
         Ok(board)
     }
@@ -235,7 +248,7 @@ fn put_owner(out: &mut Vec<u8>, owner: &Owner) {
     put_u64(out, owner.first);
 }
 
-fn owner(from: &mut Source<'_>) -> Result<Owner, WireError> {
+fn read_owner(from: &mut SnapshotSource<'_>) -> Result<Owner, WireError> {
     let client = String::from_utf8(from.bytes()?).unwrap();
     Ok(Owner { client, first: from.u64()? })
 }

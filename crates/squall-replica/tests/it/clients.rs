@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex};
 use squall_node::{
     ActorId, Bytes, Duration, Form, Lineage, Moment, Outgoing, Token, Wire, scan_error,
 };
-use squall_world::{Host, HostInput, Life, Notice, Output, Outputs, Phase, Progress};
+use squall_world::{Host, HostInput, LifecycleChange, Notice, Output, Outputs, Phase, Progress};
 
-use crate::board::Word;
+use crate::board::BoardMessage;
 
 /// The default timeout, after which a client disconnects and tries another node.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -17,75 +17,83 @@ pub(crate) const CUT: u64 = 1_000;
 
 /// A request and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Told {
+pub(crate) struct CompletedRequest {
     /// The client, or `None` if this entry records that a node died and dropped all its
     /// connections.
-    pub(crate) who: Option<usize>,
+    pub(crate) client: Option<usize>,
     pub(crate) node: usize,
-    pub(crate) asked: Word,
-    pub(crate) asked_ms: u64,
-    pub(crate) told_ms: u64,
+    pub(crate) request: BoardMessage,
+    pub(crate) sent_ms: u64,
+    pub(crate) completed_ms: u64,
     /// The response, or an error code.
-    pub(crate) answer: Result<Word, u64>,
+    pub(crate) response: Result<BoardMessage, u64>,
 }
 
 /// Computes a client's pause in ms and its next request from the outcome of the previous one.
-type Next = Box<dyn FnMut(Option<&Told>) -> Option<(u64, Word)>>;
+type RequestGenerator = Box<dyn FnMut(Option<&CompletedRequest>) -> Option<(u64, BoardMessage)>>;
 
 /// A client connected to a node.
-pub(crate) struct Person {
+pub(crate) struct SimClient {
     pub(crate) node: usize,
-    next: Next,
-    /// The next or outstanding request. `asked_ms` is the time at which it was sent.
-    asks: Option<Word>,
-    asked_ms: u64,
+    next: RequestGenerator,
+    /// The next or outstanding request. `sent_ms` is the time at which it was sent.
+    request: Option<BoardMessage>,
+    sent_ms: u64,
     /// Whether a request is outstanding.
-    is_open: bool,
-    number: u64,
-    patience: Duration,
+    is_pending: bool,
+    request_id: u64,
+    timeout: Duration,
 }
 
-impl Person {
+impl SimClient {
     pub(crate) fn new(
         node: usize,
-        next: impl FnMut(Option<&Told>) -> Option<(u64, Word)> + 'static,
+        next: impl FnMut(Option<&CompletedRequest>) -> Option<(u64, BoardMessage)> + 'static,
     ) -> Self {
         let next = Box::new(next);
-        Self { node, next, asks: None, asked_ms: 0, is_open: false, number: 0, patience: PATIENCE }
+        Self {
+            node,
+            next,
+            request: None,
+            sent_ms: 0,
+            is_pending: false,
+            request_id: 0,
+            timeout: PATIENCE,
+        }
     }
 
     /// Sets the client's timeout, in ms.
-    pub(crate) fn with_patience(self, ms: u64) -> Self {
-        Self { patience: Duration::from_millis(ms), ..self }
+    pub(crate) fn with_timeout(self, ms: u64) -> Self {
+        Self { timeout: Duration::from_millis(ms), ..self }
     }
 
     /// Returns a client that sends the given requests at the given times in ms, regardless of the
     /// responses.
     pub(crate) fn with_script(node: usize, lines: &[(u64, &'static str, &[u64])]) -> Self {
         let lines: Vec<_> =
-            lines.iter().map(|&(at, name, numbers)| (at, word(name, numbers))).collect();
+            lines.iter().map(|&(at, name, numbers)| (at, board_message(name, numbers))).collect();
         let mut lines = lines.into_iter();
         Self::new(node, move |told| {
-            let now = told.map_or(0, |told| told.told_ms);
+            let now = told.map_or(0, |told| told.completed_ms);
             lines.next().map(|(at, word)| (at.saturating_sub(now), word))
         })
     }
 }
 
-pub(crate) fn word(name: &'static str, numbers: &[u64]) -> Word {
-    Word(name.into(), numbers.to_vec())
+pub(crate) fn board_message(name: &'static str, numbers: &[u64]) -> BoardMessage {
+    BoardMessage(name.into(), numbers.to_vec())
 }
 
 /// The host of all clients.
-pub(crate) struct Crowd {
+pub(crate) struct ClientHost {
     first: ActorId,
     nodes: usize,
-    people: Vec<Person>,
-    main: Duration,
-    calm: Duration,
+    clients: Vec<SimClient>,
+    fault_phase: Duration,
+    recovery_phase: Duration,
     /// Nodes that are down and refuse connections.
     down: BTreeSet<usize>,
-    told: Arc<Mutex<Vec<Told>>>,
+    history: Arc<Mutex<Vec<CompletedRequest>>>,
 }
 
 const HEAL: Token = Token(u64::MAX);
@@ -94,65 +102,76 @@ const END: Token = Token(u64::MAX - 1);
 /// index.
 const PEOPLE_MAX: u64 = 1_000;
 
-impl Crowd {
+impl ClientHost {
     pub(crate) fn new(
         first: ActorId,
         nodes: usize,
-        people: Vec<Person>,
+        clients: Vec<SimClient>,
         [main_ms, calm_ms]: [u64; 2],
-        told: Arc<Mutex<Vec<Told>>>,
+        history: Arc<Mutex<Vec<CompletedRequest>>>,
     ) -> Self {
-        let (main, calm) = (Duration::from_millis(main_ms), Duration::from_millis(calm_ms));
+        let (fault_phase, recovery_phase) =
+            (Duration::from_millis(main_ms), Duration::from_millis(calm_ms));
         let down = BTreeSet::new();
-        Self { first, nodes, people, main, calm, down, told }
+        Self { first, nodes, clients, fault_phase, recovery_phase, down, history }
     }
 
     fn actor(&self, who: usize) -> ActorId {
         ActorId(self.first.0 + u32::try_from(who).unwrap())
     }
 
-    fn arm(&self, out: &mut Outputs, who: usize, token: Token, after: Duration) {
+    fn arm_timer(&self, out: &mut Outputs, who: usize, token: Token, after: Duration) {
         let (actor, lineage) = (self.actor(who), Lineage(token.0));
         out.list.push(Output::Arm { actor, token, after, lineage, name: None });
     }
 
     fn token(&self, who: usize) -> Token {
-        Token(self.people[who].number * PEOPLE_MAX + who as u64)
+        Token(self.clients[who].request_id * PEOPLE_MAX + who as u64)
     }
 
-    fn go_on(&mut self, who: usize, told: Option<&Told>, out: &mut Outputs) {
-        let person = &mut self.people[who];
-        person.number += 1;
+    fn schedule_next_request(
+        &mut self,
+        who: usize,
+        told: Option<&CompletedRequest>,
+        out: &mut Outputs,
+    ) {
+        let person = &mut self.clients[who];
+        person.request_id += 1;
         let next = (person.next)(told);
-        person.asks = next.as_ref().map(|(_, word)| word.clone());
+        person.request = next.as_ref().map(|(_, word)| word.clone());
         if let Some((pause_ms, _)) = next {
-            self.arm(out, who, self.token(who), Duration::from_millis(pause_ms));
+            self.arm_timer(out, who, self.token(who), Duration::from_millis(pause_ms));
         }
     }
 
-    fn ask(&mut self, at: Moment, who: usize, out: &mut Outputs) {
+    fn send_request(&mut self, at: Moment, who: usize, out: &mut Outputs) {
         let from = self.actor(who);
-        let person = &mut self.people[who];
-        let Some(word) = person.asks.clone() else { return };
-        (person.asked_ms, person.is_open) = (at.now.0 / 1_000_000, true);
+        let person = &mut self.clients[who];
+        let Some(word) = person.request.clone() else { return };
+        (person.sent_ms, person.is_pending) = (at.now.0 / 1_000_000, true);
         if self.down.contains(&person.node) {
-            return self.hear(at, who, Err(CUT), out);
+            return self.handle_response(at, who, Err(CUT), out);
         }
-        let (is_last, patience) = (word.0 == "bye", person.patience);
-        out.list.push(Self::say(at, from, person, &word));
+        let (is_last, timeout) = (word.0 == "bye", person.timeout);
+        out.list.push(Self::request_output(at, from, person, &word));
         if is_last {
             // `bye` gets no response.
-            return self.hear(at, who, Err(0), out);
+            return self.handle_response(at, who, Err(0), out);
         }
-        self.arm(out, who, self.token(who), patience);
+        self.arm_timer(out, who, self.token(who), timeout);
     }
 
-    fn say(at: Moment, from: ActorId, person: &Person, word: &Word) -> Output {
+    fn request_output(
+        at: Moment,
+        from: ActorId,
+        person: &SimClient,
+        word: &BoardMessage,
+    ) -> Output {
         let mut body = Vec::new();
         word.encode(&mut body);
         let message = Outgoing {
             to: ActorId(u32::try_from(person.node).unwrap()),
-            msg_id: Some(person.number),
+            msg_id: Some(person.request_id),
             in_reply_to: None,
             name: word.name().into_owned().into(),
             form: Form::Binary,
@@ -164,33 +183,40 @@ impl Crowd {
         Output::Send { from, message }
     }
 
-    fn hear(&mut self, at: Moment, who: usize, answer: Result<Word, u64>, out: &mut Outputs) {
-        let person = &mut self.people[who];
-        person.is_open = false;
+    fn handle_response(
+        &mut self,
+        at: Moment,
+        who: usize,
+        response: Result<BoardMessage, u64>,
+        out: &mut Outputs,
+    ) {
+        let person = &mut self.clients[who];
+        person.is_pending = false;
         let node = person.node;
-        if answer.is_err() {
+        if response.is_err() {
             person.node = (person.node + 1) % self.nodes;
         }
-        let Some(asked) = person.asks.take() else { return };
-        let (asked_ms, told_ms) = (person.asked_ms, at.now.0 / 1_000_000);
-        let told = Told { who: Some(who), node, asked, asked_ms, told_ms, answer };
-        self.told.lock().unwrap().push(told.clone());
-        self.go_on(who, Some(&told), out);
+        let Some(request) = person.request.take() else { return };
+        let (sent_ms, completed_ms) = (person.sent_ms, at.now.0 / 1_000_000);
+        let told =
+            CompletedRequest { client: Some(who), node, request, sent_ms, completed_ms, response };
+        self.history.lock().unwrap().push(told.clone());
+        self.schedule_next_request(who, Some(&told), out);
     }
 }
 
-impl Host for Crowd {
+impl Host for ClientHost {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         match input {
             HostInput::Begin => {
-                for who in 0..self.people.len() {
+                for who in 0..self.clients.len() {
                     let (actor, name) = (self.actor(who), format!("c{who}").into());
                     out.list.push(Output::Open { actor, name });
                 }
                 out.list.push(Output::Phase(Phase::Main));
-                self.arm(out, 0, HEAL, self.main);
-                self.arm(out, 0, END, self.main + self.calm);
-                (0..self.people.len()).for_each(|who| self.go_on(who, None, out));
+                self.arm_timer(out, 0, HEAL, self.fault_phase);
+                self.arm_timer(out, 0, END, self.fault_phase + self.recovery_phase);
+                (0..self.clients.len()).for_each(|who| self.schedule_next_request(who, None, out));
             }
             HostInput::Timer { token: HEAL, .. } => out.list.push(Output::Phase(Phase::Heal)),
             HostInput::Timer { token: END, .. } => {
@@ -198,25 +224,30 @@ impl Host for Crowd {
             }
             HostInput::Timer { token, .. } => {
                 let who = usize::try_from(token.0 % PEOPLE_MAX).unwrap();
-                match (token == self.token(who), self.people[who].is_open) {
-                    (true, false) => self.ask(at, who, out),
+                match (token == self.token(who), self.clients[who].is_pending) {
+                    (true, false) => self.send_request(at, who, out),
                     (true, true) => {
-                        let bye = word("bye", &[]);
-                        out.list.push(Self::say(at, self.actor(who), &self.people[who], &bye));
-                        self.hear(at, who, Err(CUT), out);
+                        let bye = board_message("bye", &[]);
+                        out.list.push(Self::request_output(
+                            at,
+                            self.actor(who),
+                            &self.clients[who],
+                            &bye,
+                        ));
+                        self.handle_response(at, who, Err(CUT), out);
                     }
                     _ => out.stale = true,
                 }
             }
             HostInput::Message { to, envelope, name, .. } => {
                 let who = usize::try_from(to.0 - self.first.0).unwrap();
-                let person = &self.people[who];
-                if person.is_open && envelope.in_reply_to == Some(person.number) {
-                    let answer = match name {
+                let person = &self.clients[who];
+                if person.is_pending && envelope.in_reply_to == Some(person.request_id) {
+                    let response = match name {
                         "error" => Err(scan_error(&envelope.body).code),
-                        _ => Ok(Word::decode(name, envelope.form, &envelope.body).unwrap()),
+                        _ => Ok(BoardMessage::decode(name, envelope.form, &envelope.body).unwrap()),
                     };
-                    self.hear(at, who, answer, out);
+                    self.handle_response(at, who, response, out);
                 }
             }
             HostInput::Notice { node, notice: Notice::Started } => {
@@ -226,14 +257,21 @@ impl Host for Crowd {
             HostInput::Notice { node, notice: Notice::Killed | Notice::Exited } => {
                 self.down.insert(node.index());
                 let (now_ms, node) = (at.now.0 / 1_000_000, node.index());
-                let (asked, answer) = (word("", &[]), Err(CUT));
-                let (asked_ms, told_ms) = (now_ms, now_ms);
-                let dead = Told { who: None, node, asked, asked_ms, told_ms, answer };
-                self.told.lock().unwrap().push(dead);
-                for who in 0..self.people.len() {
-                    let person = &self.people[who];
-                    if person.is_open && person.node == node {
-                        self.hear(at, who, Err(CUT), out);
+                let (request, response) = (board_message("", &[]), Err(CUT));
+                let (sent_ms, completed_ms) = (now_ms, now_ms);
+                let dead = CompletedRequest {
+                    client: None,
+                    node,
+                    request,
+                    sent_ms,
+                    completed_ms,
+                    response,
+                };
+                self.history.lock().unwrap().push(dead);
+                for who in 0..self.clients.len() {
+                    let person = &self.clients[who];
+                    if person.is_pending && person.node == node {
+                        self.handle_response(at, who, Err(CUT), out);
                     }
                 }
             }
@@ -242,7 +280,7 @@ impl Host for Crowd {
         Progress::Quiescent
     }
 
-    fn life(&mut self, _: Moment, _: ActorId, _: Life, _: &mut Outputs) -> Progress {
+    fn life(&mut self, _: Moment, _: ActorId, _: LifecycleChange, _: &mut Outputs) -> Progress {
         Progress::Quiescent
     }
 

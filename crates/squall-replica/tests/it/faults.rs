@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 use squall_node::{Random, code, draw_key};
 use squall_world::faults::FAULTS;
 
-use crate::board::Word;
-use crate::clients::{CUT, Person, Told, word};
-use crate::stage::Stage;
+use crate::board::BoardMessage;
+use crate::clients::{CUT, CompletedRequest, SimClient, board_message};
+use crate::scenario::Scenario;
 
 const SEEDS: u64 = 100;
 const JOBS: u64 = 12;
@@ -25,7 +25,7 @@ const KINDS: [&str; 9] = [
 ];
 
 /// Returns a sequence of non-overlapping faults, each lasting up to 1.2 s.
-fn faults(seed: u64, nodes: &[String]) -> Vec<Value> {
+fn random_faults(seed: u64, nodes: &[String]) -> Vec<Value> {
     let mut random = Random::new(draw_key(seed, 1, 2, 3));
     let mut at_ms = 800;
     let mut events = Vec::new();
@@ -43,57 +43,69 @@ fn faults(seed: u64, nodes: &[String]) -> Vec<Value> {
 }
 
 /// Returns a client that puts jobs, retrying each until it is acknowledged.
-fn producer(node: usize) -> Person {
+fn producer_client(node: usize) -> SimClient {
     let mut job = 0;
-    Person::new(node, move |told| {
-        let is_put = told.is_some_and(|told| told.answer.is_ok());
+    SimClient::new(node, move |told| {
+        let is_put = told.is_some_and(|told| told.response.is_ok());
         job += u64::from(is_put);
-        (job < JOBS).then(|| (if is_put { 300 } else { 50 }, word("put", &[job])))
+        (job < JOBS).then(|| (if is_put { 300 } else { 50 }, board_message("put", &[job])))
     })
 }
 
 /// Returns a client that takes jobs and completes them. It abandons one job in three, and
 /// occasionally disconnects.
-fn worker(who: usize, seed: u64) -> Person {
+fn worker_client(who: usize, seed: u64) -> SimClient {
     let mut random = Random::new(draw_key(seed, 4, who as u64, 5));
     let mut ticket = who as u64 * 1_000_000;
     // Some workers block for a long time, while others poll.
     let wait_ms = if who.is_multiple_of(2) { 30_000 } else { 150 };
-    Person::new(who % 3, move |told| {
+    SimClient::new(who % 3, move |told| {
         ticket += 1;
-        let take = word("take", &[wait_ms, LEASE_MS, ticket]);
-        let Some(Told { asked, answer, told_ms, .. }) = told else { return Some((0, take)) };
-        match (asked.0.as_ref(), answer) {
-            ("take", Ok(Word(_, jobs))) if *told_ms > MAIN_MS || random.below(3) > 0 => {
-                Some((random.range(1..100), word("done", &jobs[..])))
+        let take = board_message("take", &[wait_ms, LEASE_MS, ticket]);
+        let Some(CompletedRequest { request, response, completed_ms, .. }) = told else {
+            return Some((0, take));
+        };
+        match (request.0.as_ref(), response) {
+            ("take", Ok(BoardMessage(_, jobs)))
+                if *completed_ms > MAIN_MS || random.below(3) > 0 =>
+            {
+                Some((random.range(1..100), board_message("done", &jobs[..])))
             }
             // The request may or may not have taken effect, so retry it.
-            ("done", Err(0 | 11 | 14)) => Some((20, asked.clone())),
-            ("take", Ok(_)) if random.below(4) == 0 => Some((5, word("bye", &[]))),
+            ("done", Err(0 | 11 | 14)) => Some((20, request.clone())),
+            ("take", Ok(_)) if random.below(4) == 0 => Some((5, board_message("bye", &[]))),
             _ => Some((20, take)),
         }
     })
 }
 
-fn reader(node: usize) -> Person {
+fn reader_client(node: usize) -> SimClient {
     let mut from = 0;
-    Person::new(node, move |told| {
-        if let Some(Told { answer: Ok(news), .. }) = told {
+    SimClient::new(node, move |told| {
+        if let Some(CompletedRequest { response: Ok(news), .. }) = told {
             from += news.1.len() as u64;
         }
-        Some((10, word("news", &[30_000, from])))
+        Some((10, board_message("news", &[30_000, from])))
     })
 }
 
-fn run(seed: u64) -> (Vec<Told>, u64) {
-    let (main_ms, calm_ms, is_once) = (MAIN_MS, 6_000, false);
-    let mut stage = Stage { seed, nodes: 3, events: Vec::new(), main_ms, calm_ms, is_once };
-    stage.events = faults(seed, &stage.names());
-    let workers = (0..4).map(|who| worker(who, seed));
+fn run(seed: u64) -> (Vec<CompletedRequest>, u64) {
+    let (fault_phase_ms, recovery_phase_ms, never_duplicates) = (MAIN_MS, 6_000, false);
+    let mut stage = Scenario {
+        seed,
+        nodes: 3,
+        events: Vec::new(),
+        fault_phase_ms,
+        recovery_phase_ms,
+        never_duplicates,
+    };
+    stage.events = random_faults(seed, &stage.node_names());
+    let workers = (0..4).map(|who| worker_client(who, seed));
     // One worker has a short timeout.
-    let workers = workers.zip([60_000, 250, 60_000, 60_000]).map(|(it, ms)| it.with_patience(ms));
-    let last = Person::with_script(0, &[(MAIN_MS + calm_ms - 100, "used", &[])]);
-    let people = workers.chain([producer(1), reader(0), reader(2), last]).collect();
+    let workers = workers.zip([60_000, 250, 60_000, 60_000]).map(|(it, ms)| it.with_timeout(ms));
+    let last = SimClient::with_script(0, &[(MAIN_MS + recovery_phase_ms - 100, "used", &[])]);
+    let people =
+        workers.chain([producer_client(1), reader_client(0), reader_client(2), last]).collect();
     let (told, report) = stage.run(people);
     (told, report.hash)
 }
@@ -103,12 +115,12 @@ fn every_job_completes_once_and_no_lease_ends_early() {
     for seed in 0..SEEDS {
         let (told, _) = run(seed);
         for who in [5, 6] {
-            let news = told.iter().filter(|told| told.who == Some(who));
+            let news = told.iter().filter(|told| told.client == Some(who));
             let mut news: Vec<u64> =
-                news.filter_map(|told| told.answer.clone().ok()).flat_map(|it| it.1).collect();
+                news.filter_map(|told| told.response.clone().ok()).flat_map(|it| it.1).collect();
             news.sort_unstable();
             let all: Vec<u64> = (0..JOBS).collect();
-            assert_eq!(news, all, "seed {seed}, {who}: {}", show(&told));
+            assert_eq!(news, all, "seed {seed}, {who}: {}", format_history(&told));
         }
         check_leases(seed, &told);
         check_refusals(seed, &told);
@@ -117,32 +129,37 @@ fn every_job_completes_once_and_no_lease_ends_early() {
 
 /// Checks that a job is redelivered only after its lease has expired or its holder has
 /// disconnected. Clocks may run up to 10% fast.
-fn check_leases(seed: u64, told: &[Told]) {
-    let is_taken = |told: &&Told| told.answer.as_ref().is_ok_and(|it| it.0 == "taken");
-    let taken: Vec<&Told> = told.iter().filter(is_taken).collect();
+fn check_leases(seed: u64, told: &[CompletedRequest]) {
+    let is_taken =
+        |told: &&CompletedRequest| told.response.as_ref().is_ok_and(|it| it.0 == "taken");
+    let taken: Vec<&CompletedRequest> = told.iter().filter(is_taken).collect();
     for (at, later) in taken.iter().enumerate() {
         // If the requests overlap, the later response may belong to the earlier lease.
-        let same = |it: &&&Told| it.answer == later.answer && it.told_ms <= later.asked_ms;
-        let Some(earlier) = taken[..at].iter().rfind(same) else { continue };
-        let ends = |it: &Told| match it.who {
-            None => it.node == earlier.node,
-            who => who == earlier.who && (it.answer == Err(CUT) || it.asked.0 == "bye"),
+        let same = |it: &&&CompletedRequest| {
+            it.response == later.response && it.completed_ms <= later.sent_ms
         };
-        if told.iter().any(|it| ends(it) && it.told_ms >= earlier.told_ms) {
+        let Some(earlier) = taken[..at].iter().rfind(same) else { continue };
+        let ends = |it: &CompletedRequest| match it.client {
+            None => it.node == earlier.node,
+            who => who == earlier.client && (it.response == Err(CUT) || it.request.0 == "bye"),
+        };
+        if told.iter().any(|it| ends(it) && it.completed_ms >= earlier.completed_ms) {
             continue;
         }
-        let least_ms = earlier.asked_ms + LEASE_MS * 9 / 10 - 1;
-        assert!(later.told_ms >= least_ms, "seed {seed}: {earlier:?} {later:?}");
+        let least_ms = earlier.sent_ms + LEASE_MS * 9 / 10 - 1;
+        assert!(later.completed_ms >= least_ms, "seed {seed}: {earlier:?} {later:?}");
     }
 }
 
 /// Checks that a `take` rejected with `NOT_YET` never takes a job, even later.
-fn check_refusals(seed: u64, told: &[Told]) {
-    let used = told.iter().find(|told| told.asked.0 == "used").unwrap();
-    let Ok(Word(_, used)) = &used.answer else { panic!("seed {seed}: {}", show(told)) };
-    for it in told.iter().filter(|told| told.answer == Err(code::NOT_YET)) {
-        let is_used = it.asked.0 == "take" && used.contains(&it.asked.1[2]);
-        assert!(!is_used, "seed {seed}: {it:?} {}", show(told));
+fn check_refusals(seed: u64, told: &[CompletedRequest]) {
+    let used = told.iter().find(|told| told.request.0 == "used").unwrap();
+    let Ok(BoardMessage(_, used)) = &used.response else {
+        panic!("seed {seed}: {}", format_history(told))
+    };
+    for it in told.iter().filter(|told| told.response == Err(code::NOT_YET)) {
+        let is_used = it.request.0 == "take" && used.contains(&it.request.1[2]);
+        assert!(!is_used, "seed {seed}: {it:?} {}", format_history(told));
     }
 }
 
@@ -154,15 +171,16 @@ fn the_same_seed_gives_the_same_run() {
 }
 
 /// Formats all requests and their outcomes, one per line.
-fn show(told: &[Told]) -> String {
-    let line = |it: &Told| {
-        let answer = match &it.answer {
-            Ok(Word(name, numbers)) => format!("{name} {numbers:?}"),
+fn format_history(told: &[CompletedRequest]) -> String {
+    let line = |it: &CompletedRequest| {
+        let answer = match &it.response {
+            Ok(BoardMessage(name, numbers)) => format!("{name} {numbers:?}"),
             Err(code) => format!("error {code}"),
         };
-        let (Word(name, numbers), Told { node, asked_ms, told_ms, .. }) = (&it.asked, it);
-        let who = it.who.map_or_else(String::new, |who| format!("c{who} to "));
-        format!("{asked_ms} to {told_ms} ms: {who}n{node} {name} {numbers:?}: {answer}\n")
+        let (BoardMessage(name, numbers), CompletedRequest { node, sent_ms, completed_ms, .. }) =
+            (&it.request, it);
+        let who = it.client.map_or_else(String::new, |who| format!("c{who} to "));
+        format!("{sent_ms} to {completed_ms} ms: {who}n{node} {name} {numbers:?}: {answer}\n")
     };
     told.iter().map(line).collect()
 }

@@ -5,10 +5,10 @@
 
 mod board;
 mod clients;
-mod stage;
+mod scenario;
 
+mod blocking;
 mod disconnects;
 mod faults;
 mod placement;
 mod table;
-mod waits;

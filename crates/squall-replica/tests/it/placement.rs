@@ -2,11 +2,11 @@
 
 use squall_node::ActorId;
 use squall_raft::{Index, Members};
-use squall_replica::groups::{Layout, Move, Places};
+use squall_replica::groups::{Layout, Move, Placement};
 
 /// Performs moves one at a time, as the group leaders would, until none is left. Returns the number
 /// of replicas created. `at` is the index of the last log entry.
-fn even_out(places: &mut Places, copies: usize, at: &mut Index) -> usize {
+fn rebalance_fully(places: &mut Placement, copies: usize, at: &mut Index) -> usize {
     let mut made = 0;
     loop {
         *at = at.next();
@@ -26,49 +26,50 @@ fn even_out(places: &mut Places, copies: usize, at: &mut Index) -> usize {
             None => {}
         }
         members.voters.retain(|it| Some(*it) != from);
-        places.hear(group, *at, &members);
+        places.record_group_members(group, *at, &members);
     }
 }
 
 /// Returns the number of groups on each member.
-fn loads(places: &Places, members: u32) -> Vec<usize> {
-    (0..members).map(|member| places.kept_by(ActorId(member)).len()).collect()
+fn groups_per_member(places: &Placement, members: u32) -> Vec<usize> {
+    (0..members).map(|member| places.groups_hosted_by(ActorId(member)).len()).collect()
 }
 
 #[test]
 fn few_replicas_move_when_members_join_and_leave() {
-    let layout = Layout::usual();
+    let layout = Layout::standard();
     let founders = [0, 1, 2].map(ActorId);
-    let mut places = Places::new(layout, &founders);
+    let mut places = Placement::new(layout, &founders);
     let mut at = Index(0);
-    assert_eq!(even_out(&mut places, 3, &mut at), 0);
-    assert_eq!(loads(&places, 3), [12, 12, 12]);
+    assert_eq!(rebalance_fully(&mut places, 3, &mut at), 0);
+    assert_eq!(groups_per_member(&places, 3), [12, 12, 12]);
     // Of the 36 replicas, only those assigned to the new member are moved.
     for (newcomer, made) in [(3, 9), (4, 7), (5, 6), (6, 5), (7, 4), (8, 4)] {
-        assert!(places.seat(ActorId(newcomer), true));
-        assert_eq!(even_out(&mut places, 3, &mut at), made);
-        let loads = loads(&places, newcomer + 1);
+        assert!(places.set_membership(ActorId(newcomer), true));
+        assert_eq!(rebalance_fully(&mut places, 3, &mut at), made);
+        let loads = groups_per_member(&places, newcomer + 1);
         assert!(loads.iter().max().unwrap() - loads.iter().min().unwrap() <= 1, "{loads:?}");
     }
     // A member that leaves ends up with no replicas, and the others take them all over.
-    assert!(places.seat(ActorId(1), false) && !places.seat(ActorId(1), false));
-    assert_eq!(even_out(&mut places, 3, &mut at), 4);
-    let loads = loads(&places, 9);
+    assert!(places.set_membership(ActorId(1), false) && !places.set_membership(ActorId(1), false));
+    assert_eq!(rebalance_fully(&mut places, 3, &mut at), 4);
+    let loads = groups_per_member(&places, 9);
     assert_eq!((loads[1], loads.iter().sum()), (0, 36), "{loads:?}");
     for group in 0..layout.groups {
         let members = places.members(group).unwrap();
-        assert_eq!((members.everybody().len(), members.voters.len()), (3, 3), "nobody twice");
+        assert_eq!((members.all_nodes().len(), members.voters.len()), (3, 3), "nobody twice");
     }
 }
 
 #[test]
 fn unreachable_member_is_not_assigned_a_group() {
-    let mut places = Places::new(Layout::usual(), &[0, 1, 2].map(ActorId));
-    places.seat(ActorId(3), true);
+    let mut places = Placement::new(Layout::standard(), &[0, 1, 2].map(ActorId));
+    places.set_membership(ActorId(3), true);
     let is_there = |member: ActorId| member != ActorId(3);
     assert_eq!(places.next_move(3, |_| true, is_there), None);
-    let begun = Members { learners: vec![ActorId(3)], ..Members::voting(&[0, 1, 2].map(ActorId)) };
-    places.hear(5, Index(1), &begun);
+    let begun =
+        Members { learners: vec![ActorId(3)], ..Members::from_voters(&[0, 1, 2].map(ActorId)) };
+    places.record_group_members(5, Index(1), &begun);
     // The learner became unreachable before it caught up.
     let given_up = Move { group: 5, from: None, to: None };
     assert_eq!(places.next_move(3, |_| true, is_there), Some(given_up));

@@ -7,7 +7,7 @@ use squall_node::mix;
 use squall_replica::{Hashed, Table};
 
 /// Applies `changes` pseudorandom changes to a table and to a reference map, and returns both.
-fn grown(changes: u64, keys: u64) -> (Table<u64, u64>, BTreeMap<u64, u64>) {
+fn random_table_and_model(changes: u64, keys: u64) -> (Table<u64, u64>, BTreeMap<u64, u64>) {
     let (mut table, mut map) = (Table::default(), BTreeMap::new());
     for n in 0..changes {
         let (key, draw) = (mix(n) % keys, mix(!n) % 3);
@@ -23,7 +23,7 @@ fn grown(changes: u64, keys: u64) -> (Table<u64, u64>, BTreeMap<u64, u64>) {
 #[test]
 fn a_table_is_an_ordered_map() {
     for (changes, keys) in [(0, 1), (500, 7), (20_000, 3_000), (20_000, 100_000)] {
-        let (table, map) = grown(changes, keys);
+        let (table, map) = random_table_and_model(changes, keys);
         assert_eq!((table.len(), table.is_empty()), (map.len(), map.is_empty()));
         assert!(table.iter().copied().eq(map.iter().map(|(&key, &value)| (key, value))));
         let found = |key: &u64| table.get(key).map(|it| it.1) == map.get(key).copied();
@@ -33,14 +33,14 @@ fn a_table_is_an_ordered_map() {
 
 #[test]
 fn view_is_unaffected_by_writes_and_can_be_read_incrementally() {
-    let (mut table, map) = grown(10_000, 2_000);
+    let (mut table, map) = random_table_and_model(10_000, 2_000);
     let mut view = table.clone();
     for key in 0..2_000 {
         table.insert(key, 0);
         table.remove(&(key / 2));
     }
     let (mut cursor, mut read) = (0, Vec::new());
-    while let Some((&entry, next)) = view.at(cursor) {
+    while let Some((&entry, next)) = view.entry_at(cursor) {
         read.push(entry);
         view.release(next);
         cursor = next;
@@ -85,7 +85,7 @@ fn lookup_by_hash_works_for_any_hash_distribution() {
 
 #[test]
 fn a_span_counts_and_skips_from_either_end() {
-    let (mut table, mut map) = grown(60_000, 100_000);
+    let (mut table, mut map) = random_table_and_model(60_000, 100_000);
     for n in 0..40 {
         let (start, end) = (mix(n) % 60_000, 40_000 + mix(!n) % 70_000);
         let skip = usize::try_from(mix(n + 99) % 20_000).unwrap();
@@ -100,7 +100,7 @@ fn a_span_counts_and_skips_from_either_end() {
 
 #[test]
 fn a_table_with_many_leaves_shrinks_to_nothing_beside_its_clone() {
-    let (mut table, map) = grown(60_000, 1_000_000);
+    let (mut table, map) = random_table_and_model(60_000, 1_000_000);
     let clone = table.clone();
     let mut keys: Vec<_> = map.keys().collect();
     keys.sort_by_key(|key| mix(**key));

@@ -15,8 +15,10 @@ use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio::time::{timeout, timeout_at};
 
-use super::{MESSAGE_BYTES_MAX, READ_TIMEOUT, no_response, not_sent_in_time, timed_out};
-use crate::message::{invalid, response};
+use super::{
+    MESSAGE_BYTES_MAX, READ_TIMEOUT, no_response_error, send_timeout_error, timeout_error,
+};
+use crate::message::{build_response, invalid_request};
 use crate::{
     BoxFuture, Duration, Encoding, Error, Instant, Server, Transport, TransportError, lock,
 };
@@ -37,10 +39,10 @@ pub async fn serve_http(listener: TcpListener, server: Server) {
         let connection = builder.serve_connection(TokioIo::new(stream), service);
         async { connection.await.unwrap_or_default() }
     };
-    super::accept(listener, serve).await;
+    super::accept_loop(listener, serve).await;
 }
 
-fn reply(status: StatusCode, encoding: Encoding, message: &Value) -> Response<Body> {
+fn encode_response(status: StatusCode, encoding: Encoding, message: &Value) -> Response<Body> {
     let mut body = Vec::new();
     encoding.encode(message, &mut body);
     let mut reply = Response::new(body.into());
@@ -49,34 +51,41 @@ fn reply(status: StatusCode, encoding: Encoding, message: &Value) -> Response<Bo
     reply
 }
 
-fn reject(status: StatusCode, why: &str) -> Response<Body> {
-    reply(status, Encoding::Json, &response(Value::Null, Err(invalid(why))))
+fn error_response(status: StatusCode, why: &str) -> Response<Body> {
+    encode_response(status, Encoding::Json, &build_response(Value::Null, Err(invalid_request(why))))
 }
 
 async fn handle(server: Server, request: Request<Incoming>) -> Result<Response<Body>, Infallible> {
     if request.method() != Method::POST {
-        let mut rejection = reject(StatusCode::METHOD_NOT_ALLOWED, "use POST");
+        let mut rejection = error_response(StatusCode::METHOD_NOT_ALLOWED, "use POST");
         rejection.headers_mut().insert(ALLOW, HeaderValue::from_static("POST"));
         return Ok(rejection);
     }
     // Any page could otherwise call a service on its visitor's machine.
     if request.headers().contains_key(ORIGIN) {
-        return Ok(reject(StatusCode::FORBIDDEN, "requests from web pages are not allowed"));
+        return Ok(error_response(
+            StatusCode::FORBIDDEN,
+            "requests from web pages are not allowed",
+        ));
     }
     let body = Limited::new(request.into_body(), MESSAGE_BYTES_MAX).collect();
     let message = match timeout(READ_TIMEOUT, body).await {
         Ok(Ok(body)) => body.to_bytes(),
         Ok(Err(error)) if error.is::<LengthLimitError>() => {
-            return Ok(reply(StatusCode::PAYLOAD_TOO_LARGE, Encoding::Json, &super::too_large()));
+            return Ok(encode_response(
+                StatusCode::PAYLOAD_TOO_LARGE,
+                Encoding::Json,
+                &super::too_large_response(),
+            ));
         }
-        Ok(Err(_)) => return Ok(reject(StatusCode::BAD_REQUEST, "the body is incomplete")),
-        Err(_) => return Ok(reject(StatusCode::REQUEST_TIMEOUT, "the body took too long")),
+        Ok(Err(_)) => return Ok(error_response(StatusCode::BAD_REQUEST, "the body is incomplete")),
+        Err(_) => return Ok(error_response(StatusCode::REQUEST_TIMEOUT, "the body took too long")),
     };
-    let encoding = Encoding::of(&message);
+    let encoding = Encoding::detect(&message);
     // In its own task, the handler runs to its end even if the client disconnects.
     let handled = tokio::spawn(async move { super::respond(&server, encoding, &message).await });
     Ok(match handled.await {
-        Ok(Some(message)) => reply(StatusCode::OK, encoding, &message),
+        Ok(Some(message)) => encode_response(StatusCode::OK, encoding, &message),
         Ok(None) => {
             let mut empty = Response::default();
             *empty.status_mut() = StatusCode::NO_CONTENT;
@@ -84,7 +93,11 @@ async fn handle(server: Server, request: Request<Incoming>) -> Result<Response<B
         }
         Err(error) => {
             let error = Error::new(Error::INTERNAL_ERROR, error.to_string());
-            reply(StatusCode::INTERNAL_SERVER_ERROR, encoding, &response(Value::Null, Err(error)))
+            encode_response(
+                StatusCode::INTERNAL_SERVER_ERROR,
+                encoding,
+                &build_response(Value::Null, Err(error)),
+            )
         }
     })
 }
@@ -105,14 +118,14 @@ impl Http {
     /// # Errors
     /// Fails unless `url` is an `http://` URL.
     pub fn new(url: &str, encoding: Encoding) -> Result<Self, Error> {
-        let wrong = || invalid(&format!("{url} is not an http:// URL"));
+        let wrong = || invalid_request(&format!("{url} is not an http:// URL"));
         let url: Uri = url.parse().map_err(|_| wrong())?;
         let host = url.host().filter(|_| url.scheme_str() == Some("http")).ok_or_else(wrong)?;
         let address = format!("{host}:{}", url.port_u16().unwrap_or(80));
         Ok(Self { url, address, encoding, idle: Mutex::default() })
     }
 
-    async fn sender(&self) -> Result<SendRequest<Body>, TransportError> {
+    async fn acquire_connection(&self) -> Result<SendRequest<Body>, TransportError> {
         loop {
             let Some(mut idle) = lock(&self.idle).pop() else { break };
             if idle.ready().await.is_ok() {
@@ -127,31 +140,32 @@ impl Http {
     }
 
     async fn send(&self, message: Value, limit: Duration) -> Result<Value, TransportError> {
-        let deadline = tokio::time::Instant::now() + super::real(limit);
+        let deadline = tokio::time::Instant::now() + super::to_std_duration(limit);
         let mut body = Vec::new();
         self.encoding.encode(&message, &mut body);
         if body.len() > MESSAGE_BYTES_MAX {
-            return Ok(super::too_large());
+            return Ok(super::too_large_response());
         }
         let request = Request::post(self.url.path_and_query().map_or("/", |path| path.as_str()))
             .header(HOST, &self.address)
             .header(CONTENT_TYPE, self.encoding.media_type())
             .body(body.into())
             .map_err(|error| TransportError::NotSent(error.to_string()))?;
-        let mut sender = timeout_at(deadline, self.sender()).await.map_err(not_sent_in_time)??;
+        let mut sender =
+            timeout_at(deadline, self.acquire_connection()).await.map_err(send_timeout_error)??;
         let exchange = async {
             let (head, body) =
-                sender.send_request(request).await.map_err(no_response)?.into_parts();
+                sender.send_request(request).await.map_err(no_response_error)?.into_parts();
             let body =
-                Limited::new(body, MESSAGE_BYTES_MAX).collect().await.map_err(no_response)?;
+                Limited::new(body, MESSAGE_BYTES_MAX).collect().await.map_err(no_response_error)?;
             let body = body.to_bytes();
             let response =
-                Encoding::of(&body).decode(&body).ok().filter(|it| it["jsonrpc"] == "2.0");
+                Encoding::detect(&body).decode(&body).ok().filter(|it| it["jsonrpc"] == "2.0");
             response.ok_or_else(|| {
-                no_response(format!("HTTP {} without a JSON-RPC response", head.status))
+                no_response_error(format!("HTTP {} without a JSON-RPC response", head.status))
             })
         };
-        let response = timeout_at(deadline, exchange).await.map_err(timed_out)??;
+        let response = timeout_at(deadline, exchange).await.map_err(timeout_error)??;
         let mut idle = lock(&self.idle);
         if idle.len() < IDLE_MAX {
             idle.push(sender);
@@ -178,6 +192,6 @@ impl Transport for Http {
     }
 
     fn sleep(&self, time: Duration) -> Option<BoxFuture<'_, ()>> {
-        Some(Box::pin(tokio::time::sleep(super::real(time))))
+        Some(Box::pin(tokio::time::sleep(super::to_std_duration(time))))
     }
 }

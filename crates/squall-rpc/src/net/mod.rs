@@ -13,7 +13,7 @@ use tokio::sync::Semaphore;
 
 pub use self::http::{Http, serve_http};
 pub use self::tcp::{Tcp, serve_tcp};
-use crate::message::response;
+use crate::message::build_response;
 use crate::{BoxFuture, Duration, Encoding, Instant, Server, TransportError};
 
 /// Maximum size of a request or a response. A larger request is rejected.
@@ -28,7 +28,7 @@ const ACCEPT_DELAY: time::Duration = time::Duration::from_millis(50);
 /// Returns a random epoch for [`Server::new`].
 #[must_use]
 #[expect(clippy::disallowed_methods, reason = "real sockets use the real clock")]
-pub fn epoch() -> u64 {
+pub fn random_epoch() -> u64 {
     RandomState::new().hash_one(time::SystemTime::now())
 }
 
@@ -40,16 +40,16 @@ pub fn now() -> Instant {
     Instant(u64::try_from(START.elapsed().as_nanos()).unwrap_or(u64::MAX))
 }
 
-const fn real(duration: Duration) -> time::Duration {
+const fn to_std_duration(duration: Duration) -> time::Duration {
     time::Duration::from_nanos(duration.0)
 }
 
 fn sleep_up_to(limit: Duration) -> BoxFuture<'static, ()> {
-    Box::pin(tokio::time::sleep(real(Duration(epoch() % limit.0.max(1)))))
+    Box::pin(tokio::time::sleep(to_std_duration(Duration(random_epoch() % limit.0.max(1)))))
 }
 
 /// Accepts connections forever, and runs each as a task.
-async fn accept<F>(listener: TcpListener, serve: impl Fn(TcpStream) -> F)
+async fn accept_loop<F>(listener: TcpListener, serve: impl Fn(TcpStream) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
 {
@@ -79,23 +79,28 @@ async fn connect(address: &str) -> Result<TcpStream, TransportError> {
 async fn respond(server: &Server, encoding: Encoding, message: &[u8]) -> Option<Value> {
     match encoding.decode(message) {
         Ok(message) => server.handle(message, now()).await,
-        Err(error) => Some(response(Value::Null, Err(error))),
+        Err(error) => Some(build_response(Value::Null, Err(error))),
     }
 }
 
-fn too_large() -> Value {
+fn too_large_response() -> Value {
     let why = format!("a message can have at most {MESSAGE_BYTES_MAX} bytes");
-    response(Value::Null, Err(crate::message::invalid(&why)))
+    build_response(Value::Null, Err(crate::message::invalid_request(&why)))
 }
 
-fn no_response(why: impl ToString) -> TransportError {
+fn no_response_error(why: impl ToString) -> TransportError {
     TransportError::NoResponse(why.to_string())
 }
 
-fn not_sent_in_time<E>(_: E) -> TransportError {
+fn send_timeout_error<E>(_: E) -> TransportError {
     TransportError::NotSent("No connection became available in time".to_owned())
 }
 
-fn timed_out<E>(_: E) -> TransportError {
-    no_response("The server did not respond in time")
+fn timeout_error<E>(_: E) -> TransportError {
+    no_response_error("The server did not respond in time")
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::random_epoch as epoch;

@@ -13,8 +13,10 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::AbortHandle;
 use tokio::time::{timeout, timeout_at};
 
-use super::{MESSAGE_BYTES_MAX, READ_TIMEOUT, no_response, not_sent_in_time, timed_out};
-use crate::message::response;
+use super::{
+    MESSAGE_BYTES_MAX, READ_TIMEOUT, no_response_error, send_timeout_error, timeout_error,
+};
+use crate::message::build_response;
 use crate::{
     BoxFuture, Duration, Encoding, Error, Instant, Server, Transport, TransportError, lock,
 };
@@ -27,7 +29,7 @@ const LENGTH_BYTES: usize = 4;
 const WRITE_BYTES: usize = 64 << 10;
 
 /// Encodes a message with its length. Returns `None` if it is too large.
-fn frame(encoding: Encoding, message: &Value) -> Option<Vec<u8>> {
+fn encode_frame(encoding: Encoding, message: &Value) -> Option<Vec<u8>> {
     let mut frame = Vec::with_capacity(128);
     frame.extend([0; LENGTH_BYTES]);
     encoding.encode(message, &mut frame);
@@ -37,7 +39,7 @@ fn frame(encoding: Encoding, message: &Value) -> Option<Vec<u8>> {
 }
 
 /// Reads one message. Fails with `InvalidData` if it is too large.
-async fn read(input: &mut BufReader<OwnedReadHalf>) -> io::Result<Vec<u8>> {
+async fn read_frame(input: &mut BufReader<OwnedReadHalf>) -> io::Result<Vec<u8>> {
     let length = input.read_u32().await? as usize;
     if length > MESSAGE_BYTES_MAX {
         return Err(io::ErrorKind::InvalidData.into());
@@ -52,7 +54,10 @@ async fn read(input: &mut BufReader<OwnedReadHalf>) -> io::Result<Vec<u8>> {
     if message.len() < length { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(message) }
 }
 
-async fn write(mut output: OwnedWriteHalf, mut frames: mpsc::Receiver<Vec<u8>>) -> io::Result<()> {
+async fn write_frames(
+    mut output: OwnedWriteHalf,
+    mut frames: mpsc::Receiver<Vec<u8>>,
+) -> io::Result<()> {
     while let Some(mut bytes) = frames.recv().await {
         while bytes.len() < WRITE_BYTES
             && let Ok(next) = frames.try_recv()
@@ -66,33 +71,34 @@ async fn write(mut output: OwnedWriteHalf, mut frames: mpsc::Receiver<Vec<u8>>) 
 
 /// Serves framed TCP forever. Each response has the encoding of its request.
 pub async fn serve_tcp(listener: TcpListener, server: Server) {
-    super::accept(listener, |stream| serve(stream, server.clone())).await;
+    super::accept_loop(listener, |stream| serve_connection(stream, server.clone())).await;
 }
 
-async fn serve(stream: TcpStream, server: Server) {
+async fn serve_connection(stream: TcpStream, server: Server) {
     let ((input, output), (responses, frames)) =
         (stream.into_split(), mpsc::channel(IN_FLIGHT_MAX));
-    tokio::spawn(write(output, frames));
+    tokio::spawn(write_frames(output, frames));
     let mut input = BufReader::new(input);
     while let Ok(slot) = responses.clone().reserve_owned().await {
-        let message = match read(&mut input).await {
+        let message = match read_frame(&mut input).await {
             Ok(message) => message,
             Err(error) => {
                 let is_too_large = error.kind() == io::ErrorKind::InvalidData;
-                let last = frame(Encoding::Json, &super::too_large()).filter(|_| is_too_large);
+                let last = encode_frame(Encoding::Json, &super::too_large_response())
+                    .filter(|_| is_too_large);
                 last.map(|frame| slot.send(frame));
                 return;
             }
         };
         let server = server.clone();
         tokio::spawn(async move {
-            let encoding = Encoding::of(&message);
+            let encoding = Encoding::detect(&message);
             let reply = super::respond(&server, encoding, &message).await?;
             let too_large = || {
                 let error = Error::new(Error::INTERNAL_ERROR, "The response is too large");
-                frame(encoding, &response(reply["id"].clone(), Err(error)))
+                encode_frame(encoding, &build_response(reply["id"].clone(), Err(error)))
             };
-            frame(encoding, &reply).or_else(too_large).map(|frame| slot.send(frame))
+            encode_frame(encoding, &reply).or_else(too_large).map(|frame| slot.send(frame))
         });
     }
 }
@@ -110,12 +116,12 @@ pub struct Tcp {
 const SILENCE_MAX: std::time::Duration = std::time::Duration::from_millis(1_500);
 
 /// The callers that wait for a response, by request id, or `None` once the connection has ended.
-type Waiting = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Value>>>>>;
+type PendingCalls = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Value>>>>>;
 
 #[derive(Debug)]
 struct Connection {
     requests: mpsc::Sender<Vec<u8>>,
-    waiting: Waiting,
+    waiting: PendingCalls,
     /// When the first request since the last response was sent.
     silent_since: Arc<Mutex<Option<tokio::time::Instant>>>,
     tasks: [AbortHandle; 2],
@@ -125,13 +131,13 @@ impl Connection {
     fn new(stream: TcpStream) -> Self {
         let ((input, output), (requests, frames)) =
             (stream.into_split(), mpsc::channel(IN_FLIGHT_MAX));
-        let waiting: Waiting = Arc::new(Mutex::new(Some(BTreeMap::new())));
+        let waiting: PendingCalls = Arc::new(Mutex::new(Some(BTreeMap::new())));
         let (mut input, callers) = (BufReader::new(input), Arc::clone(&waiting));
         let silent_since = Arc::new(Mutex::new(None));
         let silence = Arc::clone(&silent_since);
         let reader = tokio::spawn(async move {
-            while let Ok(message) = read(&mut input).await
-                && let Ok(response) = Encoding::of(&message).decode(&message)
+            while let Ok(message) = read_frame(&mut input).await
+                && let Ok(response) = Encoding::detect(&message).decode(&message)
             {
                 *lock(&silence) = None;
                 let id = response["id"].as_u64();
@@ -140,7 +146,8 @@ impl Connection {
             }
             *lock(&callers) = None;
         });
-        let tasks = [reader.abort_handle(), tokio::spawn(write(output, frames)).abort_handle()];
+        let tasks =
+            [reader.abort_handle(), tokio::spawn(write_frames(output, frames)).abort_handle()];
         Self { requests, waiting, silent_since, tasks }
     }
 
@@ -157,7 +164,7 @@ impl Drop for Connection {
 }
 
 /// Removes a caller from the waiting list, even if its future is dropped.
-struct Registration<'a>(&'a Waiting, u64);
+struct Registration<'a>(&'a PendingCalls, u64);
 
 impl Drop for Registration<'_> {
     fn drop(&mut self) {
@@ -181,12 +188,14 @@ impl Tcp {
     }
 
     async fn send(&self, request: Value, limit: Duration) -> Result<Value, TransportError> {
-        let deadline = tokio::time::Instant::now() + super::real(limit);
+        let deadline = tokio::time::Instant::now() + super::to_std_duration(limit);
         let not_sent = |why: &str| TransportError::NotSent(why.to_owned());
         let id = request["id"].as_u64().ok_or_else(|| not_sent("The request has no numeric id"))?;
-        let Some(frame) = frame(self.encoding, &request) else { return Ok(super::too_large()) };
+        let Some(frame) = encode_frame(self.encoding, &request) else {
+            return Ok(super::too_large_response());
+        };
         let connection =
-            timeout_at(deadline, self.connection()).await.map_err(not_sent_in_time)??;
+            timeout_at(deadline, self.connection()).await.map_err(send_timeout_error)??;
         let (caller, response) = oneshot::channel();
         let registered =
             lock(&connection.waiting).as_mut().map(|waiting| waiting.insert(id, caller));
@@ -195,14 +204,16 @@ impl Tcp {
         lock(&connection.silent_since).get_or_insert_with(tokio::time::Instant::now);
         let queued = timeout_at(deadline, connection.requests.send(frame)).await;
         queued
-            .map_err(not_sent_in_time)?
+            .map_err(send_timeout_error)?
             .map_err(|_| not_sent("The server closed the connection"))?;
         let response = timeout_at(deadline, response).await;
         if response.is_err() && lock(&connection.waiting).as_ref().is_some_and(|it| it.len() == 1) {
             // The peer may be gone without a trace. No other call is affected by a new connection.
             *lock(&connection.waiting) = None;
         }
-        response.map_err(timed_out)?.map_err(|_| no_response("The server closed the connection"))
+        response
+            .map_err(timeout_error)?
+            .map_err(|_| no_response_error("The server closed the connection"))
     }
 }
 
@@ -224,6 +235,6 @@ impl Transport for Tcp {
     }
 
     fn sleep(&self, time: Duration) -> Option<BoxFuture<'_, ()>> {
-        Some(Box::pin(tokio::time::sleep(super::real(time))))
+        Some(Box::pin(tokio::time::sleep(super::to_std_duration(time))))
     }
 }

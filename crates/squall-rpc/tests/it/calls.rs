@@ -13,7 +13,7 @@ use squall_rpc::{
 use crate::{Counter, Demo, DemoClient};
 
 #[derive(Clone, Copy, PartialEq)]
-enum Fate {
+enum AttemptOutcome {
     Deliver,
     Refuse,
     LoseResponse,
@@ -21,32 +21,32 @@ enum Fate {
 }
 
 #[derive(Clone)]
-struct Script {
+struct ScriptedTransport {
     counter: Counter,
     state: Arc<Mutex<State>>,
 }
 
 struct State {
     server: Server,
-    fates: VecDeque<Fate>,
+    outcomes: VecDeque<AttemptOutcome>,
     now: Instant,
     attempts: u64,
 }
 
-impl Script {
+impl ScriptedTransport {
     fn new() -> Self {
         let counter = Counter::default();
         let server = Server::new(counter.clone().dispatcher(), 0);
-        let state = State { server, fates: VecDeque::new(), now: Instant(0), attempts: 0 };
+        let state = State { server, outcomes: VecDeque::new(), now: Instant(0), attempts: 0 };
         Self { counter, state: Arc::new(Mutex::new(state)) }
     }
 
     /// Returns a client that has a session, and whose next attempts have these fates.
-    async fn client(&self, fates: &[Fate]) -> DemoClient {
+    async fn client(&self, fates: &[AttemptOutcome]) -> DemoClient {
         let demo = DemoClient(Client::new(self.clone()));
         assert_eq!(demo.add(Context::default(), 0).await.unwrap_err().outcome, Outcome::Failed);
         let mut state = self.state.lock().unwrap();
-        (state.fates, state.attempts) = (fates.iter().copied().collect(), 0);
+        (state.outcomes, state.attempts) = (fates.iter().copied().collect(), 0);
         demo
     }
 
@@ -55,7 +55,7 @@ impl Script {
     }
 }
 
-impl Transport for Script {
+impl Transport for ScriptedTransport {
     fn exchange(
         &self,
         request: Value,
@@ -65,16 +65,19 @@ impl Transport for Script {
             let (server, fate) = {
                 let mut state = self.state.lock().unwrap();
                 state.attempts += 1;
-                (state.server.clone(), state.fates.pop_front().unwrap_or(Fate::Deliver))
+                (
+                    state.server.clone(),
+                    state.outcomes.pop_front().unwrap_or(AttemptOutcome::Deliver),
+                )
             };
-            if fate == Fate::Refuse {
+            if fate == AttemptOutcome::Refuse {
                 return Err(TransportError::NotSent("refused".to_owned()));
             }
             let response = server.handle(request, self.now()).await.unwrap();
             match fate {
-                Fate::Deliver => return Ok(response),
-                Fate::LoseResponseAndRestart => self.restart(),
-                Fate::Refuse | Fate::LoseResponse => {}
+                AttemptOutcome::Deliver => return Ok(response),
+                AttemptOutcome::LoseResponseAndRestart => self.restart(),
+                AttemptOutcome::Refuse | AttemptOutcome::LoseResponse => {}
             }
             self.sleep_up_to(timeout).await;
             Err(TransportError::NoResponse("lost".to_owned()))
@@ -94,16 +97,22 @@ impl Transport for Script {
 
 #[tokio::test]
 async fn a_retry_gets_the_first_attempts_result() {
-    let script = Script::new();
-    let demo = script.client(&[Fate::LoseResponse, Fate::Refuse, Fate::LoseResponse]).await;
+    let script = ScriptedTransport::new();
+    let demo = script
+        .client(&[
+            AttemptOutcome::LoseResponse,
+            AttemptOutcome::Refuse,
+            AttemptOutcome::LoseResponse,
+        ])
+        .await;
     assert_eq!(demo.add(Context::default(), 5).await, Ok(5));
     assert_eq!(script.counter.0.load(Relaxed), 5);
 }
 
 #[tokio::test]
 async fn a_restarted_server_answers_an_earlier_token_with_outcome_unknown() {
-    let script = Script::new();
-    let demo = script.client(&[Fate::LoseResponseAndRestart]).await;
+    let script = ScriptedTransport::new();
+    let demo = script.client(&[AttemptOutcome::LoseResponseAndRestart]).await;
     let error = demo.add(Context::default(), 5).await.unwrap_err();
     assert_eq!((error.code, error.outcome), (Error::UNKNOWN_TOKEN, Outcome::Unknown));
     assert_eq!(demo.add(Context::default(), 1).await, Ok(6));
@@ -111,7 +120,7 @@ async fn a_restarted_server_answers_an_earlier_token_with_outcome_unknown() {
 
 #[tokio::test]
 async fn a_restart_between_calls_goes_unnoticed() {
-    let script = Script::new();
+    let script = ScriptedTransport::new();
     let demo = script.client(&[]).await;
     script.restart();
     assert_eq!(demo.add(Context::default(), 5).await, Ok(5));
@@ -119,18 +128,21 @@ async fn a_restart_between_calls_goes_unnoticed() {
 
 #[tokio::test]
 async fn one_lost_response_makes_the_outcome_unknown() {
-    for (first, outcome) in
-        [(Fate::Refuse, Outcome::NotExecuted), (Fate::LoseResponse, Outcome::Unknown)]
-    {
-        let demo = Script::new().client(&[&[first][..], &[Fate::Refuse; 99]].concat()).await;
+    for (first, outcome) in [
+        (AttemptOutcome::Refuse, Outcome::NotExecuted),
+        (AttemptOutcome::LoseResponse, Outcome::Unknown),
+    ] {
+        let demo = ScriptedTransport::new()
+            .client(&[&[first][..], &[AttemptOutcome::Refuse; 99]].concat())
+            .await;
         assert_eq!(demo.add(Context::default(), 5).await.unwrap_err().outcome, outcome);
     }
 }
 
 #[tokio::test]
 async fn the_budget_limits_retries_to_a_tenth_of_the_calls() {
-    let script = Script::new();
-    let demo = script.client(&[Fate::Refuse; 10_000]).await;
+    let script = ScriptedTransport::new();
+    let demo = script.client(&[AttemptOutcome::Refuse; 10_000]).await;
     for _ in 0..1_000 {
         demo.get_data(Context::default()).await.unwrap_err();
     }
@@ -170,16 +182,19 @@ impl Front for DemoClient {
 
 #[tokio::test]
 async fn a_nested_call_inherits_the_deadline_and_its_error_is_wrapped() {
-    let (front, back) = (Script::new(), Script::new());
-    let relay = back.client(&[Fate::Refuse]).await;
+    let (front, back) = (ScriptedTransport::new(), ScriptedTransport::new());
+    let relay = back.client(&[AttemptOutcome::Refuse]).await;
     front.state.lock().unwrap().server = Server::new(Front::dispatcher(relay), 0);
     let client = FrontClient(Client::new(front));
     let deadline = Instant(0) + Duration::from_millis(300);
-    assert_eq!(client.relay(Context::default().until(deadline)).await, Ok(Some(deadline.0)));
+    assert_eq!(
+        client.relay(Context::default().with_deadline(deadline)).await,
+        Ok(Some(deadline.0))
+    );
     assert!(back.now() > Instant(0), "the nested call was retried after a pause");
 
-    back.state.lock().unwrap().fates = [Fate::Refuse; 99].into();
-    let error = client.relay(Context::default().until(deadline)).await.unwrap_err();
+    back.state.lock().unwrap().outcomes = [AttemptOutcome::Refuse; 99].into();
+    let error = client.relay(Context::default().with_deadline(deadline)).await.unwrap_err();
     assert_eq!((error.code, error.outcome), (Error::INTERNAL_ERROR, Outcome::Unknown));
     assert_eq!(back.now(), deadline);
 }

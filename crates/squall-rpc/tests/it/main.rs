@@ -3,8 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 
 mod calls;
-mod others;
-mod slow;
+mod interop;
+mod slow_handlers;
 mod sockets;
 mod specification;
 
@@ -60,7 +60,7 @@ impl Demo for Counter {
 
 /// Serves a new counter. Returns its HTTP and TCP addresses.
 async fn serve() -> (String, String) {
-    let server = Server::new(Counter::default().dispatcher(), net::epoch());
+    let server = Server::new(Counter::default().dispatcher(), net::random_epoch());
     let http = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let tcp = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addresses = (http.local_addr().unwrap().to_string(), tcp.local_addr().unwrap().to_string());

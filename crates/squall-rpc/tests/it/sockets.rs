@@ -38,7 +38,7 @@ async fn exchange(stream: &mut TcpStream, length: usize, message: &[u8]) -> Valu
     stream.write_all(message).await.unwrap();
     let mut response = vec![0; stream.read_u32().await.unwrap() as usize];
     stream.read_exact(&mut response).await.unwrap();
-    Encoding::of(&response).decode(&response).unwrap()
+    Encoding::detect(&response).decode(&response).unwrap()
 }
 
 #[tokio::test]
@@ -68,7 +68,8 @@ async fn a_call_to_a_closed_port_is_not_executed() {
     let closed = TcpSocket::new_v4().unwrap();
     closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let transport = net::Tcp::new(closed.local_addr().unwrap().to_string(), Encoding::Json);
-    let soon = Context::default().until(net::now() + squall_rpc::Duration::from_millis(100));
+    let soon =
+        Context::default().with_deadline(net::now() + squall_rpc::Duration::from_millis(100));
     let error = DemoClient(Client::new(transport)).sum(soon, 1, 2, 3).await.unwrap_err();
     assert_eq!(error.outcome, Outcome::NotExecuted, "{error}");
 }

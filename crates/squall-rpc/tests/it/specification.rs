@@ -7,54 +7,54 @@ use serde_json::{Value, json};
 
 use crate::serve;
 
-fn call(method: &str, params: Value, id: Value) -> Value {
+fn request_json(method: &str, params: Value, id: Value) -> Value {
     json!({ "jsonrpc": "2.0", "method": method, "params": params, "id": id })
 }
 
-fn notify(method: &str, params: Value) -> Value {
+fn notification_json(method: &str, params: Value) -> Value {
     json!({ "jsonrpc": "2.0", "method": method, "params": params })
 }
 
-fn ok(result: Value, id: Value) -> Value {
+fn ok_response(result: Value, id: Value) -> Value {
     json!({ "jsonrpc": "2.0", "result": result, "id": id })
 }
 
-fn error(code: i64, message: &str, id: Value) -> Value {
+fn error_response(code: i64, message: &str, id: Value) -> Value {
     json!({ "jsonrpc": "2.0", "error": { "code": code, "message": message }, "id": id })
 }
 
 /// Returns each request's text and its response, which is null if there is none.
 fn cases() -> Vec<(String, Value)> {
-    let invalid = error(-32600, "Invalid Request", Value::Null);
-    let unparsed = error(-32700, "Parse error", Value::Null);
-    let missing = |id: &str| error(-32601, "Method not found", json!(id));
+    let invalid = error_response(-32600, "Invalid Request", Value::Null);
+    let unparsed = error_response(-32700, "Parse error", Value::Null);
+    let missing = |id: &str| error_response(-32601, "Method not found", json!(id));
     let batch = json!([
-        call("sum", json!([1, 2, 4]), json!("1")),
-        notify("notify_hello", json!([7])),
-        call("subtract", json!([42, 23]), json!("2")),
+        request_json("sum", json!([1, 2, 4]), json!("1")),
+        notification_json("notify_hello", json!([7])),
+        request_json("subtract", json!([42, 23]), json!("2")),
         { "foo": "boo" },
-        call("foo.get", json!({ "name": "myself" }), json!("5")),
+        request_json("foo.get", json!({ "name": "myself" }), json!("5")),
         { "jsonrpc": "2.0", "method": "get_data", "id": "9" },
     ]);
     let responses = json!([
-        ok(json!(7), json!("1")),
-        ok(json!(19), json!("2")),
+        ok_response(json!(7), json!("1")),
+        ok_response(json!(19), json!("2")),
         invalid,
         missing("5"),
-        ok(json!(["hello", 5]), json!("9"))
+        ok_response(json!(["hello", 5]), json!("9"))
     ]);
     let cases = [
-        (call("subtract", json!([42, 23]), json!(1)), ok(json!(19), json!(1))),
-        (call("subtract", json!([23, 42]), json!(2)), ok(json!(-19), json!(2))),
+        (request_json("subtract", json!([42, 23]), json!(1)), ok_response(json!(19), json!(1))),
+        (request_json("subtract", json!([23, 42]), json!(2)), ok_response(json!(-19), json!(2))),
         (
-            call("subtract", json!({ "subtrahend": 23, "minuend": 42 }), json!(3)),
-            ok(json!(19), json!(3)),
+            request_json("subtract", json!({ "subtrahend": 23, "minuend": 42 }), json!(3)),
+            ok_response(json!(19), json!(3)),
         ),
         (
-            call("subtract", json!({ "minuend": 42, "subtrahend": 23 }), json!(4)),
-            ok(json!(19), json!(4)),
+            request_json("subtract", json!({ "minuend": 42, "subtrahend": 23 }), json!(4)),
+            ok_response(json!(19), json!(4)),
         ),
-        (notify("update", json!([1, 2, 3, 4, 5])), Value::Null),
+        (notification_json("update", json!([1, 2, 3, 4, 5])), Value::Null),
         (json!({ "jsonrpc": "2.0", "method": "foobar" }), Value::Null),
         (json!({ "jsonrpc": "2.0", "method": "foobar", "id": "1" }), missing("1")),
         (json!({ "jsonrpc": "2.0", "method": 1, "params": "bar" }), invalid.clone()),
@@ -63,7 +63,10 @@ fn cases() -> Vec<(String, Value)> {
         (json!([1, 2, 3]), json!([invalid, invalid, invalid])),
         (batch, responses),
         (
-            json!([notify("notify_sum", json!([1, 2, 4])), notify("notify_hello", json!([7]))]),
+            json!([
+                notification_json("notify_sum", json!([1, 2, 4])),
+                notification_json("notify_hello", json!([7]))
+            ]),
             Value::Null,
         ),
     ];

@@ -9,16 +9,16 @@ use squall_machines::{Clock, Machines};
 use squall_world::{EventPlan, Plan};
 use tokio::time::Instant;
 
-use super::Effects;
+use super::FaultEffects;
 
 pub(crate) const CLOCK_SKEW: &str = "clock-skew";
 /// libfaketime reads the clock while a program starts, even if the program itself never does.
 const START_UP: Duration = Duration::from_millis(300);
 
 /// The clocks of the nodes that the plan skews.
-pub(crate) struct Clocks(BTreeMap<usize, Skewed>);
+pub(crate) struct Clocks(BTreeMap<usize, SkewedClock>);
 
-struct Skewed {
+struct SkewedClock {
     clock: Clock,
     /// The active faults, by id.
     skews: BTreeMap<u64, Skew>,
@@ -29,7 +29,7 @@ struct Skewed {
 struct Skew {
     offset_us: i64,
     rate_ppm: i64,
-    begun: Instant,
+    started_at: Instant,
 }
 
 impl Clocks {
@@ -40,13 +40,13 @@ impl Clocks {
         let is_skewed = |node: &usize| names.iter().any(|name| **name == plan.nodes[*node]);
         let create = |node| {
             let (clock, started) = (Clock::create(machines, node)?, Instant::now());
-            Ok((node, Skewed { clock, skews: BTreeMap::new(), offset_us: 0, started }))
+            Ok((node, SkewedClock { clock, skews: BTreeMap::new(), offset_us: 0, started }))
         };
         (0..plan.nodes.len()).filter(is_skewed).map(create).collect::<Result<_, _>>().map(Self)
     }
 
     /// Returns the environment variables for a node's servers.
-    pub(crate) fn env(&self, node: usize) -> Vec<(String, String)> {
+    pub(crate) fn env_vars(&self, node: usize) -> Vec<(String, String)> {
         self.0.get(&node).map(|it| it.clock.env()).unwrap_or_default()
     }
 
@@ -54,34 +54,34 @@ impl Clocks {
         self.0.entry(node).and_modify(|it| it.started = Instant::now());
     }
 
-    pub(super) fn begin(&mut self, node: usize, event: &EventPlan, effects: &Effects) {
+    pub(super) fn begin_skew(&mut self, node: usize, event: &EventPlan, effects: &FaultEffects) {
         effects.record(event.id, false);
         let Some(skewed) = self.0.get_mut(&node) else { return };
         let number = |name| event.words.get(name).and_then(Value::as_i64).unwrap_or(0);
         let (offset_us, rate_ppm) = (number("offset_us"), number("rate_ppm"));
-        skewed.observe(effects);
-        skewed.skews.insert(event.id, Skew { offset_us, rate_ppm, begun: Instant::now() });
+        skewed.record_effects(effects);
+        skewed.skews.insert(event.id, Skew { offset_us, rate_ppm, started_at: Instant::now() });
         skewed.adjust();
     }
 
-    pub(super) fn end(&mut self, node: usize, id: u64, effects: &Effects) {
+    pub(super) fn end_skew(&mut self, node: usize, id: u64, effects: &FaultEffects) {
         let Some(skewed) = self.0.get_mut(&node) else { return };
-        skewed.observe(effects);
+        skewed.record_effects(effects);
         skewed.skews.remove(&id);
         skewed.adjust();
     }
 
-    pub(crate) fn tick(&mut self, effects: &Effects) {
+    pub(crate) fn tick(&mut self, effects: &FaultEffects) {
         for skewed in self.0.values_mut() {
-            skewed.observe(effects);
+            skewed.record_effects(effects);
             skewed.adjust();
         }
     }
 }
 
-impl Skewed {
+impl SkewedClock {
     /// Credits the active faults if a server has read the clock.
-    fn observe(&self, effects: &Effects) {
+    fn record_effects(&self, effects: &FaultEffects) {
         if self.clock.was_read() && self.started.elapsed() > START_UP {
             self.skews.keys().for_each(|id| effects.record(*id, true));
         }
@@ -89,11 +89,11 @@ impl Skewed {
 
     fn adjust(&mut self) {
         let offset = |skew: &Skew| {
-            let elapsed_ms = i64::try_from(skew.begun.elapsed().as_millis()).unwrap_or(0);
+            let elapsed_ms = i64::try_from(skew.started_at.elapsed().as_millis()).unwrap_or(0);
             skew.offset_us + elapsed_ms * skew.rate_ppm / 1_000
         };
         let offset_us = self.skews.values().map(offset).sum();
-        if offset_us != self.offset_us && self.clock.set(offset_us).is_ok() {
+        if offset_us != self.offset_us && self.clock.set_offset(offset_us).is_ok() {
             self.offset_us = offset_us;
         }
     }

@@ -20,28 +20,28 @@ const TIMEOUT_FACTOR: u32 = 3;
 
 /// The state that the runtime shares with the World's thread.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Leader(Arc<Mutex<State>>);
+pub(crate) struct LeaderTracker(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
     /// The nodes that claimed to lead when they were last asked. The last is the next target.
     claimants: Vec<String>,
     /// The events that have begun, with their actual targets.
-    aimed: Vec<EventPlan>,
+    retargeted: Vec<EventPlan>,
     /// The ids of the events for which there was no leader.
     missed: Vec<u64>,
     /// The time that the latest search took before the load began.
-    usual_time: Duration,
+    baseline_search_time: Duration,
 }
 
-impl Leader {
+impl LeaderTracker {
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the event with the leader in the place of its one target. If there is no leader,
     /// returns an event that does nothing.
-    pub(crate) fn aim(&self, event: &EventPlan) -> Option<EventPlan> {
+    pub(crate) fn retarget_to_leader(&self, event: &EventPlan) -> Option<EventPlan> {
         let mut state = self.state();
         let mut words = Value::Object(event.words.clone());
         let blocked = words["blocked"].as_object().and_then(|it| it.keys().next().cloned());
@@ -54,43 +54,49 @@ impl Leader {
             return Some(EventPlan { what: COMMAND.to_owned(), words, ..event.clone() });
         };
         for key in ["nodes", "groups", "blocked"] {
-            words.get_mut(key).into_iter().for_each(|names| swap(names, [&target, &leader]));
+            words.get_mut(key).into_iter().for_each(|names| swap_names(names, [&target, &leader]));
         }
         // The leaders of several shards take turns.
         state.claimants.rotate_right(1);
-        state.aimed.push(EventPlan { words: words.as_object()?.clone(), ..event.clone() });
-        state.aimed.last().cloned()
+        state.retargeted.push(EventPlan { words: words.as_object()?.clone(), ..event.clone() });
+        state.retargeted.last().cloned()
     }
 
     /// Returns an event with the targets that it had when it began.
-    pub(crate) fn actual(&self, event: &EventPlan) -> EventPlan {
-        self.state().aimed.iter().find(|aimed| aimed.id == event.id).unwrap_or(event).clone()
+    pub(crate) fn with_actual_targets(&self, event: &EventPlan) -> EventPlan {
+        self.state().retargeted.iter().find(|aimed| aimed.id == event.id).unwrap_or(event).clone()
     }
 
-    pub(crate) fn missed(&self) -> Vec<u64> {
+    pub(crate) fn missed_event_ids(&self) -> Vec<u64> {
         self.state().missed.clone()
     }
 
     /// Looks for the leader before the load begins. Returns the number of claimants.
-    pub(crate) async fn find_first(&self, connector: &Connector) -> usize {
-        let (setting, begun) = (&connector.setting, Instant::now());
+    pub(crate) async fn find_initial_leader(&self, connector: &Connector) -> usize {
+        let (setting, begun) = (&connector.config, Instant::now());
         let is_command = setting.file.leader.is_some();
         let limit = if is_command { setting.timeout("init_timeout_ms") } else { TIMEOUT_MIN };
-        let count = self.find(connector, limit).await;
-        self.state().usual_time = if is_command { begun.elapsed() } else { Duration::ZERO };
+        let count = self.find_leader(connector, limit).await;
+        self.state().baseline_search_time =
+            if is_command { begun.elapsed() } else { Duration::ZERO };
         count
     }
 
     /// Asks every node whether it leads. A new claimant is more likely to be right than an old one.
-    async fn find(&self, connector: &Connector, limit: Duration) -> usize {
+    async fn find_leader(&self, connector: &Connector, limit: Duration) -> usize {
         let ask = |node| {
             let connector = connector.clone();
-            (node, spawn_local(async move { timeout(limit, claims(&connector, node)).await }))
+            (
+                node,
+                spawn_local(
+                    async move { timeout(limit, claims_leadership(&connector, node)).await },
+                ),
+            )
         };
         let mut found = Vec::new();
         for (node, answer) in connector.targets().into_iter().map(ask).collect::<Vec<_>>() {
             if matches!(answer.await, Ok(Ok(true))) {
-                found.push(connector.setting.plan.nodes[node].clone());
+                found.push(connector.config.plan.nodes[node].clone());
             }
         }
         let claimants = &mut self.state().claimants;
@@ -101,32 +107,33 @@ impl Leader {
 
     /// Looks for the leader shortly before each fault that needs it. The load begins now.
     pub(crate) async fn track(self, connector: Connector) {
-        let (plan, begun) = (&connector.setting.plan, Instant::now());
-        let events = plan.events.iter().filter(|event| plan.is_aimed_at_leader(event));
-        let limit = TIMEOUT_MIN.max(self.state().usual_time * TIMEOUT_FACTOR);
+        let (plan, begun) = (&connector.config.plan, Instant::now());
+        let events = plan.events.iter().filter(|event| plan.targets_leader(event));
+        let limit = TIMEOUT_MIN.max(self.state().baseline_search_time * TIMEOUT_FACTOR);
         for due in events.filter_map(|it| Some(begun + Duration::from_micros(it.at_us?))) {
             sleep_until(due.checked_sub(limit + 2 * PAUSE).unwrap_or(begun)).await;
             while Instant::now() < due {
-                self.find(&connector, limit).await;
+                self.find_leader(&connector, limit).await;
                 sleep(PAUSE).await;
             }
         }
     }
 }
 
-async fn claims(connector: &Connector, node: usize) -> bool {
-    let Connector { setting, machines, .. } = connector;
-    let Some(script) = &setting.file.leader else {
-        return connector.session(node, "c0").is_leader().await.unwrap_or(false);
+async fn claims_leadership(connector: &Connector, node: usize) -> bool {
+    let Connector { config, machines, .. } = connector;
+    let Some(script) = &config.file.leader else {
+        return connector.new_session(node, "c0").is_leader().await.unwrap_or(false);
     };
-    match connector.launch(script, (machines.guest(), node), &setting.command_log()) {
-        Ok(launch) => machines.run(machines.guest(), launch).await.is_ok(),
+    match connector.prepare_launch(script, (machines.client_machine(), node), &config.command_log())
+    {
+        Ok(launch) => machines.run(machines.client_machine(), launch).await.is_ok(),
         Err(_) => false,
     }
 }
 
 /// Exchanges two names throughout a value.
-fn swap(value: &mut Value, [a, b]: [&str; 2]) {
+fn swap_names(value: &mut Value, [a, b]: [&str; 2]) {
     let other = |name: &str| {
         if name == a {
             b
@@ -139,9 +146,9 @@ fn swap(value: &mut Value, [a, b]: [&str; 2]) {
     };
     match value {
         Value::String(name) => *name = other(name),
-        Value::Array(items) => items.iter_mut().for_each(|item| swap(item, [a, b])),
+        Value::Array(items) => items.iter_mut().for_each(|item| swap_names(item, [a, b])),
         Value::Object(pairs) => {
-            pairs.values_mut().for_each(|item| swap(item, [a, b]));
+            pairs.values_mut().for_each(|item| swap_names(item, [a, b]));
             *pairs = std::mem::take(pairs).into_iter().map(|(key, it)| (other(&key), it)).collect();
         }
         _ => {}

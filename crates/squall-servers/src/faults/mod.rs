@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use serde_json::Value;
-use squall_machines::{Change, Damage, Launch};
+use squall_machines::{Change, Damage, LaunchSpec};
 use squall_node::draw_key;
 use squall_world::EventPlan;
 use squall_world::faults::{self, Fault};
@@ -23,14 +23,14 @@ const DOMAIN_DAMAGE: u64 = 0x6461_6d61_6765_0001;
 
 /// Whether each fault whose effect can be observed has had one, by the id of its event.
 #[derive(Clone, Default)]
-pub(crate) struct Effects(Rc<RefCell<BTreeMap<u64, bool>>>);
+pub(crate) struct FaultEffects(Rc<RefCell<BTreeMap<u64, bool>>>);
 
-impl Effects {
+impl FaultEffects {
     fn record(&self, id: u64, has_effect: bool) {
         *self.0.borrow_mut().entry(id).or_default() |= has_effect;
     }
 
-    pub(crate) fn idle(&self) -> Vec<u64> {
+    pub(crate) fn ineffective_fault_ids(&self) -> Vec<u64> {
         self.0.borrow().iter().filter(|(_, has_effect)| !**has_effect).map(|(id, _)| *id).collect()
     }
 }
@@ -39,9 +39,9 @@ pub(crate) struct Nemesis {
     connector: Connector,
     pub(crate) logs: Rc<Logs>,
     pub(crate) clocks: Clocks,
-    pub(crate) effects: Effects,
+    pub(crate) effects: FaultEffects,
     /// The servers of each node.
-    launches: Vec<Vec<Launch>>,
+    launches: Vec<Vec<LaunchSpec>>,
     /// The incarnation that each node is supposed to be running.
     pub(crate) running: Vec<Option<u32>>,
     /// The containers that have done their job, and are never started again.
@@ -49,22 +49,22 @@ pub(crate) struct Nemesis {
     /// The nodes that have been corrupted or removed. They may refuse to run.
     pub(crate) damaged: Rc<RefCell<BTreeSet<usize>>>,
     /// The fault that began last, which causes the kills that follow.
-    latest: Option<EventPlan>,
+    latest_fault: Option<EventPlan>,
 }
 
 impl Nemesis {
     pub(crate) fn new(
         connector: Connector,
-        (launches, clocks): (Vec<Vec<Launch>>, Clocks),
+        (launches, clocks): (Vec<Vec<LaunchSpec>>, Clocks),
         finished: BTreeSet<usize>,
     ) -> Self {
         let paths = connector.machines.nodes().iter().map(|node| node.log.clone());
         Self {
             logs: Rc::new(Logs::new(paths, std::sync::Arc::clone(&connector.mailboxes))),
             running: vec![Some(0); connector.mailboxes.len()],
-            effects: Effects::default(),
+            effects: FaultEffects::default(),
             damaged: Rc::default(),
-            latest: None,
+            latest_fault: None,
             connector,
             clocks,
             launches,
@@ -73,32 +73,32 @@ impl Nemesis {
     }
 
     /// Does the part of a fault that the World does not.
-    pub(crate) fn announce(&mut self, event: EventPlan, begins: bool) {
+    pub(crate) fn apply_fault_event(&mut self, event: EventPlan, begins: bool) {
         let names = event.words.get("nodes").and_then(Value::as_array).into_iter().flatten();
-        let all = &self.connector.setting.plan.nodes;
+        let all = &self.connector.config.plan.nodes;
         let nodes: Vec<_> = names.filter_map(|it| all.iter().position(|name| it == name)).collect();
         for node in nodes {
             match (event.what.as_str(), begins) {
-                (BIT_FLIP, false) => self.damage(node, event.id, Damage::BitFlip),
-                (TRUNCATE, false) => self.damage(node, event.id, Damage::Truncation),
+                (BIT_FLIP, false) => self.damage_disk(node, event.id, Damage::BitFlip),
+                (TRUNCATE, false) => self.damage_disk(node, event.id, Damage::Truncation),
                 (COMMAND, _) => self.run_command(node, &event, begins),
-                (CLOCK_SKEW, true) => self.clocks.begin(node, &event, &self.effects),
-                (CLOCK_SKEW, false) => self.clocks.end(node, event.id, &self.effects),
+                (CLOCK_SKEW, true) => self.clocks.begin_skew(node, &event, &self.effects),
+                (CLOCK_SKEW, false) => self.clocks.end_skew(node, event.id, &self.effects),
                 _ => {}
             }
         }
         // Kills and pauses are marked when they take effect.
         if !["kill", "pause"].contains(&event.what.as_str()) {
-            let (phase, words) = (if begins { "begins" } else { "ends" }, describe(&event));
+            let (phase, words) = (if begins { "begins" } else { "ends" }, describe_fault(&event));
             self.logs.mark_all(&format!("{} {phase}: {words}", event.what));
         }
         if begins {
-            self.latest = Some(event);
+            self.latest_fault = Some(event);
         }
     }
 
     /// Starts, kills, pauses or resumes a node's servers.
-    pub(crate) fn change(&mut self, node: usize, mut change: Change) {
+    pub(crate) fn apply_change(&mut self, node: usize, mut change: Change) {
         let text = match &mut change {
             _ if self.finished.contains(&node) => return,
             Change::Start { incarnation, launches } => {
@@ -120,20 +120,21 @@ impl Nemesis {
             // The marker precedes the output that the change causes, and follows any that it ends.
             let causes_output = matches!(change, Change::Start { .. } | Change::Resume);
             causes_output.then(|| logs.mark(node, text));
-            machines.change(node, change).await;
-            machines.settle(node).await;
+            machines.apply_change(node, change).await;
+            machines.wait_for_changes(node).await;
             (!causes_output).then(|| logs.mark(node, text));
         });
     }
 
-    fn seed(&self, id: u64, node: usize) -> u64 {
-        draw_key(self.connector.setting.plan.seed, DOMAIN_DAMAGE, id, node as u64)
+    fn damage_seed(&self, id: u64, node: usize) -> u64 {
+        draw_key(self.connector.config.plan.seed, DOMAIN_DAMAGE, id, node as u64)
     }
 
     fn cut_power(&mut self, node: usize) {
         self.running[node] = None;
-        let (id, what) = self.latest.as_ref().map_or((0, ""), |it| (it.id, &it.what));
-        let tear = faults::find(what).is_some_and(Fault::tears_writes).then(|| self.seed(id, node));
+        let (id, what) = self.latest_fault.as_ref().map_or((0, ""), |it| (it.id, &it.what));
+        let tear =
+            faults::find(what).is_some_and(Fault::tears_writes).then(|| self.damage_seed(id, node));
         let (machines, logs) = (Rc::clone(&self.connector.machines), Rc::clone(&self.logs));
         let effects = self.effects.clone();
         self.connector.queues.push(node, async move {
@@ -142,17 +143,17 @@ impl Nemesis {
         });
     }
 
-    fn damage(&self, node: usize, id: u64, damage: Damage) {
+    fn damage_disk(&self, node: usize, id: u64, damage: Damage) {
         let (machines, logs) = (Rc::clone(&self.connector.machines), Rc::clone(&self.logs));
         let (effects, damaged) = (self.effects.clone(), Rc::clone(&self.damaged));
-        let seed = self.seed(id, node);
+        let seed = self.damage_seed(id, node);
         self.connector.queues.push(node, async move {
-            let description = machines.damage(node, damage, seed).await;
+            let description = machines.corrupt_file(node, damage, seed).await;
             effects.record(id, description.is_some());
             if let Some(text) = description {
                 damaged.borrow_mut().insert(node);
                 logs.mark(node, &text);
-                logs.trace(node, &format!("squall {text}"));
+                logs.trace_line(node, &format!("squall {text}"));
             }
         });
     }
@@ -160,7 +161,7 @@ impl Nemesis {
     /// Runs one half of a command from the cluster file. It counts only if both halves succeed.
     fn run_command(&mut self, node: usize, event: &EventPlan, begins: bool) {
         if begins && event.words.get("restart") == Some(&true.into()) {
-            self.change(node, Change::Kill { loses_power: false });
+            self.apply_change(node, Change::Kill { loses_power: false });
         }
         if event.words.get("remove") == Some(&true.into()) {
             self.damaged.borrow_mut().insert(node);
@@ -169,37 +170,44 @@ impl Nemesis {
         let (id, effects) = (event.id, self.effects.clone());
         let name = event.words.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
         self.connector.queues.push(node, async move {
-            let Connector { setting, machines, .. } = &connector;
-            let command = setting.file.commands.get(&name);
+            let Connector { config, machines, .. } = &connector;
+            let command = config.file.commands.get(&name);
             let script =
                 command.and_then(|it| if begins { Some(&it.begin) } else { it.end.as_ref() });
             let Some(script) = script else { return };
             // A container has no shell that squall could rely on.
-            let machine = if setting.file.compose.is_some() { machines.guest() } else { node };
-            let failure = match connector.launch(script, (machine, node), &setting.command_log()) {
-                Ok(launch) => {
-                    match timeout(setting.timeout("init_timeout_ms"), machines.run(machine, launch))
+            let machine =
+                if config.file.compose.is_some() { machines.client_machine() } else { node };
+            let failure =
+                match connector.prepare_launch(script, (machine, node), &config.command_log()) {
+                    Ok(launch) => {
+                        match timeout(
+                            config.timeout("init_timeout_ms"),
+                            machines.run(machine, launch),
+                        )
                         .await
-                    {
-                        Ok(result) => result.err().map(|status| format!("failed with {status}")),
-                        Err(_) => Some("did not finish within --init-timeout".to_owned()),
+                        {
+                            Ok(result) => {
+                                result.err().map(|status| format!("failed with {status}"))
+                            }
+                            Err(_) => Some("did not finish within --init-timeout".to_owned()),
+                        }
                     }
-                }
-                Err(error) => Some(format!("failed: {}", error.text)),
-            };
+                    Err(error) => Some(format!("failed: {}", error.text)),
+                };
             if begins || failure.is_some() {
                 effects.0.borrow_mut().insert(id, failure.is_none());
             }
             if let Some(failure) = failure {
                 logs.mark(node, &format!("the command {name} {failure}"));
-                logs.trace(node, &format!("the command {name} {failure}"));
+                logs.trace_line(node, &format!("the command {name} {failure}"));
             }
         });
     }
 }
 
 /// Formats the targets and parameters of a fault.
-fn describe(event: &EventPlan) -> String {
+fn describe_fault(event: &EventPlan) -> String {
     let words = event.words.iter().filter(|(key, value)| *key != "kind" && !value.is_boolean());
     words
         .map(|(key, value)| format!("{key} {value}").replace('"', ""))

@@ -4,7 +4,7 @@ use std::fmt;
 
 use squall_clients::{CLIENTS, Protocol, configure_mapping};
 use squall_config::{Entry, Error};
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 
 use super::{Overrides, Script};
 
@@ -46,7 +46,7 @@ pub(super) fn read(
     let options = if entry.is_table() { entry } else { &none };
     let known: Vec<_> = CLIENTS.iter().map(|client| client.name).chain([HTTP]).collect();
     let Some(name) = name else {
-        options.only(&["use", "run"])?;
+        options.check_known_keys(&["use", "run"])?;
         let command = options.get("run").ok_or_else(|| {
             entry.error(format!(
                 "no client is given; set client or --client to one of {}, or name an adapter \
@@ -55,10 +55,10 @@ pub(super) fn read(
             ))
         })?;
         let workload = workload.unwrap_or_else(|| DEFAULT_WORKLOAD.to_owned());
-        return Ok((ClientChoice::Adapter(Script::of(command)?), workload, None));
+        return Ok((ClientChoice::Adapter(Script::from_entry(command)?), workload, None));
     };
     if name == HTTP {
-        options.only(&["use"])?;
+        options.check_known_keys(&["use"])?;
         let missing =
             || entry.error("the http client needs a table named http, which maps requests");
         let workload = workload.unwrap_or_else(|| DEFAULT_WORKLOAD.to_owned());
@@ -66,11 +66,12 @@ pub(super) fn read(
         return Ok((ClientChoice::BuiltIn(mapping), workload, None));
     }
     let client = CLIENTS.iter().find(|client| client.name == name);
-    let client = client.ok_or_else(|| entry.error(unknown("client", &name, &known)))?;
+    let client =
+        client.ok_or_else(|| entry.error(unknown_name_message("client", &name, &known)))?;
     if let Some(unused) = settings.get(HTTP).filter(|_| overrides.client.is_none()) {
         return Err(unused.error(format!("this mapping is unused, because the client is {name}")));
     }
-    options.only(&[&["use"], client.options].concat())?;
+    options.check_known_keys(&[&["use"], client.options].concat())?;
     let workload = workload
         .unwrap_or_else(|| (*client.workloads.first().unwrap_or(&DEFAULT_WORKLOAD)).to_owned());
     if !client.workloads.is_empty() && !client.workloads.contains(&workload.as_str()) {

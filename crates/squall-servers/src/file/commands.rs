@@ -8,7 +8,7 @@ use super::Script;
 
 /// A fault that consists of shell commands, such as a membership change.
 #[derive(Debug)]
-pub(crate) struct Command {
+pub(crate) struct FaultCommand {
     pub(crate) begin: Script,
     pub(crate) end: Option<Script>,
     /// Whether the node is killed before `begin`, and started again after `end`.
@@ -17,7 +17,7 @@ pub(crate) struct Command {
     pub(crate) removes: bool,
 }
 
-pub(super) fn read(settings: &Entry) -> Result<BTreeMap<String, Command>, Error> {
+pub(super) fn read(settings: &Entry) -> Result<BTreeMap<String, FaultCommand>, Error> {
     let all = settings.get("commands").map(Entry::table).transpose()?.unwrap_or_default();
     let command = |entry: &Entry| {
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
@@ -27,12 +27,12 @@ pub(super) fn read(settings: &Entry) -> Result<BTreeMap<String, Command>, Error>
             let text = "a command is a table, such as [commands.replace] with begin and end";
             return Err(entry.error(text));
         }
-        entry.only(&["begin", "end", "restart", "remove"])?;
-        let begin = Script::of(entry.require("begin", "\"./remove-member {name}\"")?)?;
-        let end = entry.get("end").map(Script::of).transpose()?;
+        entry.check_known_keys(&["begin", "end", "restart", "remove"])?;
+        let begin = Script::from_entry(entry.require("begin", "\"./remove-member {name}\"")?)?;
+        let end = entry.get("end").map(Script::from_entry).transpose()?;
         let restarts = entry.get("restart").map_or(Ok(false), Entry::flag)?;
         let removes = entry.get("remove").map_or(Ok(false), Entry::flag)?;
-        Ok((entry.key.clone(), Command { begin, end, restarts, removes }))
+        Ok((entry.key.clone(), FaultCommand { begin, end, restarts, removes }))
     };
     all.iter().map(command).collect()
 }

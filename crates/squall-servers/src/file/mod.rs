@@ -15,7 +15,7 @@ use squall_machines::{Backend, ComposeFile, Machine};
 use squall_terminal::exit::Failure;
 
 pub(crate) use self::client::ClientChoice;
-use self::commands::Command;
+use self::commands::FaultCommand;
 use crate::placeholders;
 
 /// Maximum size of a cluster file. A larger one is rejected.
@@ -50,10 +50,10 @@ pub struct ClusterFile {
     /// The path at which a node reports its status, for the page.
     pub(crate) status: Option<String>,
     /// The faults that the file defines, by name.
-    pub(crate) commands: BTreeMap<String, Command>,
+    pub(crate) commands: BTreeMap<String, FaultCommand>,
     pub(crate) compose: Option<ComposeFile>,
     /// An explanation, if the Compose file does not show which services are the servers.
-    pub(crate) guess: Option<String>,
+    pub(crate) guess_warning: Option<String>,
 }
 
 /// A machine and its commands.
@@ -79,13 +79,13 @@ pub(crate) struct Script {
 }
 
 impl Script {
-    fn of(entry: &Entry) -> Result<Self, Error> {
+    fn from_entry(entry: &Entry) -> Result<Self, Error> {
         Ok(Self { text: entry.text()?, line: entry.line })
     }
 
     /// Reads a command or a list of commands.
-    fn all(entry: Option<&Entry>) -> Result<Vec<Self>, Error> {
-        entry.into_iter().flat_map(Entry::list).map(Self::of).collect()
+    fn list_from_entry(entry: Option<&Entry>) -> Result<Vec<Self>, Error> {
+        entry.into_iter().flat_map(Entry::list).map(Self::from_entry).collect()
     }
 }
 
@@ -112,27 +112,27 @@ impl ClusterFile {
     /// Fails if the file is unreadable or invalid, or if it needs Compose and that is unavailable.
     pub fn read(path: &Path, overrides: Overrides<'_>) -> Result<Self, Failure> {
         let text = read_text(path)?;
-        let invalid = |error: Error| Failure::data(error.in_file(&shown(path)));
+        let invalid = |error: Error| Failure::data(error.in_file(&display_path(path)));
         let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
         if extension != "yaml" && extension != "yml" {
             let root = Entry::from_toml(&text).map_err(invalid)?;
-            return Self::of(path, root, None, overrides).map_err(invalid);
+            return Self::from_root_entry(path, root, None, overrides).map_err(invalid);
         }
         let root = Entry::from_yaml(&text).map_err(invalid)?;
         Backend::Compose.check().map_err(|it| {
             Failure::environment(format!(
                 "{} needs Docker: {}; try: {}",
-                shown(path),
+                display_path(path),
                 it.why,
                 it.remedy
             ))
         })?;
-        if let Some(overrides) = ComposeFile::override_of(path)
+        if let Some(overrides) = ComposeFile::find_override_file(path)
             && let Ok(root) = Entry::from_yaml(&read_text(&overrides)?)
             && let Some(settings) = root.get("x-squall")
         {
-            let error = settings.error(format!("x-squall belongs in {}", shown(path)));
-            return Err(Failure::data(error.in_file(&shown(&overrides))));
+            let error = settings.error(format!("x-squall belongs in {}", display_path(path)));
+            return Err(Failure::data(error.in_file(&display_path(&overrides))));
         }
         let compose = ComposeFile::read(path).map_err(|mut text| {
             if root.get("x-squall").is_some_and(|settings| settings.get("http").is_some()) {
@@ -140,10 +140,10 @@ impl ClusterFile {
             }
             invalid(Error { line: 0, text })
         })?;
-        Self::of(path, root, Some(compose), overrides).map_err(invalid)
+        Self::from_root_entry(path, root, Some(compose), overrides).map_err(invalid)
     }
 
-    fn of(
+    fn from_root_entry(
         path: &Path,
         root: Entry,
         mut compose: Option<ComposeFile>,
@@ -153,16 +153,16 @@ impl ClusterFile {
             Some(_) => (root.get("x-squall").cloned().unwrap_or_default(), &["port", "ignore"]),
             None => (root.clone(), &["nodes"]),
         };
-        settings.only(&[KEYS, own, Self::FLAGS].concat())?;
+        settings.check_known_keys(&[KEYS, own, Self::FLAGS].concat())?;
         let (client, workload, port) = client::read(&settings, overrides)?;
-        let (nodes, guess) = match &mut compose {
+        let (nodes, guess_warning) = match &mut compose {
             Some(compose) => services::read(compose, &root, &settings, port)?,
             None => (nodes::read(&settings)?, None),
         };
         let file = Self {
             path: path.to_owned(),
-            setup: Script::all(settings.get("setup"))?,
-            leader: settings.get("leader").map(Script::of).transpose()?,
+            setup: Script::list_from_entry(settings.get("setup"))?,
+            leader: settings.get("leader").map(Script::from_entry).transpose()?,
             status: settings.get("status").map(Entry::text).transpose()?,
             commands: commands::read(&settings)?,
             settings,
@@ -170,7 +170,7 @@ impl ClusterFile {
             client,
             nodes,
             compose,
-            guess,
+            guess_warning,
         };
         placeholders::check(&file)?;
         Ok(file)
@@ -197,7 +197,7 @@ impl ClusterFile {
 
     /// Returns whether the file or its client can tell which node is the leader.
     #[must_use]
-    pub fn finds_leader(&self) -> bool {
+    pub fn can_find_leader(&self) -> bool {
         self.leader.is_some()
             || matches!(&self.client, ClientChoice::BuiltIn(it) if it.finds_leader())
     }
@@ -205,20 +205,20 @@ impl ClusterFile {
     /// Returns whether any command refers to its node's data directory.
     #[must_use]
     pub fn uses_data_directory(&self) -> bool {
-        self.nodes.iter().flat_map(placeholders::scripts).any(|it| it.text.contains("{dir}"))
+        self.nodes.iter().flat_map(placeholders::node_scripts).any(|it| it.text.contains("{dir}"))
     }
 
     /// Returns a warning if squall had to guess which services are the servers.
     #[must_use]
-    pub fn guess(&self) -> Option<&str> {
-        self.guess.as_deref()
+    pub fn guess_warning(&self) -> Option<&str> {
+        self.guess_warning.as_deref()
     }
 
     /// Returns whether two nodes are known to be servers of the same cluster.
     pub(crate) fn are_peers(&self, a: usize, b: usize) -> bool {
         let image =
             |node: usize| Some(self.compose.as_ref()?.image(&self.nodes[node].machine.name));
-        self.guess.is_none() || image(a) == image(b)
+        self.guess_warning.is_none() || image(a) == image(b)
     }
 
     /// Returns the host paths that containers mount as writable. A test uses copies of them.
@@ -228,8 +228,8 @@ impl ClusterFile {
 
     /// Formats an error as `FILE:LINE: TEXT`.
     #[must_use]
-    pub fn describe(&self, error: &Error) -> String {
-        error.in_file(&shown(&self.path))
+    pub fn format_error(&self, error: &Error) -> String {
+        error.in_file(&display_path(&self.path))
     }
 
     /// Returns the directory in which commands run.
@@ -241,7 +241,7 @@ impl ClusterFile {
     ///
     /// # Errors
     /// Fails if the back end is unavailable or cannot run this file.
-    pub fn backend(&self, requested: Option<Backend>) -> Result<Backend, Failure> {
+    pub fn select_backend(&self, requested: Option<Backend>) -> Result<Backend, Failure> {
         let unavailable = match (requested, self.compose.is_some()) {
             (None | Some(Backend::Compose), true) => return Ok(Backend::Compose),
             (_, true) | (Some(Backend::Compose), false) => {
@@ -260,14 +260,14 @@ impl ClusterFile {
         match placeholders::check_ports(self) {
             Ok(()) => Ok(Backend::Proxies),
             Err(error) => Err(Failure::environment(
-                format!("{}\n{unavailable}", self.describe(&error)).trim_end(),
+                format!("{}\n{unavailable}", self.format_error(&error)).trim_end(),
             )),
         }
     }
 }
 
 /// Returns a path as the user would type it.
-fn shown(path: &Path) -> String {
+fn display_path(path: &Path) -> String {
     let here = std::env::current_dir().unwrap_or_default();
     path.strip_prefix(here).unwrap_or(path).display().to_string()
 }
@@ -277,9 +277,11 @@ fn read_text(path: &Path) -> Result<String, Failure> {
     let mut bytes = Vec::new();
     File::open(path)
         .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
-        .map_err(|error| Failure::no_input(format!("cannot read {}: {error}", shown(path))))?;
+        .map_err(|error| {
+            Failure::no_input(format!("cannot read {}: {error}", display_path(path)))
+        })?;
     let invalid = |line, text: &str| {
-        Failure::data(Error { line, text: text.to_owned() }.in_file(&shown(path)))
+        Failure::data(Error { line, text: text.to_owned() }.in_file(&display_path(path)))
     };
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(invalid(0, "a cluster file can be at most 1 MiB"));

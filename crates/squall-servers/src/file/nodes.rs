@@ -13,7 +13,7 @@ pub(super) fn read(settings: &Entry) -> Result<Vec<Node>, Error> {
         if !group.is_table() {
             return Err(group.error(format!("{} belongs in a table such as [nodes.n]", group.key)));
         }
-        let template = node(group)?;
+        let template = read_node(group)?;
         let count = group.get("count").map(|count| count.number(1, NODES_MAX)).transpose()?;
         for index in 1..=count.unwrap_or(1) {
             let name = count.map_or_else(|| group.key.clone(), |_| format!("{}{index}", group.key));
@@ -34,16 +34,16 @@ pub(super) fn read(settings: &Entry) -> Result<Vec<Node>, Error> {
     Ok(nodes)
 }
 
-fn node(group: &Entry) -> Result<Node, Error> {
-    group.only(&["count", "port", "peer_port", "run", "first", "env"])?;
+fn read_node(group: &Entry) -> Result<Node, Error> {
+    group.check_known_keys(&["count", "port", "peer_port", "run", "first", "env"])?;
     let port = |key| group.get(key).map(|port| port.number(1, u16::MAX)).transpose();
     let entry = group.require("run", "\"./server --port {port}\"")?;
-    let run = Script::all(Some(entry))?;
+    let run = Script::list_from_entry(Some(entry))?;
     if run.is_empty() || run.iter().any(|command| command.text.trim().is_empty()) {
         return Err(entry.error("run has an empty command"));
     }
     let variables = group.get("env").map(Entry::table).transpose()?.unwrap_or_default();
-    let env = variables.iter().map(|it| Ok((it.key.clone(), Script::of(it)?)));
+    let env = variables.iter().map(|it| Ok((it.key.clone(), Script::from_entry(it)?)));
     Ok(Node {
         machine: Machine {
             name: String::new(),
@@ -53,7 +53,7 @@ fn node(group: &Entry) -> Result<Node, Error> {
         index: 1,
         line: group.get("port").unwrap_or(group).line,
         is_helper: false,
-        first: Script::all(group.get("first"))?,
+        first: Script::list_from_entry(group.get("first"))?,
         run,
         env: env.collect::<Result<_, _>>()?,
     })

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use squall_config::{Entry, Error};
 use squall_machines::{ComposeFile, Machine, NODES_MAX, Service};
-use squall_terminal::names::unknown;
+use squall_terminal::suggestions::unknown_name_message;
 use squall_world::real::check_server_name;
 
 use super::Node;
@@ -22,7 +22,7 @@ pub(super) fn read(
     if compose.services.len() > NODES_MAX.into() {
         return Err(all.error(format!("a cluster can have at most {NODES_MAX} services")));
     }
-    let ignored = ignored(settings, compose)?;
+    let ignored = ignored_services(settings, compose)?;
     let is_helper = |service: &Service| service.is_job || ignored.contains(&service.name);
     compose.services.sort_by_key(is_helper);
     let given = settings.get("port").map(|port| port.number(1, u16::MAX)).transpose()?;
@@ -41,7 +41,7 @@ pub(super) fn read(
             );
             return Err(entry.get(key).unwrap_or(entry).error(text));
         }
-        let port = match (own_port(entry)?, common) {
+        let port = match (read_service_port(entry)?, common) {
             _ if is_helper(service) => None,
             (Some(own), _) => own,
             (None, Some(port)) => {
@@ -49,7 +49,10 @@ pub(super) fn read(
             }
             (None, None) => service.ports.first().copied(),
         };
-        if port.is_some() && own_port(entry)?.is_none() && !common.as_ref().is_some_and(is_listed) {
+        if port.is_some()
+            && read_service_port(entry)?.is_none()
+            && !common.as_ref().is_some_and(is_listed)
+        {
             guessed.push(name.clone());
         }
         let (first, run, env) = Default::default();
@@ -72,7 +75,7 @@ pub(super) fn read(
 }
 
 /// Returns the services under `ignore`, including all replicas of one that is scaled.
-fn ignored(settings: &Entry, compose: &ComposeFile) -> Result<Vec<String>, Error> {
+fn ignored_services(settings: &Entry, compose: &ComposeFile) -> Result<Vec<String>, Error> {
     let known: Vec<_> = compose.services.iter().map(|service| service.name.as_str()).collect();
     let mut ignored = Vec::new();
     for entry in settings.get("ignore").into_iter().flat_map(Entry::list) {
@@ -81,16 +84,16 @@ fn ignored(settings: &Entry, compose: &ComposeFile) -> Result<Vec<String>, Error
         let count = ignored.len();
         ignored.extend(matches.map(|it| (*it).to_owned()));
         if ignored.len() == count {
-            return Err(entry.error(unknown("service", &name, &known)));
+            return Err(entry.error(unknown_name_message("service", &name, &known)));
         }
     }
     Ok(ignored)
 }
 
 /// Reads a service's own `x-squall.port`, in which `false` means that it has no clients.
-fn own_port(service: &Entry) -> Result<Option<Option<u16>>, Error> {
+fn read_service_port(service: &Entry) -> Result<Option<Option<u16>>, Error> {
     let Some(own) = service.get("x-squall") else { return Ok(None) };
-    own.only(&["port"])?;
+    own.check_known_keys(&["port"])?;
     let port = |port: &Entry| match port.flag() {
         Ok(false) => Ok(None),
         _ => port.number(1, u16::MAX).map(Some),

@@ -2,6 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-mod conversation;
 mod disk;
-mod outside;
+mod process_io;
+mod protocol;

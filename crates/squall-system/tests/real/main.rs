@@ -11,9 +11,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use squall_system::axum::routing::{get, post};
 use squall_system::axum::{Json, Router};
-use squall_system::{Applied, Client, Error, Group, Refusal, System, refuse, serve};
+use squall_system::{ApplyContext, Client, Error, Group, Refusal, System, refuse, serve};
 use squall_tcp::{Options, Peer};
-use squall_web::Entry;
+use squall_web::AccessControl;
 
 /// An account that cannot be overdrawn.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ impl System for Account {
     type Command = i64;
     type Answer = i64;
 
-    fn apply(&mut self, _: Applied, change: &i64) -> Result<i64, Refusal> {
+    fn apply(&mut self, _: ApplyContext, change: &i64) -> Result<i64, Refusal> {
         self.cents += change;
         assert!(*change != i64::MIN, "a mistake of the author");
         if self.cents < 0 { refuse("there is not so much") } else { Ok(self.cents) }
@@ -35,8 +35,8 @@ impl System for Account {
 
     fn routes(group: Group<Self>) -> Router {
         let other = group.clone();
-        let change = async move |Json(cents)| Ok::<_, Error>(Json(other.change(cents).await?));
-        let look = async move || Ok::<_, Error>(Json(group.look().await?.cents));
+        let change = async move |Json(cents)| Ok::<_, Error>(Json(other.apply(cents).await?));
+        let look = async move || Ok::<_, Error>(Json(group.read().await?.cents));
         Router::new().route("/change", post(change)).route("/cents", get(look))
     }
 }
@@ -61,7 +61,8 @@ fn with_member(data: &Path, client: impl FnOnce(&str)) {
     };
     let stop = AtomicBool::new(false);
     thread::scope(|scope| {
-        let member = scope.spawn(|| serve::<Account>(options, Entry::default(), &stop, |_| {}));
+        let member =
+            scope.spawn(|| serve::<Account>(options, AccessControl::default(), &stop, |_| {}));
         client(&format!("http://{clients}"));
         stop.store(true, Ordering::Relaxed);
         member.join().unwrap().unwrap();
@@ -69,11 +70,11 @@ fn with_member(data: &Path, client: impl FnOnce(&str)) {
 }
 
 /// Sends a request, retrying until the member has started and become the leader.
-fn ask(address: &str, change: Option<i64>) -> (u16, String) {
+fn send_request(address: &str, change: Option<i64>) -> (u16, String) {
     let mut client = Client::new(vec![address.to_owned()]);
     let path = if change.is_some() { "/change" } else { "/cents" };
     loop {
-        match client.ask(path, change.map(Into::into).as_ref(), Duration::from_secs(5)) {
+        match client.request(path, change.map(Into::into).as_ref(), Duration::from_secs(5)) {
             Ok(reply) if reply.status != 503 => return (reply.status, reply.body.to_string()),
             _ => thread::yield_now(),
         }
@@ -84,11 +85,11 @@ fn ask(address: &str, change: Option<i64>) -> (u16, String) {
 fn acknowledged_writes_survive_a_restart() {
     let data = tempfile::tempdir().unwrap();
     with_member(data.path(), |at| {
-        assert_eq!(ask(at, Some(500)), (200, "500".to_owned()));
+        assert_eq!(send_request(at, Some(500)), (200, "500".to_owned()));
         let refused = r#"{"error":"there is not so much"}"#.to_owned();
-        assert_eq!(ask(at, Some(-501)), (409, refused));
-        assert_eq!(ask(at, Some(-200)), (200, "300".to_owned()));
-        assert_eq!(ask(at, Some(i64::MIN)).0, 409);
+        assert_eq!(send_request(at, Some(-501)), (409, refused));
+        assert_eq!(send_request(at, Some(-200)), (200, "300".to_owned()));
+        assert_eq!(send_request(at, Some(i64::MIN)).0, 409);
     });
-    with_member(data.path(), |at| assert_eq!(ask(at, None), (200, "300".to_owned())));
+    with_member(data.path(), |at| assert_eq!(send_request(at, None), (200, "300".to_owned())));
 }

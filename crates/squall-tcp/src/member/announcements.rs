@@ -4,7 +4,7 @@ use mio::Token;
 use squall_node::Outgoing;
 
 use super::Runtime;
-use super::guests::Role;
+use super::connections::ConnectionRole;
 use crate::client::Stage;
 
 /// Maximum bytes of unread announcements per client; above it, the connection is closed.
@@ -15,27 +15,27 @@ const BACKLOG_LIMIT_MIN: usize = 16 << 20;
 impl Runtime<'_> {
     /// Sends an announcement from the node to all subscribed clients.
     pub(super) fn announce(&mut self, message: &Outgoing) {
-        let Some(announce) = self.door.announcer(message) else { return };
+        let Some(announce) = self.protocol.announcer(message) else { return };
         let limit = self.inbound.backlog_limit.max(BACKLOG_LIMIT_MIN);
         let (mut backlogs, mut total, mut slow) = (Vec::<(usize, Token)>::new(), 0, Vec::new());
-        for (token, guest) in &mut self.inbound.guests {
-            let Role::Client(client) = &mut guest.role else { continue };
+        for (token, connection) in &mut self.inbound.connections {
+            let ConnectionRole::Client(client) = &mut connection.role else { continue };
             let mut bytes = Vec::new();
             announce(client.actor, &mut bytes);
             if !bytes.is_empty() && client.stage == Stage::Talks {
                 client.is_subscriber = true;
-                client.say(&bytes, &mut guest.connection);
-                self.inbound.told.insert(*token);
+                client.queue_response(&bytes, &mut connection.connection);
+                self.inbound.needs_flush.insert(*token);
             }
             if !client.is_subscriber {
                 continue;
             }
-            if total + client.unheard(&guest.connection) > limit {
+            if total + client.unsent_bytes(&connection.connection) > limit {
                 // A subscriber that reads must not be blamed for output that was never offered to
                 // it. A broken connection is noticed at the end of the turn.
-                guest.connection.flush().ok();
+                connection.connection.flush().ok();
             }
-            match client.unheard(&guest.connection) {
+            match client.unsent_bytes(&connection.connection) {
                 0 => {}
                 backlog if backlog > ANNOUNCED_BYTES_MAX => slow.push(*token),
                 backlog => {
@@ -55,7 +55,7 @@ impl Runtime<'_> {
             slow.push(token);
         }
         for token in slow {
-            self.remark("disconnected a subscriber that does not read its messages".into());
+            self.log("disconnected a subscriber that does not read its messages".into());
             self.disconnect(token);
         }
     }

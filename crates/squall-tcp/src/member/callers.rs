@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_channel::oneshot;
 use squall_node::{ActorId, DriverInput, Outgoing, PeerHint, Sender};
 
-use super::door::Encoded;
+use super::protocol::EncodedRequest;
 use super::{CLIENTS_TURN, Runtime};
 use crate::requests::{Call, Mailbox};
 
@@ -20,24 +20,24 @@ pub(super) struct Callers {
     /// Requests not yet delivered to the node.
     waiting: VecDeque<Call>,
     /// Requests that the node has not answered yet.
-    open: BTreeMap<ActorId, Open>,
+    outstanding: BTreeMap<ActorId, OutstandingCall>,
 }
 
 #[derive(Debug)]
-struct Open {
+struct OutstandingCall {
     id: u64,
     size: usize,
-    answer: oneshot::Sender<Outgoing>,
+    response_tx: oneshot::Sender<Outgoing>,
 }
 
 impl Callers {
     pub(super) fn new(mailbox: Arc<Mailbox>) -> Self {
-        Self { mailbox, waiting: VecDeque::new(), open: BTreeMap::new() }
+        Self { mailbox, waiting: VecDeque::new(), outstanding: BTreeMap::new() }
     }
 
     /// Returns the number of outstanding requests, each of which counts as a client.
     pub(super) fn len(&self) -> usize {
-        self.open.len()
+        self.outstanding.len()
     }
 
     /// Returns whether all accepted requests have been delivered to the node.
@@ -48,14 +48,14 @@ impl Callers {
 
 impl Drop for Callers {
     fn drop(&mut self) {
-        self.mailbox.end();
+        self.mailbox.shut_down();
     }
 }
 
 impl Runtime<'_> {
     /// Delivers requests from other threads for up to one time slice, skipping canceled ones.
     pub(super) fn deliver_calls(&mut self) {
-        let (calls, looks) = self.callers.mailbox.take();
+        let (calls, looks) = self.callers.mailbox.drain();
         self.callers.waiting.extend(calls);
         for answer in looks {
             // The caller may have stopped waiting.
@@ -80,12 +80,12 @@ impl Runtime<'_> {
                         moment,
                         &arrivals,
                         &mut self.disk.store,
-                        &mut self.fx,
+                        &mut self.effects,
                     );
                 }
             }
         }
-        if self.callers.mailbox.has_left() {
+        if self.callers.mailbox.take_cancellation_flag() {
             self.release_canceled_calls();
         }
     }
@@ -93,46 +93,48 @@ impl Runtime<'_> {
     /// Assigns a client name and a request ID to a call, unless it was canceled.
     fn register_call(
         &mut self,
-        Call { name, form, body, answer }: Call,
-    ) -> Option<(Sender, Encoded)> {
-        if answer.is_canceled() {
-            self.callers.mailbox.close(body.len());
+        Call { name, form, body, response_tx }: Call,
+    ) -> Option<(Sender, EncodedRequest)> {
+        if response_tx.is_canceled() {
+            self.callers.mailbox.release_capacity(body.len());
             return None;
         }
-        let (actor, asked) = self.client();
+        let (actor, asked) = self.allocate_client_id();
         let (id, size) = (asked + 1, body.len());
-        self.callers.open.insert(actor, Open { id, size, answer });
-        Some((Sender { actor, msg_id: Some(id) }, Encoded { name: name.into(), form, body }))
+        self.callers.outstanding.insert(actor, OutstandingCall { id, size, response_tx });
+        Some((Sender { actor, msg_id: Some(id) }, EncodedRequest { name: name.into(), form, body }))
     }
 
     /// Passes the node's response to the waiting caller. Returns `false` if there is none.
-    pub(super) fn answer_caller(&mut self, message: &Outgoing) -> bool {
-        let is_answer = |open: &Open| message.in_reply_to == Some(open.id);
-        if !self.callers.open.get(&message.to).is_some_and(is_answer) {
+    pub(super) fn respond_to_caller(&mut self, message: &Outgoing) -> bool {
+        let is_answer = |open: &OutstandingCall| message.in_reply_to == Some(open.id);
+        if !self.callers.outstanding.get(&message.to).is_some_and(is_answer) {
             return false;
         }
         if let Some(open) = self.remove_caller(message.to) {
             // The caller may have just canceled the request.
-            open.answer.send(message.clone()).ok();
+            open.response_tx.send(message.clone()).ok();
         }
         true
     }
 
     /// Notifies the node of canceled requests, and frees their client names for reuse.
     fn release_canceled_calls(&mut self) {
-        let all = self.callers.open.iter();
-        let gone: Vec<_> =
-            all.filter(|(_, open)| open.answer.is_canceled()).map(|(actor, _)| *actor).collect();
+        let all = self.callers.outstanding.iter();
+        let gone: Vec<_> = all
+            .filter(|(_, open)| open.response_tx.is_canceled())
+            .map(|(actor, _)| *actor)
+            .collect();
         for peer in gone {
             self.remove_caller(peer);
             self.step(DriverInput::PeerGone { peer, hint: PeerHint::Left });
         }
     }
 
-    fn remove_caller(&mut self, actor: ActorId) -> Option<Open> {
-        let open = self.callers.open.remove(&actor)?;
-        self.callers.mailbox.close(open.size);
-        self.inbound.free.push((actor, open.id));
+    fn remove_caller(&mut self, actor: ActorId) -> Option<OutstandingCall> {
+        let open = self.callers.outstanding.remove(&actor)?;
+        self.callers.mailbox.release_capacity(open.size);
+        self.inbound.free_client_ids.push((actor, open.id));
         Some(open)
     }
 }

@@ -8,28 +8,28 @@ use squall_node::{Disk, DiskError, EventNo, FEATURE_LEVEL, Moment};
 use super::{LINKS, Runtime};
 use crate::channel::Channel;
 use crate::connection::Connection;
-use crate::frame::{Hello, Notice};
-use crate::handle::Overview;
+use crate::frame::{ClusterNotice, Hello};
+use crate::handle::ClusterOverview;
 use crate::links::Link;
-use crate::list::{MemberList, Standing, Stored};
+use crate::member_list::{MemberList, MemberListFile, MembershipState};
 use crate::options::Peer;
-use crate::system::wall_ns;
+use crate::os::wall_ns;
 
-/// The cell with the last value of [`Levels::common`].
+/// The cell with the last value of [`FeatureLevels::common`].
 const LEVEL: &str = "level";
 
 /// The members' feature levels.
 #[derive(Debug)]
-pub(super) struct Levels {
+pub(super) struct FeatureLevels {
     /// The level in each member's latest hello.
-    heard: Vec<Option<u32>>,
+    reported: Vec<Option<u32>>,
     /// The level of the members that have not sent one, according to the disk or another member.
     assumed: u32,
     /// The highest level that all members support.
     pub(super) common: u32,
 }
 
-impl Levels {
+impl FeatureLevels {
     /// A directory without a group has no log entries, and learns the level before it gets any.
     pub(super) fn load(disk: &mut dyn Disk, is_new: bool) -> Result<Self, DiskError> {
         let stored = disk.get(LEVEL)?.and_then(|cell| cell.try_into().ok()).map(u32::from_le_bytes);
@@ -37,24 +37,24 @@ impl Levels {
         if stored.is_none() && is_new {
             disk.put(LEVEL, &common.to_le_bytes())?;
         }
-        Ok(Self { heard: Vec::new(), assumed: common, common })
+        Ok(Self { reported: Vec::new(), assumed: common, common })
     }
 
-    pub(super) fn of(&self, member: usize) -> u32 {
+    pub(super) fn level_for(&self, member: usize) -> u32 {
         self.reported(member).unwrap_or(self.assumed)
     }
 
     /// Returns the level in a member's latest hello.
     pub(super) fn reported(&self, member: usize) -> Option<u32> {
-        self.heard.get(member).copied().flatten()
+        self.reported.get(member).copied().flatten()
     }
 }
 
 impl Runtime<'_> {
     /// Returns the hello for member `to`.
-    pub(super) fn hello(&self, to: usize) -> Hello {
-        let hello = self.directory.hello(self.peers.cluster, to);
-        let notice = Notice {
+    pub(super) fn build_hello(&self, to: usize) -> Hello {
+        let hello = self.directory.build_hello(self.peers.cluster, to);
+        let notice = ClusterNotice {
             level: FEATURE_LEVEL,
             common_level: self.peers.levels.common,
             list: Some(self.peers.list.clone()).filter(|list| list.version > 0),
@@ -71,38 +71,45 @@ impl Runtime<'_> {
             let (name, address) = (member.name.clone(), member.address.clone());
             self.options.members.push(Peer { name, address });
         }
-        self.peers.lives.resize(count, 0);
-        self.handles.sent.resize(count, 0);
+        self.peers.incarnations.resize(count, 0);
+        self.handles.sent_counts.resize(count, 0);
         for at in self.peers.links.len()..count {
             let address = self.options.members[at].address.clone();
             let is_linked = at != me && !self.peers.list.is_removed(at);
-            let mut link = is_linked.then(|| Link::new(address, Token(LINKS + at), self.hello(at)));
-            link.iter_mut().for_each(|link| link.expect_from(self.now()));
+            let mut link =
+                is_linked.then(|| Link::new(address, Token(LINKS + at), self.build_hello(at)));
+            link.iter_mut().for_each(|link| link.start_outage_timer(self.now()));
             if let (Some(link), Some(security)) = (&mut link, &self.handles.security) {
-                link.secure(security.clone());
+                link.enable_tls(security.clone());
             }
             self.peers.links.push(link);
         }
         // A member that has not joined yet has applied nothing.
-        let has_data = |at: &usize| self.directory.group == 0 || self.directory.disks[*at] != 0;
+        let has_data =
+            |at: &usize| self.directory.group == 0 || self.directory.directory_ids[*at] != 0;
         let others = (0..count).filter(|at| self.peers.links[*at].is_some()).filter(has_data);
-        let common = others.map(|at| self.peers.levels.of(at)).fold(FEATURE_LEVEL, u32::min);
+        let common = others.map(|at| self.peers.levels.level_for(at)).fold(FEATURE_LEVEL, u32::min);
         if std::mem::replace(&mut self.peers.levels.common, common) != common {
             // If this is lost, the next hellos correct it.
             self.disk.store.put(LEVEL, &common.to_le_bytes()).ok();
-            self.disk.written = Some(self.now());
+            self.disk.unrecorded_write_at = Some(self.now());
         }
         let names: Vec<_> = self.options.members.iter().map(|peer| peer.name.as_str()).collect();
-        self.driver.get_mut().reconfigure(&names, self.peers.list.cluster(common));
-        self.introduce();
+        self.driver.get_mut().reconfigure(&names, self.peers.list.to_cluster(common));
+        self.update_hellos();
     }
 
     /// Records the levels in a member's notice. Only news from a hello is passed on, so that
     /// notices cannot circulate.
-    pub(super) fn hear_levels(&mut self, from: usize, notice: &Notice, is_hello: bool) {
+    pub(super) fn record_feature_levels(
+        &mut self,
+        from: usize,
+        notice: &ClusterNotice,
+        is_hello: bool,
+    ) {
         let levels = &mut self.peers.levels;
-        levels.heard.resize(self.peers.links.len(), None);
-        levels.heard[from] = Some(notice.level);
+        levels.reported.resize(self.peers.links.len(), None);
+        levels.reported[from] = Some(notice.level);
         // An older member knows nothing about the others.
         if notice.level > 0 {
             levels.assumed = notice.common_level;
@@ -110,22 +117,22 @@ impl Runtime<'_> {
         let before = levels.common;
         self.reconfigure();
         if is_hello && (self.peers.levels.common != before || self.peers.list.version > 0) {
-            self.notify();
+            self.broadcast_notice();
         }
     }
 
     /// Sends the current notice to the members that can read it.
-    fn notify(&mut self) {
+    fn broadcast_notice(&mut self) {
         let stamp = self.time.clock.tick(wall_ns());
         for (at, link) in self.peers.links.iter_mut().enumerate() {
-            if let Some(link) = link.as_mut().filter(|_| self.peers.levels.of(at) > 0) {
-                link.notify(stamp);
+            if let Some(link) = link.as_mut().filter(|_| self.peers.levels.level_for(at) > 0) {
+                link.send_notice(stamp);
             }
         }
     }
 
     /// Stores and spreads a member list, unless this member has a later version.
-    pub(super) fn adopt(&mut self, list: &MemberList) -> Result<(), String> {
+    pub(super) fn adopt_member_list(&mut self, list: &MemberList) -> Result<(), String> {
         if list.version <= self.peers.list.version {
             return Ok(());
         }
@@ -134,65 +141,65 @@ impl Runtime<'_> {
         if !list.is_valid() || !listed.eq(names) {
             return Err("the cluster's member list does not match --members".to_owned());
         }
-        let (disk, cluster) = (self.directory.number, self.directory.invited_by);
-        let stored = Stored { disk, cluster, list: Some(list.clone()) };
+        let (disk, cluster) = (self.directory.id, self.directory.expected_group);
+        let stored = MemberListFile { disk, cluster, list: Some(list.clone()) };
         let written = stored.write(&self.options.data);
         written.map_err(|error| format!("cannot store the member list: {error}"))?;
         for (at, member) in list.members.iter().enumerate() {
             let before = self.peers.list.members.get(at).map(|it| it.standing);
             let change = match member.standing {
                 same if before == Some(same) => continue,
-                Standing::Active => "was added to",
-                Standing::Leaving => "is leaving",
-                Standing::Removed => "was removed from",
+                MembershipState::Active => "was added to",
+                MembershipState::Leaving => "is leaving",
+                MembershipState::Removed => "was removed from",
             };
             (self.options.remark)(&format!("{} {change} the cluster", member.name));
         }
         self.peers.list = list.clone();
-        self.directory.follow(list);
+        self.directory.apply_member_list(list);
         self.reconfigure();
-        self.notify();
+        self.broadcast_notice();
         let now = self.now();
         for at in (0..list.members.len()).filter(|at| list.is_removed(*at)) {
             // The notice makes a removed member stop.
             self.peers.links[at].take().map(|mut link| link.flush(now));
-            self.drop_connections_of(at);
+            self.drop_peer_connections(at);
         }
         self.reconfigure();
         Ok(())
     }
 
-    pub(super) fn overview(&self) -> Overview {
+    pub(super) fn overview(&self) -> ClusterOverview {
         let (mut list, me, now) = (self.peers.list.clone(), self.options.me, self.now());
         for (at, member) in list.members.iter_mut().enumerate() {
             member.address.clone_from(&self.options.members[at].address);
             if self.directory.group != 0 {
-                member.disk = self.directory.disks[at];
+                member.disk = self.directory.directory_ids[at];
             }
         }
         let is_connected = (0..self.peers.links.len()).map(|at| self.is_responsive(at, now));
-        let level = |at| if at == me { FEATURE_LEVEL } else { self.peers.levels.of(at) };
+        let level = |at| if at == me { FEATURE_LEVEL } else { self.peers.levels.level_for(at) };
         let levels = (0..list.members.len()).map(level).collect();
-        Overview { list, me, is_connected: is_connected.collect(), levels }
+        ClusterOverview { list, me, is_connected: is_connected.collect(), levels }
     }
 
     /// Passes an operator's request to the node.
-    pub(super) fn control(&mut self, request: &mut dyn Any) {
+    pub(super) fn handle_control_request(&mut self, request: &mut dyn Any) {
         if self.has_started {
             self.time.events += 1;
             let (now, wall, lineage) =
                 (self.now(), wall_ns(), self.time.key.child(self.time.events));
             let moment = Moment { now, wall, event: EventNo(self.time.last_event), lineage };
-            self.driver.get_mut().control(moment, request, &mut self.disk.store, &mut self.fx);
+            self.driver.get_mut().control(moment, request, &mut self.disk.store, &mut self.effects);
         }
     }
 
     /// Passes an operator's connection to the thread that serves them.
-    pub(super) fn hand_off(&self, connection: Connection) {
+    pub(super) fn hand_off_operator_connection(&self, connection: Connection) {
         let (mut stream, tls) = connection.into_parts();
         if let Some(operators) = &self.handles.operators
             && self.poll.registry().deregister(&mut stream).is_ok()
-            && let Ok(channel) = Channel::accepted(stream.into(), tls)
+            && let Ok(channel) = Channel::from_accepted(stream.into(), tls)
         {
             operators.try_send(channel).ok();
         }

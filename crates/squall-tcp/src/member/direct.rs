@@ -5,18 +5,18 @@
 
 use std::cell::Cell;
 
-use squall_node::{Disk, Drive, Driver, Effects, EventNo, Moment, Node, Sender};
+use squall_node::{Disk, Driver, DynDriver, Effects, EventNo, Moment, Node, Sender};
 
 use super::Runtime;
-use crate::system::wall_ns;
+use crate::os::wall_ns;
 
 /// Maximum number of requests in a batch. A full one is delivered at once.
 pub(super) const BATCH_MAX: usize = 1_024;
 
 /// A driver with its node type erased.
 pub(super) trait AnyDriver {
-    fn get(&self) -> &dyn Drive;
-    fn get_mut(&mut self) -> &mut dyn Drive;
+    fn get(&self) -> &dyn DynDriver;
+    fn get_mut(&mut self) -> &mut dyn DynDriver;
     /// Moves the request that is in the slot to the batch.
     fn add_to_batch(&mut self, from: Sender);
 
@@ -31,11 +31,11 @@ pub(super) struct Direct<'a, N: Node> {
 }
 
 impl<N: Node> AnyDriver for Direct<'_, N> {
-    fn get(&self) -> &dyn Drive {
+    fn get(&self) -> &dyn DynDriver {
         &self.driver
     }
 
-    fn get_mut(&mut self) -> &mut dyn Drive {
+    fn get_mut(&mut self) -> &mut dyn DynDriver {
         &mut self.driver
     }
 
@@ -63,7 +63,7 @@ impl Runtime<'_> {
     pub(super) fn deliver_batch(&mut self) {
         if std::mem::take(&mut self.inbound.batched) > 0 {
             let moment = self.untraced_moment();
-            self.driver.deliver_batch(moment, &mut self.disk.store, &mut self.fx);
+            self.driver.deliver_batch(moment, &mut self.disk.store, &mut self.effects);
         }
     }
 

@@ -9,9 +9,9 @@ use squall_node::{Disk, Duration, Instant};
 
 use super::Runtime;
 use crate::frame::{self, Heartbeat};
-use crate::list::Standing;
-use crate::roll_call::{DiskCondition, PeerReport, RollCall};
-use crate::system::wall_ns;
+use crate::health::{ClusterHealth, DiskCondition, PeerReport};
+use crate::member_list::MembershipState;
+use crate::os::wall_ns;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// A member that has been silent for this long is unreachable.
@@ -50,12 +50,13 @@ impl Runtime<'_> {
         }
         self.peers.heartbeats.due = now + INTERVAL;
         // A later hello must not report a lower checkpoint than this heartbeat.
-        self.introduce();
-        let body = serde_json::to_vec(&self.heartbeat(now)).expect("JSON values always serialize");
+        self.update_hellos();
+        let body =
+            serde_json::to_vec(&self.build_heartbeat(now)).expect("JSON values always serialize");
         for (at, link) in self.peers.links.iter_mut().enumerate() {
             let is_understood = self.peers.levels.reported(at) >= Some(LEVEL);
-            if let Some(link) = link.as_mut().filter(|it| is_understood && it.has_room(now)) {
-                link.tell(frame::HEARTBEAT, &body, self.time.clock.tick(wall_ns()));
+            if let Some(link) = link.as_mut().filter(|it| is_understood && it.has_capacity(now)) {
+                link.send_control_message(frame::HEARTBEAT, &body, self.time.clock.tick(wall_ns()));
             }
         }
     }
@@ -67,9 +68,11 @@ impl Runtime<'_> {
         self.peers.heartbeats.received.insert(member, (self.now(), heartbeat));
     }
 
-    fn heartbeat(&mut self, now: Instant) -> Heartbeat {
+    fn build_heartbeat(&mut self, now: Instant) -> Heartbeat {
         let disk = match self.disk.syncing {
-            Some(_) if now.since(self.disk.sync_began) > SYNC_TIME_MAX => DiskCondition::Stalled,
+            Some(_) if now.since(self.disk.sync_started_at) > SYNC_TIME_MAX => {
+                DiskCondition::Stalled
+            }
             _ if self.disk.store.is_nearly_full() => DiskCondition::Full,
             _ => DiskCondition::Working,
         };
@@ -81,23 +84,23 @@ impl Runtime<'_> {
     /// them the connection must do.
     pub(super) fn is_responsive(&self, member: usize, now: Instant) -> bool {
         let is_linked = self.peers.links[member].as_ref().is_some_and(|link| link.is_up(now));
-        let is_older = self.peers.levels.of(member) < LEVEL;
+        let is_older = self.peers.levels.level_for(member) < LEVEL;
         member == self.options.me
             || is_linked && (is_older || self.peers.heartbeats.is_recent(member, now))
     }
 
     pub(super) fn has_majority(&self) -> bool {
         let now = self.now();
-        let members = self.peers.list.members.iter().zip(&self.directory.disks).enumerate();
+        let members = self.peers.list.members.iter().zip(&self.directory.directory_ids).enumerate();
         let joined =
-            members.filter(|(_, (it, disk))| it.standing == Standing::Active && **disk != 0);
+            members.filter(|(_, (it, disk))| it.standing == MembershipState::Active && **disk != 0);
         let is_heard = |at| at == self.options.me || self.peers.heartbeats.is_recent(at, now);
         2 * joined.clone().filter(|(at, _)| is_heard(*at)).count() > joined.count()
     }
 
-    pub(super) fn roll_call(&mut self) -> RollCall {
+    pub(super) fn cluster_health(&mut self) -> ClusterHealth {
         let now = self.now();
-        let own = (now, self.heartbeat(now));
+        let own = (now, self.build_heartbeat(now));
         let report = |member| {
             let received = self.peers.heartbeats.received.get(&member);
             let received = if member == self.options.me { Some(&own) } else { received };
@@ -108,6 +111,6 @@ impl Runtime<'_> {
             })
         };
         let members = (0..self.peers.links.len()).map(report).collect();
-        RollCall { cluster: self.directory.group, members }
+        ClusterHealth { cluster: self.directory.group, members }
     }
 }

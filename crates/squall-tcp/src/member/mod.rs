@@ -3,13 +3,13 @@
 mod announcements;
 mod callers;
 mod cluster;
+mod connections;
 mod direct;
 mod disk;
-mod door;
-mod guests;
 mod heartbeats;
 mod open;
 mod peers;
+mod protocol;
 mod reports;
 mod sharing;
 mod stalls;
@@ -30,21 +30,21 @@ use squall_node::{
 };
 
 use self::callers::Callers;
-use self::cluster::Levels;
+use self::cluster::FeatureLevels;
+use self::connections::{ConnectionRole, InboundConnection};
 use self::direct::AnyDriver;
-use self::door::{AnyDoor, Encoded};
-use self::guests::{Inbound, Role};
 pub use self::open::Member;
-use self::reports::Reported;
-use crate::directory::Directory;
-use crate::handle::{Handles, Request, Status};
+use self::protocol::{AnyProtocol, EncodedRequest};
+use self::reports::ReportedState;
+use crate::directory::DirectoryIdentity;
+use crate::handle::{HandleReceiver, Request, Status};
 use crate::links::Link;
-use crate::list::MemberList;
-use crate::names::Names;
+use crate::member_list::MemberList;
 use crate::options::{Options, ServeError};
-use crate::recorder::{At, MessageSource, Recorder};
-use crate::syncing::Syncer;
-use crate::system::wall_ns;
+use crate::os::wall_ns;
+use crate::recorder::{MessageSource, Recorder, Timestamps};
+use crate::resolver::Resolver;
+use crate::syncer::Syncer;
 
 const WAKER: Token = Token(0);
 const MEMBERS: Token = Token(1);
@@ -63,24 +63,24 @@ const CLIENTS_TURN: Duration = Duration::from_millis(5);
 /// The event loop of a member, compiled once for all nodes and protocols.
 struct Runtime<'a> {
     driver: &'a mut dyn AnyDriver,
-    door: &'a mut dyn AnyDoor,
+    protocol: &'a mut dyn AnyProtocol,
     disk: DiskState,
-    time: Time,
+    time: TimeState,
     inbound: Connections,
     peers: Peers,
     options: Options,
     poll: Poll,
     recorder: Option<Recorder>,
-    fx: Effects,
-    members: TcpListener,
+    effects: Effects,
+    member_listener: TcpListener,
     /// The client listener, or `None` if the door is closed.
-    clients: Option<TcpListener>,
+    client_listener: Option<TcpListener>,
     /// When each log message was last emitted, for rate limiting.
     last_logged: BTreeMap<String, Instant>,
-    reported: Reported,
-    handles: Handles,
+    reported: ReportedState,
+    handles: HandleReceiver,
     callers: Callers,
-    directory: Directory,
+    directory: DirectoryIdentity,
     has_started: bool,
     /// An operator error that requires this member to stop.
     operator_error: Option<String>,
@@ -97,19 +97,19 @@ struct DiskState {
     synced: Option<Result<(), DiskError>>,
     /// Whether the store has yet to record what the last sync made durable.
     needs_sync_record: bool,
-    /// The time of the last write not yet recorded as durable; `remembered` is the time of the last
-    /// such record.
-    written: Option<Instant>,
-    remembered: Instant,
+    /// The time of the last write not yet recorded as durable; `last_recorded_at` is the time of
+    /// the last such record.
+    unrecorded_write_at: Option<Instant>,
+    last_recorded_at: Instant,
     /// When the latest sync began, and when the checkpoint number was last raised.
-    sync_began: Instant,
-    checkpointed: Instant,
+    sync_started_at: Instant,
+    last_checkpoint_at: Instant,
     /// The checkpoint number that the sync in progress makes durable.
     unsynced_checkpoint: Option<u64>,
 }
 
 /// The clocks, timers and event counter.
-struct Time {
+struct TimeState {
     timers: Timers,
     started: StdInstant,
     key: Lineage,
@@ -123,31 +123,31 @@ struct Time {
 /// The inbound connections of clients and peers, and their backlog.
 struct Connections {
     /// Incoming connections, by token.
-    guests: BTreeMap<Token, Box<Inbound>>,
-    clients_max: usize,
+    connections: BTreeMap<Token, Box<InboundConnection>>,
+    max_clients: usize,
     next_token: usize,
     /// The connection of each client actor.
     by_actor: BTreeMap<ActorId, Token>,
     /// Pending follow-up requests, each with its client and request ID.
-    instead: Vec<(ActorId, u64, Encoded)>,
+    follow_ups: Vec<(ActorId, u64, EncodedRequest)>,
     /// Names of departed clients, available for reuse, each with its last request ID.
-    free: Vec<(ActorId, u64)>,
+    free_client_ids: Vec<(ActorId, u64)>,
     /// Listeners that may still have pending connections.
     ready_listeners: Vec<Token>,
     /// Member connections with unread input.
-    unheard: BTreeSet<Token>,
-    /// Client connections with unread input; `served` is the one that was served last.
-    unread: BTreeSet<Token>,
-    served: Token,
+    readable_peers: BTreeSet<Token>,
+    /// Client connections with unread input; `last_served` is the one that was served last.
+    readable_clients: BTreeSet<Token>,
+    last_served: Token,
     /// The number of requests in the batch.
     batched: usize,
-    /// Total size of unanswered requests; `held` lists the clients waiting for it to drop.
-    open_bytes: usize,
-    held: BTreeSet<Token>,
+    /// Total size of unanswered requests; `paused` lists the clients waiting for it to drop.
+    outstanding_bytes: usize,
+    paused: BTreeSet<Token>,
     buffer: Vec<u8>,
     /// Clients with output queued in this turn.
-    told: BTreeSet<Token>,
-    stalls: BTreeMap<Token, stalls::Stall>,
+    needs_flush: BTreeSet<Token>,
+    stalls: BTreeMap<Token, stalls::StalledClient>,
     /// See [`Handle::limit_backlog`](crate::Handle::limit_backlog).
     backlog_limit: usize,
 }
@@ -155,15 +155,15 @@ struct Connections {
 /// The outbound connections, and what is known about the other members.
 struct Peers {
     links: Vec<Option<Link>>,
-    names: Names,
+    resolver: Resolver,
     /// Disconnected members to which a request was addressed in this turn.
     unreached: BTreeSet<usize>,
     /// The latest incarnation number from each member's hello.
-    lives: Vec<u32>,
+    incarnations: Vec<u32>,
     cluster: u64,
     list: MemberList,
-    levels: Levels,
-    sharing: sharing::Sharing,
+    levels: FeatureLevels,
+    sharing: sharing::SharedDataState,
     heartbeats: heartbeats::Heartbeats,
 }
 
@@ -172,13 +172,14 @@ impl Runtime<'_> {
     fn run(mut self, stop: &AtomicBool) -> Result<(), ServeError> {
         let mut events = Events::with_capacity(1_024);
         self.reconfigure();
-        if self.directory.group != 0 || !self.directory.recovers && !self.directory.is_on_probation
+        if self.directory.group != 0
+            || !self.directory.is_replacement && !self.directory.is_in_grace_period
         {
             self.start();
         }
         self.end_turn()?;
         while !stop.load(Ordering::Relaxed) && !self.peers.list.is_removed(self.options.me) {
-            let timeout = self.patience();
+            let timeout = self.poll_timeout();
             match self.poll.poll(&mut events, timeout) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 done => done?,
@@ -187,25 +188,27 @@ impl Runtime<'_> {
             self.serve_handles();
             for event in &events {
                 let (token, ends) = (event.token(), event.is_read_closed());
-                let guest = self.inbound.guests.get_mut(&token).map(AsMut::as_mut);
-                if let Some(Inbound { role: Role::Client(client), .. }) = guest {
-                    client.ends |= ends;
-                    self.inbound.unread.insert(token);
+                let connection = self.inbound.connections.get_mut(&token).map(AsMut::as_mut);
+                if let Some(InboundConnection { role: ConnectionRole::Client(client), .. }) =
+                    connection
+                {
+                    client.is_half_closed |= ends;
+                    self.inbound.readable_clients.insert(token);
                     continue;
                 }
-                self.event(token);
+                self.handle_event(token);
                 // The end of the stream may follow the bytes that were just read.
                 if ends {
-                    self.inbound.unheard.insert(token);
+                    self.inbound.readable_peers.insert(token);
                 }
             }
             let ready_listeners = std::mem::take(&mut self.inbound.ready_listeners);
             for token in
-                ready_listeners.into_iter().chain(std::mem::take(&mut self.inbound.unheard))
+                ready_listeners.into_iter().chain(std::mem::take(&mut self.inbound.readable_peers))
             {
-                self.event(token);
+                self.handle_event(token);
             }
-            self.end_probation(now)?;
+            self.end_grace_period(now)?;
             if self.accepts_requests() {
                 self.serve_round_robin();
                 self.deliver_batch();
@@ -218,23 +221,23 @@ impl Runtime<'_> {
             while let Some(token) = self.time.timers.pop(now) {
                 self.step(DriverInput::Timer(token));
             }
-            self.connect(now);
+            self.reconnect_peers(now);
             if now.since(Instant(0)) > FOUNDING
-                && let Some(text) = self.directory.missing()
+                && let Some(text) = self.directory.describe_missing_founders()
             {
-                self.remark(text);
+                self.log(text);
             }
-            self.report(now);
-            self.share(now);
+            self.log_state_changes(now);
+            self.send_shared_data(now);
             self.send_heartbeats(now);
             self.end_turn()?;
             if self.disk.syncing.is_none()
-                && self.disk.written.is_some_and(|at| now.since(at) > IDLE)
+                && self.disk.unrecorded_write_at.is_some_and(|at| now.since(at) > IDLE)
             {
-                self.remember()?;
+                self.record_durable_position()?;
                 self.disk.store.device_mut().request_checkpoint();
                 self.begin_sync(Position(0));
-                self.disk.written = None;
+                self.disk.unrecorded_write_at = None;
             }
         }
         self.shut_down()
@@ -242,7 +245,7 @@ impl Runtime<'_> {
 
     /// Returns whether clients are served. Until then, their requests wait.
     const fn accepts_requests(&self) -> bool {
-        !self.directory.is_on_probation && self.operator_error.is_none()
+        !self.directory.is_in_grace_period && self.operator_error.is_none()
     }
 
     /// Stops the node, and makes its writes durable.
@@ -254,14 +257,14 @@ impl Runtime<'_> {
             self.end_turn()?;
             self.end_sync();
         }
-        self.remember()?;
+        self.record_durable_position()?;
         self.disk.store.device_mut().request_checkpoint();
         let mark = self.disk.store.begin_sync();
         self.disk.store.end_sync(mark).map_err(ServeError::Disk)
     }
 
     fn status(&self) -> Status {
-        Status { node: self.driver.get().view(), sent: self.handles.sent.clone() }
+        Status { node: self.driver.get().view(), sent: self.handles.sent_counts.clone() }
     }
 
     /// Processes control requests from other threads.
@@ -271,19 +274,19 @@ impl Runtime<'_> {
             match request {
                 // The caller may have stopped waiting.
                 Request::Status(answer) => drop(answer.send(self.status())),
-                Request::Follow => self.handles.is_followed = true,
+                Request::Follow => self.handles.is_status_polled = true,
                 Request::LimitMemory(bytes) => self.driver.get_mut().limit_memory(bytes),
                 Request::Operators(accepted) => self.handles.operators = Some(accepted),
                 Request::Overview(answer) => drop(answer.send(self.overview())),
-                Request::RollCall(answer) => drop(answer.send(self.roll_call())),
+                Request::RollCall(answer) => drop(answer.send(self.cluster_health())),
                 Request::Publish(value) => self.peers.heartbeats.published = value,
                 Request::LimitBacklog(bytes) => self.inbound.backlog_limit = bytes,
-                Request::Adopt(list, answer) => match self.adopt(&list) {
+                Request::Adopt(list, answer) => match self.adopt_member_list(&list) {
                     Ok(()) => drop(answer.send(())),
-                    Err(why) => self.remark(why),
+                    Err(why) => self.log(why),
                 },
                 Request::Control(mut request, answer) => {
-                    self.control(&mut *request);
+                    self.handle_control_request(&mut *request);
                     answer.send(request).ok();
                 }
                 Request::Secure(security) => {
@@ -291,7 +294,7 @@ impl Runtime<'_> {
                         .links
                         .iter_mut()
                         .flatten()
-                        .for_each(|link| link.secure(security.clone()));
+                        .for_each(|link| link.enable_tls(security.clone()));
                     self.handles.security = Some(security);
                 }
                 Request::Deafen(to) => {
@@ -299,7 +302,7 @@ impl Runtime<'_> {
                     let meant = all.filter(|(_, peer)| to.contains(&peer.name));
                     let actor =
                         |at| ActorId(u32::try_from(at).expect("the member count fits in u32"));
-                    self.handles.silenced = meant.map(|(at, _)| actor(at)).collect();
+                    self.handles.blocked_peers = meant.map(|(at, _)| actor(at)).collect();
                 }
             }
         }
@@ -319,15 +322,17 @@ impl Runtime<'_> {
         while self.now().since(begun) < CLIENTS_TURN {
             let next = self
                 .inbound
-                .unread
-                .range((Bound::Excluded(self.inbound.served), Bound::Unbounded))
+                .readable_clients
+                .range((Bound::Excluded(self.inbound.last_served), Bound::Unbounded))
                 .next();
-            let Some(&token) = next.or_else(|| self.inbound.unread.first()) else { return };
-            self.inbound.unread.remove(&token);
-            self.event(token);
+            let Some(&token) = next.or_else(|| self.inbound.readable_clients.first()) else {
+                return;
+            };
+            self.inbound.readable_clients.remove(&token);
+            self.handle_event(token);
             // A paused client keeps its place at the front of the line.
-            if !self.inbound.held.contains(&token) {
-                self.inbound.served = token;
+            if !self.inbound.paused.contains(&token) {
+                self.inbound.last_served = token;
             }
         }
     }
@@ -337,66 +342,68 @@ impl Runtime<'_> {
     }
 
     /// Returns the poll timeout: the time until there is work other than I/O.
-    fn patience(&self) -> Option<StdDuration> {
+    fn poll_timeout(&self) -> Option<StdDuration> {
         // Effects requested after the end of the last turn are pending work too.
-        let has_requests = !self.inbound.unread.is_empty() || !self.callers.all_delivered();
+        let has_requests =
+            !self.inbound.readable_clients.is_empty() || !self.callers.all_delivered();
         if has_requests && self.accepts_requests()
-            || !self.inbound.unheard.is_empty()
-            || !self.fx.list.is_empty()
+            || !self.inbound.readable_peers.is_empty()
+            || !self.effects.list.is_empty()
         {
             return Some(StdDuration::ZERO);
         }
-        let tries = self.peers.links.iter().flatten().filter_map(Link::next_try);
-        let probation = self.directory.is_on_probation.then_some(peers::PROBATION_END);
+        let tries = self.peers.links.iter().flatten().filter_map(Link::next_attempt_at);
+        let probation = self.directory.is_in_grace_period.then_some(peers::PROBATION_END);
         let timers = self.time.timers.next_due().into_iter().chain(probation);
         let due = tries.chain(timers).chain([self.peers.heartbeats.due]).min()?;
         Some(StdDuration::from_nanos(due.since(self.now()).0))
     }
 
     /// Handles a readiness event for a socket.
-    fn event(&mut self, token: Token) {
+    fn handle_event(&mut self, token: Token) {
         match token {
             WAKER => {}
             MEMBERS => self.accept(false),
             CLIENTS => self.accept(true),
             Token(at) if at < LINKS + self.peers.links.len() => {
                 let now = self.now();
-                let hint = self.peers.links[at - LINKS].as_mut().and_then(|link| link.event(now));
+                let hint =
+                    self.peers.links[at - LINKS].as_mut().and_then(|link| link.handle_event(now));
                 if let Some(hint) = hint {
-                    self.gone(at - LINKS, hint);
+                    self.notify_peer_gone(at - LINKS, hint);
                 }
             }
-            token => self.hear(token),
+            token => self.handle_input(token),
         }
     }
 
     /// Reconnects to disconnected members whose backoff has expired.
-    fn connect(&mut self, now: Instant) {
+    fn reconnect_peers(&mut self, now: Instant) {
         let registry = self.poll.registry();
-        while let Some((at, address)) = self.peers.names.found() {
+        while let Some((at, address)) = self.peers.resolver.try_recv() {
             if let Some(link) = &mut self.peers.links[at] {
-                link.found(registry, now, address);
+                link.on_resolved(registry, now, address);
             }
         }
         for (at, link) in self.peers.links.iter_mut().enumerate() {
             if let Some(address) = link.as_mut().and_then(|it| it.maybe_connect(registry, now)) {
-                self.peers.names.ask(at, address);
+                self.peers.resolver.request_lookup(at, address);
             }
         }
     }
 
-    fn gone(&mut self, at: usize, hint: PeerHint) {
+    fn notify_peer_gone(&mut self, at: usize, hint: PeerHint) {
         let peer = ActorId(u32::try_from(at).expect("the member count fits in u32"));
         self.step(DriverInput::PeerGone { peer, hint });
     }
 
     /// Delivers one input to the node.
     fn step(&mut self, input: DriverInput<'_>) {
-        self.step_after(input, None);
+        self.step_with_timestamp(input, None);
     }
 
     /// Delivers one input to the node. `sent` is the sender's timestamp, if it is another member.
-    fn step_after(&mut self, input: DriverInput<'_>, sent: Option<Hybrid>) {
+    fn step_with_timestamp(&mut self, input: DriverInput<'_>, sent: Option<Hybrid>) {
         self.deliver_batch();
         self.time.events += 1;
         let (now, wall) = (self.now(), wall_ns());
@@ -404,22 +411,23 @@ impl Runtime<'_> {
             Some(sent) => self.time.clock.receive(wall, sent),
             None => self.time.clock.tick(wall),
         };
-        let at = At { now, stamp };
+        let at = Timestamps { now, stamp };
         let mut event = self.time.events;
         if let Some(recorder) = &mut self.recorder {
             let from = match &input {
                 DriverInput::Message(it) => self.driver.get().name(it.from),
                 _ => None,
             };
-            event = recorder.event(at, &input, from.map(|name| MessageSource { name, sent }));
+            event =
+                recorder.record_input(at, &input, from.map(|name| MessageSource { name, sent }));
         }
         self.time.last_event = event;
         let lineage = self.time.key.child(self.time.events);
         let moment = Moment { now, wall, event: EventNo(event), lineage };
-        let before = self.fx.list.len();
-        self.driver.get_mut().step(moment, input, &mut self.disk.store, &mut self.fx);
+        let before = self.effects.list.len();
+        self.driver.get_mut().step(moment, input, &mut self.disk.store, &mut self.effects);
         if let Some(recorder) = &mut self.recorder {
-            recorder.step(at, event, &self.fx.list[before..]);
+            recorder.record_effects(at, event, &self.effects.list[before..]);
         }
     }
 
@@ -428,27 +436,27 @@ impl Runtime<'_> {
         self.deliver_batch();
         self.apply_effects();
         while let Some(outcome) = self.disk.synced.take() {
-            self.sync_ended(outcome);
+            self.on_sync_finished(outcome);
             self.apply_effects();
         }
         let now = self.now();
-        self.ask_instead();
-        self.write();
+        self.deliver_follow_ups();
+        self.flush_clients();
         for at in 0..self.peers.links.len() {
             if self.peers.links[at].as_mut().is_some_and(|link| link.flush(now)) {
-                self.gone(at, PeerHint::Disconnected);
+                self.notify_peer_gone(at, PeerHint::Disconnected);
             }
         }
         for at in std::mem::take(&mut self.peers.unreached) {
-            self.gone(at, PeerHint::Refused);
+            self.notify_peer_gone(at, PeerHint::Refused);
         }
         // Do this last, because no response depends on it.
         if std::mem::take(&mut self.disk.needs_sync_record) {
-            self.disk.store.vouch();
+            self.disk.store.write_durability_hint();
         }
         if let Some(Err(error)) = self.recorder.as_mut().map(Recorder::flush) {
             (self.options.remark)(&format!("stopped writing the trace: {error}"));
-            (self.recorder, self.fx.observing) = (None, false);
+            (self.recorder, self.effects.observing) = (None, false);
         }
         if let Some(why) = self.operator_error.take() {
             return Err(ServeError::Foreign(why));
@@ -464,14 +472,14 @@ impl Runtime<'_> {
 
     fn apply_effects(&mut self) {
         if self.disk.syncing.is_none() {
-            self.driver.get_mut().flush(&mut self.fx);
+            self.driver.get_mut().flush(&mut self.effects);
         }
-        let (mut effects, now) = (std::mem::take(&mut self.fx.list), self.now());
+        let (mut effects, now) = (std::mem::take(&mut self.effects.list), self.now());
         for effect in effects.drain(..) {
             match effect {
                 Effect::Send(mut message) => {
                     self.send(now, &message);
-                    self.fx.reuse(&mut message.body);
+                    self.effects.recycle_buffer(&mut message.body);
                 }
                 Effect::Arm { token, after, .. } => self.time.timers.arm(now, after, token),
                 Effect::Sync { upto, .. } => self.begin_sync(upto),
@@ -480,8 +488,8 @@ impl Runtime<'_> {
             }
         }
         // Disconnecting a client during the loop may have produced more effects.
-        effects.append(&mut self.fx.list);
-        (self.fx.list, self.fx.reads) = (effects, squall_node::Reads::default());
+        effects.append(&mut self.effects.list);
+        (self.effects.list, self.effects.reads) = (effects, squall_node::ReadStats::default());
     }
 
     fn send(&mut self, now: Instant, message: &Outgoing) {
@@ -494,10 +502,10 @@ impl Runtime<'_> {
         let mut is_reached = true;
         let said = link.map(|link| {
             is_reached = link.is_up(now);
-            link.say(now, message, stamp)
+            link.queue_message(now, message, stamp)
         });
         if said == Some(true) {
-            self.handles.sent[message.to.index()] += 1;
+            self.handles.sent_counts[message.to.index()] += 1;
         }
         is_reached &= !self.peers.list.is_removed(message.to.index());
         if !is_reached && message.msg_id.is_some() {
@@ -506,7 +514,7 @@ impl Runtime<'_> {
         if let Some(recorder) = &mut self.recorder {
             let to = self.driver.get().name(message.to).unwrap_or_default();
             let fate = (said == Some(false)).then_some("cut");
-            recorder.sent(At { now, stamp }, to, message, fate);
+            recorder.record_send(Timestamps { now, stamp }, to, message, fate);
         }
         if message.to.index() == self.options.me {
             self.announce(message);
@@ -517,8 +525,8 @@ impl Runtime<'_> {
 
     /// Passes a response to the thread or connection that is waiting for it.
     fn respond(&mut self, message: &Outgoing) {
-        if !self.answer_caller(message) {
-            self.answer(message);
+        if !self.respond_to_caller(message) {
+            self.respond_to_client(message);
         }
     }
 }

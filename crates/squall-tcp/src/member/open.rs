@@ -18,50 +18,50 @@ use squall_node::{
 };
 
 use super::callers::Callers;
-use super::cluster::Levels;
+use super::cluster::FeatureLevels;
 use super::direct::{AnyDriver, Direct};
-use super::door::{AnyDoor, Sessions};
-use super::reports::Reported;
-use super::{CLIENTS, Connections, DiskState, LINKS, MEMBERS, Peers, Runtime, Time, WAKER};
+use super::protocol::{AnyProtocol, Sessions};
+use super::reports::ReportedState;
+use super::{CLIENTS, Connections, DiskState, LINKS, MEMBERS, Peers, Runtime, TimeState, WAKER};
 use crate::connection::READ_BYTES;
-use crate::directory::{Directory, take};
-use crate::door::Door;
-use crate::handle::{Handle, Handles};
-use crate::list::{MEMBERS_MAX, MemberList, Stored};
-use crate::names::Names;
+use crate::directory::{DirectoryIdentity, lock_directory};
+use crate::handle::{Handle, HandleReceiver};
+use crate::member_list::{MEMBERS_MAX, MemberList, MemberListFile};
 use crate::options::{Options, ServeError};
+use crate::os::{listen, raise_client_limit, wall_ns};
+use crate::protocol::Protocol;
 use crate::recorder::Recorder;
 use crate::requests::{Mailbox, MemberHandle};
-use crate::syncing::Syncer;
-use crate::system::{clients_max, listen, wall_ns};
+use crate::resolver::Resolver;
+use crate::syncer::Syncer;
 
 const DOMAIN_TCP: u64 = 0x7463_705f_6e6f_6465;
 
 /// A node together with its sockets and data files.
-pub struct Member<N: Node, D: Door> {
+pub struct Member<N: Node, D: Protocol> {
     resources: Resources,
     driver: Driver<N>,
-    door: D,
+    protocol: D,
 }
 
 /// Everything whose acquisition can fail.
 struct Resources {
     options: Options,
     list: MemberList,
-    levels: Levels,
+    levels: FeatureLevels,
     lock: DirectoryLock,
     store: Store<FileDevice>,
-    directory: Directory,
+    directory: DirectoryIdentity,
     recorder: Option<Recorder>,
     poll: Poll,
     waker: Arc<Waker>,
-    members: TcpListener,
-    clients: Option<TcpListener>,
-    handles: Handles,
+    member_listener: TcpListener,
+    client_listener: Option<TcpListener>,
+    handles: HandleReceiver,
     callers: Callers,
 }
 
-impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
+impl<N: Node, D: Protocol<Message = N::Message>> Member<N, D> {
     /// Locks the data directory, binds the addresses and starts a new incarnation. `node` creates
     /// the node. Its argument is `true` if the directory replaces a lost one, regardless of the
     /// current options; a node that has already recovered must ignore it.
@@ -97,7 +97,7 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     ///
     /// # Errors
     /// See [`Member::open`].
-    pub fn open_with_seats(
+    pub fn open_with_founders(
         system: &str,
         options: Options,
         founders: usize,
@@ -112,13 +112,13 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
         system: Option<&str>,
         founders: usize,
         node: impl FnOnce(bool) -> N,
-        door: D,
+        protocol: D,
     ) -> Result<Self, ServeError> {
-        let resources = Resources::open(options, system, founders, door.is_open())?;
-        let node = node(resources.directory.recovers);
+        let resources = Resources::open(options, system, founders, protocol.is_open())?;
+        let node = node(resources.directory.is_replacement);
         let driver =
             Driver::new(node, resources.identity(), Rules::default()).without_message_lineage();
-        Ok(Self { resources, driver, door })
+        Ok(Self { resources, driver, protocol })
     }
 
     /// Returns the address of the client listener, including the port if the OS chose it.
@@ -126,20 +126,20 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     /// # Errors
     /// Fails if there is no client listener or its address cannot be determined.
     pub fn clients_address(&self) -> io::Result<SocketAddr> {
-        self.resources.clients.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?.local_addr()
+        self.resources.client_listener.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?.local_addr()
     }
 
     /// Returns a handle through which other threads can control the running member.
     #[must_use]
     pub fn handle(&self) -> Handle {
-        self.resources.handles.first.clone()
+        self.resources.handles.handle.clone()
     }
 
     /// Returns a handle through which other threads can send requests to the node. `M` is the
     /// node's message type, or a client-facing subset with the same encoding.
     #[must_use]
     pub fn requests<M: Wire>(&self) -> MemberHandle<M> {
-        self.resources.handles.first.requests()
+        self.resources.handles.handle.requests()
     }
 
     /// Serves until `stop` is set.
@@ -149,7 +149,8 @@ impl<N: Node, D: Door<Message = N::Message>> Member<N, D> {
     pub fn run(self, stop: &AtomicBool) -> Result<(), ServeError> {
         let slot = &Cell::new(None);
         // A trace needs every request in its encoded form.
-        let mut door = Sessions::new(self.door, self.resources.recorder.is_none().then_some(slot));
+        let mut door =
+            Sessions::new(self.protocol, self.resources.recorder.is_none().then_some(slot));
         self.resources.run(
             &mut Direct { driver: self.driver, slot, batch: Vec::new() },
             &mut door,
@@ -181,25 +182,26 @@ impl Resources {
         founders: usize,
         has_door: bool,
     ) -> Result<Self, ServeError> {
-        let lock = take(&options.data)?;
-        let mut stored = Stored::read(&options.data)?;
+        let lock = lock_directory(&options.data)?;
+        let mut stored = MemberListFile::read(&options.data)?;
         let list = match &stored.list {
-            Some(list) => follow(list, &mut options).map(|()| list.clone())?,
+            Some(list) => apply_member_list(list, &mut options).map(|()| list.clone())?,
             None => MemberList::initial(&options.members, founders),
         };
         let poll = Poll::new()?;
-        let names = names(&options);
-        let (store, directory, levels) = begin_life(&options, system, (list.founders, &stored))?;
-        stored.keep_addresses(&options.members, &options.data);
+        let names = member_names(&options);
+        let (store, directory, levels) =
+            begin_incarnation(&options, system, (list.founders, &stored))?;
+        stored.persist_addresses(&options.members, &options.data);
         let recorder = |at| Recorder::create(at, &names, options.me, directory.incarnation);
         let recorder = options.trace.as_deref().map(recorder).transpose()?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKER)?);
         let mailbox = Arc::new(Mailbox::new(Arc::clone(&waker)));
         let clients = || listen(&poll, &options.clients.to_string(), CLIENTS);
         Ok(Self {
-            members: listen(&poll, &options.members[options.me].address, MEMBERS)?,
-            clients: has_door.then(clients).transpose()?,
-            handles: Handles::new(Arc::clone(&waker), Arc::clone(&mailbox), names.len()),
+            member_listener: listen(&poll, &options.members[options.me].address, MEMBERS)?,
+            client_listener: has_door.then(clients).transpose()?,
+            handles: HandleReceiver::new(Arc::clone(&waker), Arc::clone(&mailbox), names.len()),
             callers: Callers::new(mailbox),
             options,
             list,
@@ -216,7 +218,7 @@ impl Resources {
     fn identity(&self) -> Identity {
         let mut roster = Roster::new();
         let members: Arc<[ActorId]> =
-            names(&self.options).iter().map(|name| roster.add(name)).collect();
+            member_names(&self.options).iter().map(|name| roster.add(name)).collect();
         // Reserve the IDs of future members, which must be the same on all members.
         (members.len()..MEMBERS_MAX).for_each(|at| _ = roster.add(&format!(" {at}")));
         let (me, incarnation) = (members[self.options.me], self.directory.incarnation);
@@ -226,19 +228,19 @@ impl Resources {
     fn run(
         self,
         driver: &mut dyn AnyDriver,
-        door: &mut dyn AnyDoor,
+        protocol: &mut dyn AnyProtocol,
         stop: &AtomicBool,
     ) -> Result<(), ServeError> {
-        let time = self.time();
+        let time = self.new_time_state();
         let peers = Peers {
             links: Vec::new(),
-            names: Names::new(Arc::clone(&self.waker)),
+            resolver: Resolver::new(Arc::clone(&self.waker)),
             unreached: BTreeSet::new(),
-            lives: Vec::new(),
-            cluster: hash_text(&names(&self.options)[..self.list.founders].join(",")),
+            incarnations: Vec::new(),
+            cluster: hash_text(&member_names(&self.options)[..self.list.founders].join(",")),
             list: self.list,
             levels: self.levels,
-            sharing: super::sharing::Sharing::default(),
+            sharing: super::sharing::SharedDataState::default(),
             heartbeats: super::heartbeats::Heartbeats::default(),
         };
         let disk = DiskState {
@@ -248,30 +250,30 @@ impl Resources {
             syncing: None,
             synced: None,
             needs_sync_record: false,
-            written: None,
-            remembered: Instant(0),
-            sync_began: Instant(0),
-            checkpointed: Instant(0),
+            unrecorded_write_at: None,
+            last_recorded_at: Instant(0),
+            sync_started_at: Instant(0),
+            last_checkpoint_at: Instant(0),
             unsynced_checkpoint: None,
         };
         let runtime = Runtime {
             driver,
-            door,
+            protocol,
             disk,
             time,
             peers,
             inbound: Connections::new(self.options.members.len().max(MEMBERS_MAX)),
-            fx: Effects { observing: self.recorder.is_some(), ..Effects::default() },
+            effects: Effects { observing: self.recorder.is_some(), ..Effects::default() },
             options: self.options,
             poll: self.poll,
             recorder: self.recorder,
-            members: self.members,
-            clients: self.clients,
+            member_listener: self.member_listener,
+            client_listener: self.client_listener,
             handles: self.handles,
             callers: self.callers,
             directory: self.directory,
             last_logged: BTreeMap::new(),
-            reported: Reported::default(),
+            reported: ReportedState::default(),
             has_started: false,
             operator_error: None,
             halted: None,
@@ -280,9 +282,9 @@ impl Resources {
     }
 
     #[allow(clippy::disallowed_methods, reason = "a real member uses the machine's clock")]
-    fn time(&self) -> Time {
+    fn new_time_state(&self) -> TimeState {
         let (me, incarnation) = (self.options.me as u64, self.directory.incarnation.into());
-        Time {
+        TimeState {
             timers: Timers::default(),
             started: StdInstant::now(),
             key: Lineage(draw_key(wall_ns(), DOMAIN_TCP, me, incarnation)),
@@ -296,33 +298,33 @@ impl Resources {
 impl Connections {
     fn new(members: usize) -> Self {
         Self {
-            guests: BTreeMap::new(),
-            clients_max: clients_max(),
+            connections: BTreeMap::new(),
+            max_clients: raise_client_limit(),
             next_token: LINKS + members,
             by_actor: BTreeMap::new(),
-            instead: Vec::new(),
-            free: Vec::new(),
+            follow_ups: Vec::new(),
+            free_client_ids: Vec::new(),
             ready_listeners: Vec::new(),
-            unheard: BTreeSet::new(),
-            unread: BTreeSet::new(),
-            served: CLIENTS,
+            readable_peers: BTreeSet::new(),
+            readable_clients: BTreeSet::new(),
+            last_served: CLIENTS,
             batched: 0,
-            open_bytes: 0,
-            held: BTreeSet::new(),
+            outstanding_bytes: 0,
+            paused: BTreeSet::new(),
             buffer: vec![0; READ_BYTES],
-            told: BTreeSet::new(),
+            needs_flush: BTreeSet::new(),
             stalls: BTreeMap::new(),
             backlog_limit: usize::MAX,
         }
     }
 }
 
-fn names(options: &Options) -> Vec<&str> {
+fn member_names(options: &Options) -> Vec<&str> {
     options.members.iter().map(|peer| peer.name.as_str()).collect()
 }
 
 /// Replaces the members in `options` with those of a stored list.
-fn follow(list: &MemberList, options: &mut Options) -> Result<(), ServeError> {
+fn apply_member_list(list: &MemberList, options: &mut Options) -> Result<(), ServeError> {
     let name = options.members[options.me].name.clone();
     options.members = list.peers(&options.members)?;
     match list.position(&name).filter(|at| !list.is_removed(*at)) {
@@ -333,14 +335,14 @@ fn follow(list: &MemberList, options: &mut Options) -> Result<(), ServeError> {
 }
 
 /// Opens a member's files and increments its incarnation count.
-fn begin_life(
+fn begin_incarnation(
     options: &Options,
     system: Option<&str>,
-    list: (usize, &Stored),
-) -> Result<(Store<FileDevice>, Directory, Levels), ServeError> {
-    let (mut store, mut directory) = Directory::open(options, system, list)?;
-    let levels = Levels::load(&mut store, directory.group == 0)?;
-    directory.incarnation = store.count_life()?;
+    list: (usize, &MemberListFile),
+) -> Result<(Store<FileDevice>, DirectoryIdentity, FeatureLevels), ServeError> {
+    let (mut store, mut directory) = DirectoryIdentity::open(options, system, list)?;
+    let levels = FeatureLevels::load(&mut store, directory.group == 0)?;
+    directory.incarnation = store.next_incarnation()?;
     if let Some(number) = options.fail_sync {
         // Do not count the syncs performed during startup.
         store.device_mut().fail_sync(number + STARTING_SYNCS);
@@ -348,10 +350,10 @@ fn begin_life(
     Ok((store, directory, levels))
 }
 
-/// Number of syncs before the node's first one; see [`Store::count_life`].
+/// Number of syncs before the node's first one; see [`Store::next_incarnation`].
 const STARTING_SYNCS: u64 = 1;
 
-impl<N: Node, D: Door> fmt::Debug for Member<N, D> {
+impl<N: Node, D: Protocol> fmt::Debug for Member<N, D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Member").field("driver", &self.driver).finish_non_exhaustive()
     }

@@ -18,26 +18,26 @@ const RATE_LIMITED_LOGS_MAX: usize = 100;
 
 /// The most recently reported state.
 #[derive(Debug, Default)]
-pub(super) struct Reported {
-    looked: Instant,
+pub(super) struct ReportedState {
+    last_check: Instant,
     /// The door's summary of the node.
     summary: String,
-    space: Space,
+    space: DiskSpaceState,
     /// The reason that each member was rejected, or an empty string if it is accepted.
     pub(super) refusals: Vec<String>,
 }
 
 /// The reported state of the disk's free space.
 #[derive(Debug, Default)]
-struct Space {
+struct DiskSpaceState {
     /// When the disk was last full; `None` once it is reported to have space.
     full_at: Option<Instant>,
 }
 
-impl Space {
+impl DiskSpaceState {
     /// Returns `Some(true)` to report a full disk, or `Some(false)` to report free space. A disk
     /// that keeps alternating between the two is reported only once.
-    fn change(&mut self, now: Instant, is_full: bool) -> Option<bool> {
+    fn update(&mut self, now: Instant, is_full: bool) -> Option<bool> {
         if is_full {
             return self.full_at.replace(now).is_none().then_some(true);
         }
@@ -51,7 +51,7 @@ impl Space {
 
 impl Runtime<'_> {
     /// Logs a message, unless the same one was logged recently.
-    pub(super) fn remark(&mut self, text: String) {
+    pub(super) fn log(&mut self, text: String) {
         let now = self.now();
         let is_known = |last: &Instant| now.since(*last) < LOG_REPEAT_INTERVAL;
         if self.last_logged.get(&text).is_some_and(is_known) {
@@ -65,20 +65,20 @@ impl Runtime<'_> {
     }
 
     /// Logs any changes in leadership, connectivity and free disk space.
-    pub(super) fn report(&mut self, now: Instant) {
-        if now.since(self.reported.looked) < REPORT_CHECK_INTERVAL {
+    pub(super) fn log_state_changes(&mut self, now: Instant) {
+        if now.since(self.reported.last_check) < REPORT_CHECK_INTERVAL {
             return;
         }
-        self.reported.looked = now;
+        self.reported.last_check = now;
         let say = self.options.remark;
-        let is_told = self.directory.group != 0 && !self.handles.is_followed;
+        let is_told = self.directory.group != 0 && !self.handles.is_status_polled;
         // Until the group is founded, only the missing members are reported.
         if is_told {
-            let members = self.options.members.iter().zip(&self.directory.disks);
+            let members = self.options.members.iter().zip(&self.directory.directory_ids);
             for (link, (peer, &disk)) in self.peers.links.iter_mut().zip(members) {
                 // Do not report a member that has never connected.
                 let Some(link) = link.as_mut().filter(|_| disk != 0) else { continue };
-                match link.news(now) {
+                match link.poll_reachability(now) {
                     None => {}
                     Some(Reachability::Lost(reason)) => {
                         say(&format!(
@@ -94,7 +94,7 @@ impl Runtime<'_> {
             }
         }
         if is_told
-            && let Some(summary) = self.door.summary(&self.driver.get().view())
+            && let Some(summary) = self.protocol.summary(&self.driver.get().view())
             && summary != self.reported.summary
             && now.since(Instant(0)) >= SETTLED_AFTER
         {
@@ -102,7 +102,7 @@ impl Runtime<'_> {
             self.reported.summary = summary;
         }
         let is_full = squall_node::Disk::is_nearly_full(&mut self.disk.store);
-        if let Some(is_full) = self.reported.space.change(now, is_full) {
+        if let Some(is_full) = self.reported.space.update(now, is_full) {
             let data = self.options.data.display();
             say(&match is_full {
                 true => {
@@ -118,8 +118,8 @@ impl Runtime<'_> {
 
     /// Logs that a member was rejected, or accepted again if `reason` is empty. Each change is
     /// logged once, however often the member retries.
-    pub(super) fn report_refusal(&mut self, from: usize, reason: &str) {
-        self.reported.refusals.resize(self.peers.lives.len(), String::new());
+    pub(super) fn log_refusal(&mut self, from: usize, reason: &str) {
+        self.reported.refusals.resize(self.peers.incarnations.len(), String::new());
         let Some(last) = self.reported.refusals.get_mut(from) else { return };
         if last == reason {
             return;
@@ -139,11 +139,11 @@ mod tests {
 
     #[test]
     fn a_disk_that_is_full_again_and_again_is_reported_once() {
-        let (mut space, second) = (Space::default(), Duration::from_secs(1));
+        let (mut space, second) = (DiskSpaceState::default(), Duration::from_secs(1));
         let mut told = Vec::new();
         for at in 0..40 {
             let is_full = (5..20).contains(&at) && at % 2 == 1;
-            let change = space.change(Instant(0) + second.times(at), is_full);
+            let change = space.update(Instant(0) + second.saturating_mul(at), is_full);
             told.extend(change.map(|is_full| (at, is_full)));
         }
         assert_eq!(told, [(5, true), (29, false)]);

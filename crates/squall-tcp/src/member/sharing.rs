@@ -1,24 +1,24 @@
-//! Sends the door's [shared data](crate::Door::share) to the other members.
+//! Sends the door's [shared data](crate::Protocol::share) to the other members.
 
 use squall_node::{Duration, Instant};
 
 use super::Runtime;
 use crate::frame;
-use crate::system::wall_ns;
+use crate::os::wall_ns;
 
 /// The pause after sending, for each byte. It bounds the cost of frequent changes to large data.
 const PAUSE_PER_BYTE: Duration = Duration(500);
 
 /// The version that each member has been sent, and the earliest time for the next one.
 #[derive(Debug, Default)]
-pub(super) struct Sharing {
+pub(super) struct SharedDataState {
     sent: Vec<u64>,
     due: Option<Instant>,
 }
 
 impl Runtime<'_> {
-    pub(super) fn share(&mut self, now: Instant) {
-        let version = self.door.shared_version();
+    pub(super) fn send_shared_data(&mut self, now: Instant) {
+        let version = self.protocol.shared_version();
         if version == 0 {
             return;
         }
@@ -27,7 +27,8 @@ impl Runtime<'_> {
         peers.sharing.sent.resize(peers.links.len(), 0);
         for (at, (link, sent)) in peers.links.iter_mut().zip(&mut peers.sharing.sent).enumerate() {
             // A member forgets the data when the connection ends. Older ones cannot read it.
-            let Some(link) = link.as_mut().filter(|it| it.has_room(now) && peers.levels.of(at) > 0)
+            let Some(link) =
+                link.as_mut().filter(|it| it.has_capacity(now) && peers.levels.level_for(at) > 0)
             else {
                 *sent = 0;
                 continue;
@@ -35,11 +36,11 @@ impl Runtime<'_> {
             if is_due && std::mem::replace(sent, version) != version {
                 let data = data.get_or_insert_with(|| {
                     let mut data = Vec::new();
-                    self.door.share(&mut data);
+                    self.protocol.encode_shared(&mut data);
                     data
                 });
-                link.tell(frame::SHARED, data, self.time.clock.tick(wall_ns()));
-                peers.sharing.due = Some(now + PAUSE_PER_BYTE.times(data.len() as u64));
+                link.send_control_message(frame::SHARED, data, self.time.clock.tick(wall_ns()));
+                peers.sharing.due = Some(now + PAUSE_PER_BYTE.saturating_mul(data.len() as u64));
             }
         }
     }

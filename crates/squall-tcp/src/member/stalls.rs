@@ -8,9 +8,9 @@ use mio::Token;
 use squall_node::{Duration, Instant};
 
 use super::Runtime;
-use super::guests::{Inbound, Role};
+use super::connections::{ConnectionRole, InboundConnection};
 use crate::client::Stage;
-use crate::connection::Filled;
+use crate::connection::ReadStatus;
 
 /// How long a client must go without reading before its input is buffered.
 const STALLED_AFTER: Duration = Duration::from_millis(200);
@@ -22,7 +22,7 @@ const OUTPUT_BYTES_MAX: usize = 256 << 20;
 
 /// A client whose replies pile up.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Stall {
+pub(super) struct StalledClient {
     /// When the client last read a reply.
     since: Instant,
     /// Unsent output and unprocessed input at the last check.
@@ -34,49 +34,50 @@ impl Runtime<'_> {
     /// Starts watching a client whose replies pile up.
     pub(super) fn watch_stall(&mut self, token: Token) {
         let since = self.now();
-        self.inbound.stalls.entry(token).or_insert(Stall { since, output: 0, input: 0 });
+        self.inbound.stalls.entry(token).or_insert(StalledClient { since, output: 0, input: 0 });
     }
 
     /// Reads from the stalled clients.
     pub(super) fn read_stalled_clients(&mut self, now: Instant) {
         let mut buffered: usize = self.inbound.stalls.values().map(|stall| stall.input).sum();
         for (token, mut stall) in std::mem::take(&mut self.inbound.stalls) {
-            let Some(Inbound { connection, role: Role::Client(client) }) =
-                self.inbound.guests.get_mut(&token).map(AsMut::as_mut)
+            let Some(InboundConnection { connection, role: ConnectionRole::Client(client) }) =
+                self.inbound.connections.get_mut(&token).map(AsMut::as_mut)
             else {
                 continue;
             };
             if !client.is_backed_up(connection) {
                 continue;
             }
-            if client.unheard(connection) > OUTPUT_BYTES_MAX {
-                self.remark("disconnected a client that does not read its replies".to_owned());
+            if client.unsent_bytes(connection) > OUTPUT_BYTES_MAX {
+                self.log("disconnected a client that does not read its replies".to_owned());
                 self.disconnect(token);
                 continue;
             }
-            if connection.waiting() < stall.output {
+            if connection.unsent_bytes() < stall.output {
                 stall.since = now;
             }
             let mut may_read = now.since(stall.since) >= STALLED_AFTER;
             while may_read {
                 let before = connection.unread().len();
-                may_read = matches!(connection.fill(&mut self.inbound.buffer), Ok(Filled::More));
+                may_read =
+                    matches!(connection.fill_input(&mut self.inbound.buffer), Ok(ReadStatus::More));
                 let added = connection.unread().len() - before;
                 buffered += added;
                 if client.stage == Stage::Talks && added > 0 && buffered > INPUT_BYTES_MAX {
-                    client.say(&self.door.overflow(), connection);
-                    client.tell(connection);
+                    client.queue_response(&self.protocol.output_overflow_error(), connection);
+                    client.write_ready_responses(connection);
                     client.stage = Stage::Leaves;
                 }
                 if client.stage == Stage::Leaves {
-                    connection.take(connection.unread().len());
+                    connection.consume(connection.unread().len());
                     // Read one chunk per turn, so that a client that never stops cannot block the
                     // member.
-                    self.inbound.unread.extend(may_read.then_some(token));
+                    self.inbound.readable_clients.extend(may_read.then_some(token));
                     break;
                 }
             }
-            (stall.output, stall.input) = (connection.waiting(), connection.unread().len());
+            (stall.output, stall.input) = (connection.unsent_bytes(), connection.unread().len());
             self.inbound.stalls.insert(token, stall);
         }
     }

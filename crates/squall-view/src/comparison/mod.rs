@@ -8,14 +8,14 @@
 
 mod panel;
 
-pub use self::panel::{Figures, Panel, rounded};
+pub use self::panel::{MetricValues, Panel, format_rounded};
 
-use self::panel::Place;
+use self::panel::PanelBounds;
 use crate::DrawError;
+use crate::canvas::{Anchor, Canvas, PathSegment, Pen};
+use crate::color::{FAINT, GRID, Rgb, TEXT};
 use crate::font::Font;
-use crate::ink::{FAINT, GRID, Ink, TEXT};
-use crate::sheet::{Anchor, Pen, Sheet, Step};
-use crate::text::cut;
+use crate::text::truncate;
 
 /// A comparison of several runs.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +27,7 @@ pub struct Comparison {
     /// The names of the parameters that differ between the runs.
     pub varied: Vec<String>,
     /// The runs, one per row.
-    pub runs: Vec<Compared>,
+    pub runs: Vec<ComparedRun>,
     /// The metrics, one per panel.
     pub panels: Vec<Panel>,
     /// The command that reproduces the runs.
@@ -36,7 +36,7 @@ pub struct Comparison {
 
 /// One run in a comparison.
 #[derive(Clone, Debug, Default)]
-pub struct Compared {
+pub struct ComparedRun {
     /// The run's value for each varied parameter.
     pub values: Vec<String>,
     /// The run's verdict, such as `held`.
@@ -61,29 +61,29 @@ const SMALL: f32 = 10.5;
 
 impl Comparison {
     /// Draws all runs in one chart.
-    pub(crate) fn draw(&self) -> Result<Sheet, DrawError> {
+    pub(crate) fn draw(&self) -> Result<Canvas, DrawError> {
         let count = u16::try_from(self.runs.len()).ok().filter(|count| *count <= RUNS_MAX);
         let count = count
             .ok_or_else(|| DrawError(format!("too many runs to compare ({})", self.runs.len())))?;
         let (size, bottom) = ((WIDTH, OTHERS + LINE * count), TOP + f32::from(LINE * count));
-        let mut sheet = Sheet { size, title: self.title.clone(), shapes: Vec::new() };
-        sheet.text((MARGIN, 26.0), Anchor::Start, (16.0, TEXT), &self.title);
-        sheet.text((MARGIN, 45.0), Anchor::Start, (SIZE, FAINT), &self.remark);
+        let mut sheet = Canvas { size, title: self.title.clone(), shapes: Vec::new() };
+        sheet.draw_text((MARGIN, 26.0), Anchor::Start, (16.0, TEXT), &self.title);
+        sheet.draw_text((MARGIN, 45.0), Anchor::Start, (SIZE, FAINT), &self.remark);
         let room = f32::from(WIDTH) - 2.0 * MARGIN;
-        let command = Font::new()?.fitted(&self.command, SMALL, room);
+        let command = Font::new()?.truncate_to_width(&self.command, SMALL, room);
         let last = f32::from(sheet.size.1) - 14.0;
-        sheet.text((MARGIN, last), Anchor::Start, (SMALL, FAINT), command);
-        self.rules(&mut sheet);
-        let left = self.words(&mut sheet)?;
-        let shares = self.panels.iter().map(Panel::share).sum::<f32>().max(1.0);
+        sheet.draw_text((MARGIN, last), Anchor::Start, (SMALL, FAINT), command);
+        self.draw_separators(&mut sheet);
+        let left = self.draw_text_columns(&mut sheet)?;
+        let shares = self.panels.iter().map(Panel::relative_width).sum::<f32>().max(1.0);
         let room = f32::from(WIDTH) - MARGIN - left;
-        if self.panels.iter().any(|panel| matches!(panel.figures, Figures::Durations(_))) {
-            panel::legend(left, &mut sheet)?;
+        if self.panels.iter().any(|panel| matches!(panel.figures, MetricValues::Durations(_))) {
+            panel::draw_legend(left, &mut sheet)?;
         }
         let mut from = left;
         for panel in &self.panels {
-            let width = room * panel.share() / shares;
-            let place = Place { left: from, right: from + width - GAP, bottom };
+            let width = room * panel.relative_width() / shares;
+            let place = PanelBounds { left: from, right: from + width - GAP, bottom };
             panel.draw(&place, &mut sheet)?;
             from += width;
         }
@@ -91,56 +91,57 @@ impl Comparison {
     }
 
     /// Draws a separator above each group of runs that share their first parameter value.
-    fn rules(&self, sheet: &mut Sheet) {
-        let pen = Pen { ink: GRID, width: 1.0, dash: None };
+    fn draw_separators(&self, sheet: &mut Canvas) {
+        let pen = Pen { color: GRID, width: 1.0, dash: None };
         let mut before = None;
         for (at, run) in self.runs.iter().enumerate() {
             let first = run.values.first();
             if at == 0 || (self.varied.len() > 1 && first != before) {
                 let y = TOP + f32::from(LINE) * at as f32;
-                let ends = [Step::From(MARGIN, y), Step::To(f32::from(WIDTH) - MARGIN, y)];
-                sheet.lines(ends.into(), pen);
+                let ends =
+                    [PathSegment::From(MARGIN, y), PathSegment::To(f32::from(WIDTH) - MARGIN, y)];
+                sheet.draw_path(ends.into(), pen);
             }
             before = first;
         }
     }
 
     /// Draws the parameter and verdict columns, and returns the x coordinate where they end.
-    fn words(&self, sheet: &mut Sheet) -> Result<f32, DrawError> {
+    fn draw_text_columns(&self, sheet: &mut Canvas) -> Result<f32, DrawError> {
         let font = Font::new()?;
         let mut x = MARGIN;
-        let mut column = |name: &str, words: Vec<(String, Ink)>| {
+        let mut column = |name: &str, words: Vec<(String, Rgb)>| {
             let all = words.iter().map(|(word, _)| word.as_str()).chain([name]);
             let width = all.map(|word| font.width(word, SIZE)).fold(0.0, f32::max);
-            sheet.text((x, HEADS), Anchor::Start, (SIZE, FAINT), name);
+            sheet.draw_text((x, HEADS), Anchor::Start, (SIZE, FAINT), name);
             for (at, (word, ink)) in words.into_iter().enumerate() {
-                sheet.text((x, middle(at) + 4.0), Anchor::Start, (SIZE, ink), word);
+                sheet.draw_text((x, row_center_y(at) + 4.0), Anchor::Start, (SIZE, ink), word);
             }
             x += width + GAP;
         };
         for (at, name) in self.varied.iter().enumerate() {
-            column(name, self.runs.iter().map(|run| (value(run, at), TEXT)).collect());
+            column(name, self.runs.iter().map(|run| (parameter_label(run, at), TEXT)).collect());
         }
-        let verdict = |run: &Compared| (run.verdict.clone(), ink_of(&run.verdict));
+        let verdict = |run: &ComparedRun| (run.verdict.clone(), verdict_color(&run.verdict));
         column("", self.runs.iter().map(verdict).collect());
         Ok(x)
     }
 }
 
-fn value(run: &Compared, at: usize) -> String {
+fn parameter_label(run: &ComparedRun, at: usize) -> String {
     let value = run.values.get(at).map_or("", String::as_str);
-    cut(value, VALUE_CHARS_MAX).into_owned()
+    truncate(value, VALUE_CHARS_MAX).into_owned()
 }
 
 /// Returns the y coordinate of the center of a run's row.
-fn middle(at: usize) -> f32 {
+fn row_center_y(at: usize) -> f32 {
     TOP + f32::from(LINE) * (at as f32 + 0.5)
 }
 
-fn ink_of(verdict: &str) -> Ink {
+fn verdict_color(verdict: &str) -> Rgb {
     match verdict {
-        "held" => Ink(0x1d, 0x7a, 0x3e),
-        "broken" | "node error" => Ink(0xb3, 0x1b, 0x1b),
-        _ => Ink(0x9a, 0x5b, 0x00),
+        "held" => Rgb(0x1d, 0x7a, 0x3e),
+        "broken" | "node error" => Rgb(0xb3, 0x1b, 0x1b),
+        _ => Rgb(0x9a, 0x5b, 0x00),
     }
 }

@@ -1,12 +1,12 @@
 //! Plots of arbitrary time series, with the run's faults shaded.
 
-use super::frame::{self, Frame, Key, round_step};
-use super::{SIZE, Scale};
+use super::frame::{self, Frame, LegendEntry, round_step};
+use super::{LogScale, SIZE};
 use crate::DrawError;
-use crate::ink::{FAINT, Ink, TEXT};
+use crate::canvas::{Anchor, Canvas, PathSegment, Pen};
+use crate::color::{FAINT, Rgb, TEXT};
 use crate::run::Run;
-use crate::sheet::{Anchor, Pen, Sheet, Step};
-use crate::text::{counted, thousandths};
+use crate::text::{format_count, format_thousandths};
 
 /// A set of time series from one run.
 #[derive(Clone, Debug, Default)]
@@ -33,20 +33,20 @@ pub struct Curve {
 
 /// The line styles, which differ in both color and dashes. They limit the number of series drawn.
 const PENS: [Pen; 6] = [
-    pen(Ink(0x1f, 0x78, 0xc8), None),
-    pen(Ink(0xc2, 0x68, 0x00), Some([7.0, 4.0])),
-    pen(Ink(0x2f, 0x8f, 0x5b), Some([0.1, 4.0])),
-    pen(Ink(0x9c, 0x2f, 0x6e), Some([12.0, 5.0])),
-    pen(Ink(0x55, 0x55, 0x55), Some([3.0, 4.0])),
-    pen(Ink(0x5b, 0xb4, 0xd6), Some([18.0, 4.0])),
+    curve_pen(Rgb(0x1f, 0x78, 0xc8), None),
+    curve_pen(Rgb(0xc2, 0x68, 0x00), Some([7.0, 4.0])),
+    curve_pen(Rgb(0x2f, 0x8f, 0x5b), Some([0.1, 4.0])),
+    curve_pen(Rgb(0x9c, 0x2f, 0x6e), Some([12.0, 5.0])),
+    curve_pen(Rgb(0x55, 0x55, 0x55), Some([3.0, 4.0])),
+    curve_pen(Rgb(0x5b, 0xb4, 0xd6), Some([18.0, 4.0])),
 ];
 
-const fn pen(ink: Ink, dash: Option<[f32; 2]>) -> Pen {
-    Pen { ink, width: 1.8, dash }
+const fn curve_pen(color: Rgb, dash: Option<[f32; 2]>) -> Pen {
+    Pen { color, width: 1.8, dash }
 }
 
 impl Curves {
-    pub(crate) fn draw(&self, run: &Run<'_>) -> Result<Sheet, DrawError> {
+    pub(crate) fn draw(&self, run: &Run<'_>) -> Result<Canvas, DrawError> {
         let most = |curve: &Curve| curve.points.iter().map(|(_, value)| *value).max();
         let mut lines: Vec<_> = self.lines.iter().filter(|it| most(it) > Some(0)).collect();
         // Keep the series with the highest peaks; ties keep their order.
@@ -54,71 +54,77 @@ impl Curves {
         let all = lines.len();
         lines.truncate(PENS.len());
         let title = format!("{}: {}", run.workload, self.title);
-        let mut sheet = Sheet { size: SIZE, title: title.clone(), shapes: Vec::new() };
-        sheet.text((16.0, 24.0), Anchor::Start, (15.0, TEXT), title);
-        let keys = lines.iter().zip(PENS).map(|(curve, pen)| Key {
-            steps: vec![Step::From(-9.0, 0.0), Step::To(9.0, 0.0)],
+        let mut sheet = Canvas { size: SIZE, title: title.clone(), shapes: Vec::new() };
+        sheet.draw_text((16.0, 24.0), Anchor::Start, (15.0, TEXT), title);
+        let keys = lines.iter().zip(PENS).map(|(curve, pen)| LegendEntry {
+            steps: vec![PathSegment::From(-9.0, 0.0), PathSegment::To(9.0, 0.0)],
             pen,
             text: format!("{} {}", self.what, curve.name),
         });
-        frame::legend(&keys.collect::<Vec<_>>(), &mut sheet)?;
-        let frames = Frame::of_all(1, run);
-        let scale = self.scale(lines.first().and_then(|curve| most(curve)).unwrap_or(0));
+        frame::draw_legend(&keys.collect::<Vec<_>>(), &mut sheet)?;
+        let frames = Frame::side_by_side(1, run);
+        let scale = self.y_scale(lines.first().and_then(|curve| most(curve)).unwrap_or(0));
         for frame in &frames {
             frame.draw(run, &scale.ticks(), &mut sheet)?;
             for (curve, pen) in lines.iter().zip(PENS) {
-                sheet.lines(self.steps(curve, run, frame, &scale), pen);
+                sheet.draw_path(self.curve_path(curve, run, frame, &scale), pen);
             }
         }
         let rest = all - lines.len();
         if all == 0 || rest > 0 {
-            let less = format!("and {} with lower values", counted(rest, &self.what));
+            let less = format!("and {} with lower values", format_count(rest, &self.what));
             let text = if all == 0 { "All values are 0." } else { &less };
             let middle = (f32::from(SIZE.0) - 16.0, 24.0);
-            sheet.text(middle, Anchor::End, (12.0, FAINT), text);
+            sheet.draw_text(middle, Anchor::End, (12.0, FAINT), text);
         }
         Ok(sheet)
     }
 
-    fn scale(&self, most: u64) -> Height {
+    fn y_scale(&self, most: u64) -> YScale {
         if self.are_durations {
-            return Height::Durations(Scale::of([1_000_000, most].into_iter(), 3));
+            return YScale::Durations(LogScale::from_durations([1_000_000, most].into_iter(), 3));
         }
         let step = round_step(most.max(1), 4);
-        Height::Numbers { step, top: most.max(1).div_ceil(step) * step }
+        YScale::Numbers { step, top: most.max(1).div_ceil(step) * step }
     }
 
-    fn steps(&self, curve: &Curve, run: &Run<'_>, frame: &Frame, scale: &Height) -> Vec<Step> {
-        let mut steps: Vec<Step> = Vec::new();
+    fn curve_path(
+        &self,
+        curve: &Curve,
+        run: &Run<'_>,
+        frame: &Frame,
+        scale: &YScale,
+    ) -> Vec<PathSegment> {
+        let mut steps: Vec<PathSegment> = Vec::new();
         let mut before = None;
         for &(at, value) in &curve.points {
-            let (x, y) = (frame.x(at), frame.y(scale.part(value)));
+            let (x, y) = (frame.x(at), frame.y(scale.fraction(value)));
             match before {
-                None => steps.push(Step::From(x, y)),
+                None => steps.push(PathSegment::From(x, y)),
                 Some(before) if !self.are_durations => {
-                    steps.extend([Step::To(x, before), Step::To(x, y)]);
+                    steps.extend([PathSegment::To(x, before), PathSegment::To(x, y)]);
                 }
-                Some(_) => steps.push(Step::To(x, y)),
+                Some(_) => steps.push(PathSegment::To(x, y)),
             }
             before = Some(y);
         }
         if let Some(before) = before.filter(|_| !self.are_durations) {
-            steps.push(Step::To(frame.x(run.end_ns), before));
+            steps.push(PathSegment::To(frame.x(run.end_ns), before));
         }
         steps
     }
 }
 
 /// A mapping from values to heights.
-enum Height {
-    Durations(Scale),
+enum YScale {
+    Durations(LogScale),
     Numbers { step: u64, top: u64 },
 }
 
-impl Height {
-    fn part(&self, value: u64) -> f32 {
+impl YScale {
+    fn fraction(&self, value: u64) -> f32 {
         match self {
-            Self::Durations(scale) => scale.part(value),
+            Self::Durations(scale) => scale.fraction(value),
             Self::Numbers { top, .. } => value as f32 / *top as f32,
         }
     }
@@ -127,7 +133,7 @@ impl Height {
         match self {
             Self::Durations(scale) => scale.ticks(),
             Self::Numbers { step, top } => (0..=top / step)
-                .map(|at| (self.part(at * step), thousandths(at * step * 1_000)))
+                .map(|at| (self.fraction(at * step), format_thousandths(at * step * 1_000)))
                 .collect(),
         }
     }

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::SIZE;
 use crate::DrawError;
+use crate::canvas::{Anchor, Canvas, PathSegment, Pen};
+use crate::color::{self, FAINT, GRID, TEXT};
 use crate::font::Font;
-use crate::ink::{self, FAINT, GRID, TEXT};
 use crate::run::Run;
-use crate::sheet::{Anchor, Pen, Sheet, Step};
-use crate::text::seconds;
+use crate::text::format_seconds;
 
 const SMALL: f32 = 11.0;
 /// The y coordinate where the panels start, below the title and legend.
@@ -17,7 +17,7 @@ const TOP: f32 = 56.0;
 const LANE: f32 = 13.0;
 /// Headroom for the upper half of the highest marks.
 const ABOVE: f32 = 8.0;
-const GRID_PEN: Pen = Pen { ink: GRID, width: 1.0, dash: None };
+const GRID_PEN: Pen = Pen { color: GRID, width: 1.0, dash: None };
 
 /// The plotting area of one panel.
 pub(super) struct Frame {
@@ -27,21 +27,21 @@ pub(super) struct Frame {
     bottom: f32,
     end_ns: u64,
     /// The kinds of faults in the run, each of which gets a label row.
-    kinds: Vec<String>,
+    fault_kinds: Vec<String>,
 }
 
 /// A legend entry: a symbol and its meaning.
-pub(super) struct Key {
+pub(super) struct LegendEntry {
     /// The symbol, centered on the origin and at most 16 pixels wide.
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<PathSegment>,
     pub(super) pen: Pen,
     pub(super) text: String,
 }
 
 impl Frame {
     /// Lays out `count` panels side by side.
-    pub(super) fn of_all(count: usize, run: &Run<'_>) -> Vec<Self> {
-        let kinds: BTreeSet<_> = run.faults.iter().map(|fault| fault.what.clone()).collect();
+    pub(super) fn side_by_side(count: usize, run: &Run<'_>) -> Vec<Self> {
+        let kinds: BTreeSet<_> = run.faults.iter().map(|fault| fault.kind.clone()).collect();
         let kinds: Vec<_> = kinds.into_iter().collect();
         let width = (f32::from(SIZE.0) - 16.0) / count.max(1) as f32;
         let place = |at: usize| Self {
@@ -50,7 +50,7 @@ impl Frame {
             top: TOP + 20.0 + LANE * kinds.len() as f32,
             bottom: f32::from(SIZE.1) - 26.0,
             end_ns: run.end_ns.max(1),
-            kinds: kinds.clone(),
+            fault_kinds: kinds.clone(),
         };
         (0..count).map(place).collect()
     }
@@ -70,66 +70,73 @@ impl Frame {
         &self,
         run: &Run<'_>,
         ticks: &[(f32, String)],
-        sheet: &mut Sheet,
+        sheet: &mut Canvas,
     ) -> Result<(), DrawError> {
-        self.faults(run, sheet)?;
+        self.shade_faults(run, sheet)?;
         for (part, label) in ticks {
             let y = self.y(*part);
-            sheet.lines(vec![Step::From(self.left, y), Step::To(self.right, y)], GRID_PEN);
-            sheet.text((self.left - 6.0, y + 4.0), Anchor::End, (SMALL, FAINT), label);
+            sheet.draw_path(
+                vec![PathSegment::From(self.left, y), PathSegment::To(self.right, y)],
+                GRID_PEN,
+            );
+            sheet.draw_text((self.left - 6.0, y + 4.0), Anchor::End, (SMALL, FAINT), label);
         }
         let room = (self.right - self.left) / 60.0;
         let mut counts = (1..20_u64).rev();
         let count_max = counts.find(|count| *count as f32 <= room).unwrap_or(1);
-        for (at, label) in ticks_of_time(self.end_ns, count_max) {
+        for (at, label) in time_ticks(self.end_ns, count_max) {
             let x = self.x(at);
-            let ends = vec![Step::From(x, self.bottom), Step::To(x, self.bottom + 4.0)];
-            sheet.lines(ends, Pen { ink: FAINT, ..GRID_PEN });
-            sheet.text((x, self.bottom + 17.0), Anchor::Middle, (SMALL, FAINT), label);
+            let ends =
+                vec![PathSegment::From(x, self.bottom), PathSegment::To(x, self.bottom + 4.0)];
+            sheet.draw_path(ends, Pen { color: FAINT, ..GRID_PEN });
+            sheet.draw_text((x, self.bottom + 17.0), Anchor::Middle, (SMALL, FAINT), label);
         }
-        let axis = vec![Step::From(self.left, self.bottom), Step::To(self.right, self.bottom)];
-        sheet.lines(axis, Pen { ink: FAINT, ..GRID_PEN });
+        let axis = vec![
+            PathSegment::From(self.left, self.bottom),
+            PathSegment::To(self.right, self.bottom),
+        ];
+        sheet.draw_path(axis, Pen { color: FAINT, ..GRID_PEN });
         Ok(())
     }
 
     /// Draws the panel's name, followed by `remark` if it fits.
-    pub(super) fn label(
+    pub(super) fn draw_label(
         &self,
         name: &str,
         remark: &str,
-        sheet: &mut Sheet,
+        sheet: &mut Canvas,
     ) -> Result<(), DrawError> {
-        let y = self.top - LANE * self.kinds.len() as f32 - 7.0;
+        let y = self.top - LANE * self.fault_kinds.len() as f32 - 7.0;
         let font = Font::new()?;
-        let name = font.fitted(name, 13.0, self.right - self.left);
+        let name = font.truncate_to_width(name, 13.0, self.right - self.left);
         let end = self.left + font.width(&name, 13.0) + 8.0;
-        sheet.text((self.left, y), Anchor::Start, (13.0, TEXT), name);
+        sheet.draw_text((self.left, y), Anchor::Start, (13.0, TEXT), name);
         if end + font.width(remark, SMALL) < self.right {
-            sheet.text((end, y), Anchor::Start, (SMALL, FAINT), remark);
+            sheet.draw_text((end, y), Anchor::Start, (SMALL, FAINT), remark);
         }
         Ok(())
     }
 
     /// Shades the duration of each fault. Each kind has its own label row above the plot, so that
     /// overlapping faults can be distinguished.
-    fn faults(&self, run: &Run<'_>, sheet: &mut Sheet) -> Result<(), DrawError> {
+    fn shade_faults(&self, run: &Run<'_>, sheet: &mut Canvas) -> Result<(), DrawError> {
         let font = Font::new()?;
-        for (lane, kind) in self.kinds.iter().enumerate() {
-            let (ink, mut free) = (ink::of_fault(kind), self.left);
-            let top = self.top - LANE * (self.kinds.len() - lane) as f32;
-            let of_kind = || run.faults.iter().filter(|fault| fault.what == *kind);
+        for (lane, kind) in self.fault_kinds.iter().enumerate() {
+            let (ink, mut free) = (color::for_fault(kind), self.left);
+            let top = self.top - LANE * (self.fault_kinds.len() - lane) as f32;
+            let of_kind = || run.faults.iter().filter(|fault| fault.kind == *kind);
             for fault in of_kind() {
                 let x = self.x(fault.begin.1);
                 let width = (self.x(fault.end.map_or(run.end_ns, |it| it.1)) - x).max(1.0);
-                sheet.area([x, top, width, LANE - 1.0], ink, 1.0);
-                sheet.area([x, self.top, width, self.bottom - self.top], ink, 0.4);
+                sheet.fill_rect([x, top, width, LANE - 1.0], ink, 1.0);
+                sheet.fill_rect([x, self.top, width, self.bottom - self.top], ink, 0.4);
             }
             // A label may extend past its fault. If the next fault starts under it, they share it.
             for fault in of_kind() {
                 let x = self.x(fault.begin.1) + 3.0;
                 let end = x + font.width(kind, 10.0);
                 if x >= free && end <= self.right {
-                    sheet.text((x, top + 9.5), Anchor::Start, (10.0, TEXT), kind);
+                    sheet.draw_text((x, top + 9.5), Anchor::Start, (10.0, TEXT), kind);
                     free = end + 4.0;
                 }
             }
@@ -139,25 +146,25 @@ impl Frame {
 }
 
 /// Draws the legend in a row below the title.
-pub(super) fn legend(keys: &[Key], sheet: &mut Sheet) -> Result<(), DrawError> {
+pub(super) fn draw_legend(keys: &[LegendEntry], sheet: &mut Canvas) -> Result<(), DrawError> {
     let font = Font::new()?;
     let mut x = 28.0;
     for key in keys {
         let moved = key.steps.iter().map(|step| match *step {
-            Step::From(dx, dy) => Step::From(x + dx, 42.0 + dy),
-            Step::To(dx, dy) => Step::To(x + dx, 42.0 + dy),
+            PathSegment::From(dx, dy) => PathSegment::From(x + dx, 42.0 + dy),
+            PathSegment::To(dx, dy) => PathSegment::To(x + dx, 42.0 + dy),
         });
-        sheet.lines(moved.collect(), key.pen);
-        sheet.text((x + 16.0, 46.0), Anchor::Start, (12.0, TEXT), &key.text);
+        sheet.draw_path(moved.collect(), key.pen);
+        sheet.draw_text((x + 16.0, 46.0), Anchor::Start, (12.0, TEXT), &key.text);
         x += font.width(&key.text, 12.0) + 48.0;
     }
     Ok(())
 }
 
 /// Returns at most `count_max + 1` labeled ticks at round times, starting at 0.
-pub(crate) fn ticks_of_time(end_ns: u64, count_max: u64) -> Vec<(u64, String)> {
+pub(crate) fn time_ticks(end_ns: u64, count_max: u64) -> Vec<(u64, String)> {
     let step = round_step(end_ns, count_max);
-    (0..=end_ns / step).map(|at| (at * step, seconds(at * step))).collect()
+    (0..=end_ns / step).map(|at| (at * step, format_seconds(at * step))).collect()
 }
 
 /// Returns the smallest of 1, 2, 5, 10, 20, … that fits into `span` at most `count_max` times.

@@ -2,13 +2,16 @@
 
 use squall_history::Kind;
 
-use super::frame::{Frame, Key};
-use super::scale::Scale;
-use super::{OUTCOMES, Panel, Plot, latency, middle_of, panels, through, window, windows_count};
+use super::frame::{Frame, LegendEntry};
+use super::scale::LogScale;
+use super::{
+    OUTCOMES, Panel, Plot, group_into_panels, latency, polyline, window_count, window_index,
+    window_midpoint,
+};
 use crate::DrawError;
-use crate::ink::{self, Ink};
+use crate::canvas::{Canvas, PathSegment, Pen};
+use crate::color::{self, Rgb};
 use crate::run::Run;
-use crate::sheet::{Pen, Sheet, Step};
 
 /// Minimum number of powers of ten that the scale spans.
 const DECADES_MIN: u32 = 3;
@@ -16,18 +19,18 @@ const DECADES_MIN: u32 = 3;
 /// Quantiles in thousandths, with their labels and pens. The widest line is drawn first, so that
 /// equal quantiles remain visible.
 const QUANTILES: [(usize, &str, Pen); 4] = [
-    (1_000, "1 (maximum)", Pen { ink: Ink(0xe0, 0x8a, 0x2e), width: 7.0, dash: None }),
-    (990, "0.99", Pen { ink: Ink(0x9c, 0x2f, 0x6e), width: 4.5, dash: None }),
-    (950, "0.95", Pen { ink: Ink(0x8f, 0xd0, 0xf0), width: 2.5, dash: None }),
-    (500, "0.5 (median)", Pen { ink: Ink(0x10, 0x3e, 0x7b), width: 1.2, dash: None }),
+    (1_000, "1 (maximum)", Pen { color: Rgb(0xe0, 0x8a, 0x2e), width: 7.0, dash: None }),
+    (990, "0.99", Pen { color: Rgb(0x9c, 0x2f, 0x6e), width: 4.5, dash: None }),
+    (950, "0.95", Pen { color: Rgb(0x8f, 0xd0, 0xf0), width: 2.5, dash: None }),
+    (500, "0.5 (median)", Pen { color: Rgb(0x10, 0x3e, 0x7b), width: 1.2, dash: None }),
 ];
 
 /// Draws a scatter plot with one mark per operation.
-pub(crate) fn latency_raw(run: &Run<'_>) -> Result<Sheet, DrawError> {
-    let scale = scale(run);
-    let key = |(outcome, text): (Kind, &str)| Key {
-        steps: mark(outcome, (0.0, 0.0)),
-        pen: pen(outcome),
+pub(crate) fn draw_scatter(run: &Run<'_>) -> Result<Canvas, DrawError> {
+    let scale = latency_scale(run);
+    let key = |(outcome, text): (Kind, &str)| LegendEntry {
+        steps: mark_path(outcome, (0.0, 0.0)),
+        pen: mark_pen(outcome),
         text: text.to_owned(),
     };
     let legend = [(Kind::Ok, "ok"), (Kind::Info, "info: outcome unknown"), (Kind::Fail, "fail")];
@@ -36,37 +39,41 @@ pub(crate) fn latency_raw(run: &Run<'_>) -> Result<Sheet, DrawError> {
         legend: legend.map(key).into(),
         ticks: scale.ticks(),
     };
-    plot.draw(run, &panels(run), |panel, frame, sheet| {
+    plot.draw(run, &group_into_panels(run), |panel, frame, sheet| {
         for outcome in OUTCOMES {
             let of_outcome = panel.operations.iter().filter(|it| it.outcome() == outcome);
             let place = |x: f32, y: f32| ((x * 2.0).round() / 2.0, (y * 2.0).round() / 2.0);
             let mut places: Vec<_> = of_outcome
                 .map(|it| {
-                    let y = frame.y(scale.part(latency(run, it)));
+                    let y = frame.y(scale.fraction(latency(run, it)));
                     place(frame.x(it.invocation.time), y)
                 })
                 .collect();
             // Drop duplicate marks, which would look identical.
             places.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
             places.dedup();
-            let steps = places.into_iter().flat_map(|place| mark(outcome, place));
-            sheet.lines(steps.collect(), pen(outcome));
+            let steps = places.into_iter().flat_map(|place| mark_path(outcome, place));
+            sheet.draw_path(steps.collect(), mark_pen(outcome));
         }
     })
 }
 
-fn scale(run: &Run<'_>) -> Scale {
-    Scale::of(run.operations.iter().map(|operation| latency(run, operation)), DECADES_MIN)
+fn latency_scale(run: &Run<'_>) -> LogScale {
+    LogScale::from_durations(
+        run.operations.iter().map(|operation| latency(run, operation)),
+        DECADES_MIN,
+    )
 }
 
-fn pen(outcome: Kind) -> Pen {
+fn mark_pen(outcome: Kind) -> Pen {
     let width = if outcome == Kind::Ok { 4.0 } else { 1.5 };
-    Pen { ink: ink::of_mark(outcome), width, dash: None }
+    Pen { color: color::for_outcome(outcome), width, dash: None }
 }
 
 /// Returns the mark for an outcome: a dot, a triangle or a cross.
-fn mark(outcome: Kind, (x, y): (f32, f32)) -> Vec<Step> {
-    let (from, to) = (|dx, dy| Step::From(x + dx, y + dy), |dx, dy| Step::To(x + dx, y + dy));
+fn mark_path(outcome: Kind, (x, y): (f32, f32)) -> Vec<PathSegment> {
+    let (from, to) =
+        (|dx, dy| PathSegment::From(x + dx, y + dy), |dx, dy| PathSegment::To(x + dx, y + dy));
     match outcome {
         Kind::Ok | Kind::Invoke => vec![from(0.0, 0.0)],
         Kind::Info => vec![from(-3.0, 2.5), to(3.0, 2.5), to(0.0, -3.0), to(-3.0, 2.5)],
@@ -75,20 +82,20 @@ fn mark(outcome: Kind, (x, y): (f32, f32)) -> Vec<Step> {
 }
 
 /// Plots latency quantiles for each time window of the run.
-pub(crate) fn quantiles(run: &Run<'_>) -> Result<Sheet, DrawError> {
-    let scale = scale(run);
-    let key = |(_, name, pen): (usize, &str, Pen)| Key {
-        steps: vec![Step::From(-9.0, 0.0), Step::To(9.0, 0.0)],
+pub(crate) fn draw_quantiles(run: &Run<'_>) -> Result<Canvas, DrawError> {
+    let scale = latency_scale(run);
+    let key = |(_, name, pen): (usize, &str, Pen)| LegendEntry {
+        steps: vec![PathSegment::From(-9.0, 0.0), PathSegment::To(9.0, 0.0)],
         pen,
         text: name.to_owned(),
     };
-    let span = crate::text::seconds(run.end_ns / windows_count(run));
+    let span = crate::text::format_seconds(run.end_ns / window_count(run));
     let plot = Plot {
         title: &format!("latency quantiles in ms, in windows of {span}"),
         legend: QUANTILES.map(key).into(),
         ticks: scale.ticks(),
     };
-    plot.draw(run, &panels(run), |panel, frame, sheet| {
+    plot.draw(run, &group_into_panels(run), |panel, frame, sheet| {
         let windows = sorted_latencies(run, panel);
         for (thousandths, _, pen) in QUANTILES {
             let quantile = |window: &Vec<u64>| {
@@ -96,20 +103,25 @@ pub(crate) fn quantiles(run: &Run<'_>) -> Result<Sheet, DrawError> {
                 window.get(place).copied()
             };
             let values: Vec<_> = windows.iter().map(quantile).collect();
-            let place = |at, ns| place(run, frame, &scale, (at, ns));
-            sheet.lines(through(&values, place), pen);
+            let place = |at, ns| plot_position(run, frame, &scale, (at, ns));
+            sheet.draw_path(polyline(&values, place), pen);
         }
     })
 }
 
-fn place(run: &Run<'_>, frame: &Frame, scale: &Scale, (at, ns): (usize, u64)) -> (f32, f32) {
-    (frame.x(middle_of(run, at)), frame.y(scale.part(ns)))
+fn plot_position(
+    run: &Run<'_>,
+    frame: &Frame,
+    scale: &LogScale,
+    (at, ns): (usize, u64),
+) -> (f32, f32) {
+    (frame.x(window_midpoint(run, at)), frame.y(scale.fraction(ns)))
 }
 
 fn sorted_latencies(run: &Run<'_>, panel: &Panel<'_>) -> Vec<Vec<u64>> {
-    let mut windows = vec![Vec::new(); usize::try_from(windows_count(run)).unwrap_or(1)];
+    let mut windows = vec![Vec::new(); usize::try_from(window_count(run)).unwrap_or(1)];
     for operation in &panel.operations {
-        windows[window(run, operation.invocation.time)].push(latency(run, operation));
+        windows[window_index(run, operation.invocation.time)].push(latency(run, operation));
     }
     windows.iter_mut().for_each(|window| window.sort_unstable());
     windows

@@ -11,17 +11,17 @@ mod scale;
 use squall_history::{Kind, Operation};
 
 pub use curves::{Curve, Curves};
-pub(crate) use frame::ticks_of_time;
-pub(crate) use latency::{latency_raw, quantiles};
-pub(crate) use rate::rate;
-pub(crate) use scale::Scale;
+pub(crate) use frame::time_ticks;
+pub(crate) use latency::{draw_quantiles, draw_scatter};
+pub(crate) use rate::draw_throughput;
+pub(crate) use scale::LogScale;
 
-use self::frame::{Frame, Key};
+use self::frame::{Frame, LegendEntry};
 use crate::DrawError;
-use crate::ink::{self, FAINT, TEXT};
+use crate::canvas::{Anchor, Canvas, PathSegment, Pen};
+use crate::color::{self, FAINT, TEXT};
 use crate::run::Run;
-use crate::sheet::{Anchor, Pen, Sheet, Step};
-use crate::text::counted;
+use crate::text::format_count;
 
 /// Maximum number of panels. Any further operation types share the last one.
 const PANELS_MAX: usize = 3;
@@ -37,7 +37,7 @@ struct Panel<'r> {
 /// The parts of a plot that all its panels share.
 struct Plot<'p> {
     title: &'p str,
-    legend: Vec<Key>,
+    legend: Vec<LegendEntry>,
     /// Horizontal grid lines, as fractions of the height from the bottom, with their labels.
     ticks: Vec<(f32, String)>,
 }
@@ -48,29 +48,29 @@ impl Plot<'_> {
         self,
         run: &Run<'_>,
         panels: &[Panel<'_>],
-        fill: impl Fn(&Panel<'_>, &Frame, &mut Sheet),
-    ) -> Result<Sheet, DrawError> {
+        fill: impl Fn(&Panel<'_>, &Frame, &mut Canvas),
+    ) -> Result<Canvas, DrawError> {
         let title = format!("{}: {}", run.workload, self.title);
-        let mut sheet = Sheet { size: SIZE, title: title.clone(), shapes: Vec::new() };
-        sheet.text((16.0, 24.0), Anchor::Start, (15.0, TEXT), title);
-        frame::legend(&self.legend, &mut sheet)?;
-        for (panel, frame) in panels.iter().zip(Frame::of_all(panels.len(), run)) {
+        let mut sheet = Canvas { size: SIZE, title: title.clone(), shapes: Vec::new() };
+        sheet.draw_text((16.0, 24.0), Anchor::Start, (15.0, TEXT), title);
+        frame::draw_legend(&self.legend, &mut sheet)?;
+        for (panel, frame) in panels.iter().zip(Frame::side_by_side(panels.len(), run)) {
             frame.draw(run, &self.ticks, &mut sheet)?;
-            let count = counted(panel.operations.len(), "operation");
-            frame.label(&panel.name, &count, &mut sheet)?;
+            let count = format_count(panel.operations.len(), "operation");
+            frame.draw_label(&panel.name, &count, &mut sheet)?;
             fill(panel, &frame, &mut sheet);
         }
         if panels.is_empty() {
             let middle = (f32::from(SIZE.0) / 2.0, f32::from(SIZE.1) / 2.0);
             let text = "No requests were made.";
-            sheet.text(middle, Anchor::Middle, (13.0, FAINT), text);
+            sheet.draw_text(middle, Anchor::Middle, (13.0, FAINT), text);
         }
         Ok(sheet)
     }
 }
 
 /// Groups the operations by type. The most frequent types get their own panels.
-fn panels<'r>(run: &'r Run<'_>) -> Vec<Panel<'r>> {
+fn group_into_panels<'r>(run: &'r Run<'_>) -> Vec<Panel<'r>> {
     let mut panels: Vec<Panel<'r>> = Vec::new();
     for operation in &run.operations {
         match panels.iter_mut().find(|panel| panel.name == operation.f()) {
@@ -99,39 +99,42 @@ fn latency(run: &Run<'_>, operation: &Operation<'_>) -> u64 {
 }
 
 /// Returns the number of time windows, chosen so that most contain enough operations.
-fn windows_count(run: &Run<'_>) -> u64 {
+fn window_count(run: &Run<'_>) -> u64 {
     (run.operations.len() as u64 / 10).clamp(5, 40)
 }
 
 /// Returns the index of the window that contains time `at`.
-fn window(run: &Run<'_>, at: u64) -> usize {
-    let count = windows_count(run);
+fn window_index(run: &Run<'_>, at: u64) -> usize {
+    let count = window_count(run);
     let place = u128::from(at) * u128::from(count) / u128::from(run.end_ns.max(1));
     usize::try_from(place).unwrap_or(usize::MAX).min(usize::try_from(count).unwrap_or(1) - 1)
 }
 
-fn middle_of(run: &Run<'_>, window: usize) -> u64 {
-    run.end_ns / windows_count(run) * (2 * window as u64 + 1) / 2
+fn window_midpoint(run: &Run<'_>, window: usize) -> u64 {
+    run.end_ns / window_count(run) * (2 * window as u64 + 1) / 2
 }
 
 /// Connects the windows that have a value, leaving gaps at those that do not.
-fn through<V: Copy>(values: &[Option<V>], place: impl Fn(usize, V) -> (f32, f32)) -> Vec<Step> {
+fn polyline<V: Copy>(
+    values: &[Option<V>],
+    place: impl Fn(usize, V) -> (f32, f32),
+) -> Vec<PathSegment> {
     let mut steps = Vec::new();
     for (at, value) in values.iter().enumerate() {
         let Some(value) = *value else { continue };
         let (x, y) = place(at, value);
         let goes_on = at > 0 && values[at - 1].is_some();
-        steps.push(if goes_on { Step::To(x, y) } else { Step::From(x, y) });
+        steps.push(if goes_on { PathSegment::To(x, y) } else { PathSegment::From(x, y) });
     }
     steps
 }
 
 /// Returns the pen for an outcome. The dash patterns distinguish outcomes without color.
-fn pen_of(outcome: Kind) -> Pen {
+fn outcome_pen(outcome: Kind) -> Pen {
     let (width, dash) = match outcome {
         Kind::Ok | Kind::Invoke => (2.0, None),
         Kind::Info => (2.0, Some([6.0, 5.0])),
         Kind::Fail => (2.0, Some([0.1, 4.5])),
     };
-    Pen { ink: ink::of_mark(outcome), width, dash }
+    Pen { color: color::for_outcome(outcome), width, dash }
 }

@@ -2,27 +2,31 @@
 
 use squall_history::Kind;
 
-use super::frame::{Key, round_step};
-use super::{OUTCOMES, Panel, Plot, middle_of, panels, pen_of, through, window, windows_count};
+use super::frame::{LegendEntry, round_step};
+use super::{
+    OUTCOMES, Panel, Plot, group_into_panels, outcome_pen, polyline, window_count, window_index,
+    window_midpoint,
+};
 use crate::DrawError;
+use crate::canvas::{Canvas, PathSegment};
 use crate::run::Run;
-use crate::sheet::{Sheet, Step};
-use crate::text::{seconds, thousandths};
+use crate::text::{format_seconds, format_thousandths};
 
 /// Plots the rate of each outcome for each time window of the run.
-pub(crate) fn rate(run: &Run<'_>) -> Result<Sheet, DrawError> {
-    let panels = panels(run);
-    let all = panels.iter().flat_map(|panel| OUTCOMES.map(|outcome| rates(run, panel, outcome)));
+pub(crate) fn draw_throughput(run: &Run<'_>) -> Result<Canvas, DrawError> {
+    let panels = group_into_panels(run);
+    let all =
+        panels.iter().flat_map(|panel| OUTCOMES.map(|outcome| window_rates(run, panel, outcome)));
     let most = all.flatten().max().unwrap_or(0).max(1_000);
     let step = round_step(most, 4);
     let top = most.div_ceil(step) * step;
-    let tick = |at: u64| (at as f32 / top as f32, thousandths(at));
-    let key = |outcome: Kind| Key {
-        steps: vec![Step::From(-9.0, 0.0), Step::To(9.0, 0.0)],
-        pen: pen_of(outcome),
+    let tick = |at: u64| (at as f32 / top as f32, format_thousandths(at));
+    let key = |outcome: Kind| LegendEntry {
+        steps: vec![PathSegment::From(-9.0, 0.0), PathSegment::To(9.0, 0.0)],
+        pen: outcome_pen(outcome),
         text: outcome.as_str().to_owned(),
     };
-    let span = seconds(run.end_ns / windows_count(run));
+    let span = format_seconds(run.end_ns / window_count(run));
     let plot = Plot {
         title: &format!("completed operations per second, in windows of {span}"),
         legend: OUTCOMES.map(key).into(),
@@ -30,23 +34,23 @@ pub(crate) fn rate(run: &Run<'_>) -> Result<Sheet, DrawError> {
     };
     plot.draw(run, &panels, |panel, frame, sheet| {
         for outcome in OUTCOMES {
-            let values: Vec<_> = rates(run, panel, outcome).into_iter().map(Some).collect();
+            let values: Vec<_> = window_rates(run, panel, outcome).into_iter().map(Some).collect();
             if values.iter().any(|value| *value != Some(0)) {
                 let y = |rate: u64| frame.y(rate as f32 / top as f32);
-                let place = |at, rate| (frame.x(middle_of(run, at)), y(rate));
-                sheet.lines(through(&values, place), pen_of(outcome));
+                let place = |at, rate| (frame.x(window_midpoint(run, at)), y(rate));
+                sheet.draw_path(polyline(&values, place), outcome_pen(outcome));
             }
         }
     })
 }
 
 /// Returns the rate in each window, in thousandths of an operation per second.
-fn rates(run: &Run<'_>, panel: &Panel<'_>, outcome: Kind) -> Vec<u64> {
-    let mut counts = vec![0_u64; usize::try_from(windows_count(run)).unwrap_or(1)];
+fn window_rates(run: &Run<'_>, panel: &Panel<'_>, outcome: Kind) -> Vec<u64> {
+    let mut counts = vec![0_u64; usize::try_from(window_count(run)).unwrap_or(1)];
     for operation in panel.operations.iter().filter(|it| it.outcome() == outcome) {
         let end = operation.completion.map_or(run.end_ns, |completion| completion.time);
-        counts[window(run, end)] += 1;
+        counts[window_index(run, end)] += 1;
     }
-    let span_us = (run.end_ns / windows_count(run) / 1_000).max(1);
+    let span_us = (run.end_ns / window_count(run) / 1_000).max(1);
     counts.into_iter().map(|count| count * 1_000_000_000 / span_us).collect()
 }

@@ -1,9 +1,9 @@
 //! The scale for durations, which is logarithmic because they span several orders of magnitude.
 
-use crate::text::thousandths;
+use crate::text::format_thousandths;
 
 /// A scale that spans whole powers of ten. Durations below 1 µs are drawn separately, at 0.
-pub(crate) struct Scale {
+pub(crate) struct LogScale {
     /// The base-10 exponents of the lower and upper bounds, in ns.
     low: u32,
     high: u32,
@@ -15,9 +15,9 @@ const LOW_MIN: u32 = 3;
 /// The positions of 0 and of the start of the logarithmic range, if any duration is zero.
 const ZERO: (f32, f32) = (0.05, 0.14);
 
-impl Scale {
+impl LogScale {
     /// Returns a scale for these durations in ns that spans at least `decades_min` powers of ten.
-    pub(crate) fn of(all: impl Iterator<Item = u64> + Clone, decades_min: u32) -> Self {
+    pub(crate) fn from_durations(all: impl Iterator<Item = u64> + Clone, decades_min: u32) -> Self {
         let least = 10_u64.pow(LOW_MIN);
         let low = all.clone().filter(|ns| *ns >= least).min().map_or(6, u64::ilog10);
         let high = all.clone().max().unwrap_or(0).max(1);
@@ -28,7 +28,7 @@ impl Scale {
     }
 
     /// Returns the position of a duration, as a fraction of the axis length.
-    pub(crate) fn part(&self, ns: u64) -> f32 {
+    pub(crate) fn fraction(&self, ns: u64) -> f32 {
         if ns < 10_u64.pow(LOW_MIN) {
             return ZERO.0;
         }
@@ -45,7 +45,7 @@ impl Scale {
         let times = (self.low..=self.high)
             .flat_map(|digits| firsts.iter().map(move |first| first * 10_u64.pow(digits)))
             .filter(|ns| *ns <= 10_u64.pow(self.high));
-        let ticks = times.map(|ns| (self.part(ns), thousandths(ns / 1_000)));
+        let ticks = times.map(|ns| (self.fraction(ns), format_thousandths(ns / 1_000)));
         zero.into_iter().chain(ticks).collect()
     }
 }

@@ -6,47 +6,49 @@ use squall_history::Value;
 
 /// The links that each fault cuts, as pairs of sender and receiver.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Cuts(BTreeMap<u64, BTreeSet<(String, String)>>);
+pub(super) struct CutLinks(BTreeMap<u64, BTreeSet<(String, String)>>);
 
-impl Cuts {
+impl CutLinks {
     /// Starts a fault, or ends it if `targets` is `None`. Returns whether it affects any links.
-    pub(super) fn change(&mut self, fault: u64, targets: Option<&str>) -> bool {
+    pub(super) fn update_fault(&mut self, fault: u64, targets: Option<&str>) -> bool {
         let Some(targets) = targets else { return self.0.remove(&fault).is_some() };
-        let cut = links(&Value::from_json(targets).unwrap_or_default());
+        let cut = partition_links(&Value::from_json(targets).unwrap_or_default());
         !cut.is_empty() && self.0.insert(fault, cut).is_none()
     }
 
     /// Returns all cut links, without duplicates.
-    pub(super) fn all(&self) -> impl Iterator<Item = &(String, String)> {
+    pub(super) fn cut_links(&self) -> impl Iterator<Item = &(String, String)> {
         self.0.values().flatten().collect::<BTreeSet<_>>().into_iter()
     }
 }
 
 /// Returns the links that a partition cuts. Its targets are either mutually isolated groups, or a
 /// list of blocked senders for each node.
-pub(super) fn links(targets: &Value) -> BTreeSet<(String, String)> {
+pub(super) fn partition_links(targets: &Value) -> BTreeSet<(String, String)> {
     if let Some(groups) = targets.get("groups").and_then(Value::as_list) {
-        let groups: Vec<Vec<&str>> = groups.iter().map(names).collect();
+        let groups: Vec<Vec<&str>> = groups.iter().map(parse_names).collect();
         let ends = groups.iter().enumerate().flat_map(|(at, group)| {
             let others = groups.iter().enumerate().filter(move |(other, _)| *other != at);
-            others.flat_map(move |(_, other)| pairs(group, other))
+            others.flat_map(move |(_, other)| link_pairs(group, other))
         });
         return ends.collect();
     }
     let blocked = targets.get("blocked").and_then(Value::as_pairs).unwrap_or_default();
-    let deaf = blocked.iter().flat_map(|(node, silent)| pairs(&names(silent), &names_of(node)));
+    let deaf = blocked
+        .iter()
+        .flat_map(|(node, silent)| link_pairs(&parse_names(silent), &parse_single_name(node)));
     deaf.collect()
 }
 
-fn pairs(from: &[&str], to: &[&str]) -> Vec<(String, String)> {
+fn link_pairs(from: &[&str], to: &[&str]) -> Vec<(String, String)> {
     let pair = |from: &&str, to: &&str| ((*from).to_owned(), (*to).to_owned());
     from.iter().flat_map(|from| to.iter().map(move |to| pair(from, to))).collect()
 }
 
-fn names(list: &Value) -> Vec<&str> {
+fn parse_names(list: &Value) -> Vec<&str> {
     list.as_list().unwrap_or_default().iter().filter_map(Value::as_text).collect()
 }
 
-fn names_of(name: &Value) -> Vec<&str> {
+fn parse_single_name(name: &Value) -> Vec<&str> {
     name.as_text().into_iter().collect()
 }

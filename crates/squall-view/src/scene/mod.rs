@@ -12,7 +12,7 @@
 //! | `r` | `t, message` | a message arrives at a different time than `took` predicted |
 //! | `l` | `t, message, why` | a message is lost: `drop`, `cut`, `down`, `queue`, `end`, `nowhere` |
 //! | `t` | `t, from, to, count` | the number of messages on this link since its last such row; used for real members, whose messages are only counted |
-//! | `w` | `t, message, what` | a manual edit of a message in flight: `hold`, `deliver`, `repeat`, `lose` |
+//! | `w` | `t, message, what` | a manual edit of a message in flight: `hold`, `deliver`, `repeat`, `add_lost_message` |
 //! | `o` | `t, process, node, f, value, index` | a client request; `index` is its position in the history. Manual requests have a negative process |
 //! | `d` | `t, operation, result, value, error, index` | a request completes: `ok`, `fail` or `info`; `value` is `null` if it equals the request's |
 //! | `v` | `t, node, fields` | changes to a node's view; `null` removes a field |
@@ -31,10 +31,10 @@ use std::io::BufRead;
 
 use squall_history::trace::{Header, Kind, Line, Role};
 
-use self::cuts::Cuts;
-use crate::run::{ReadError, whom};
+use self::cuts::CutLinks;
+use crate::run::{ReadError, format_targets};
 
-pub use self::sentences::Tone;
+pub use self::sentences::SentenceKind;
 
 /// Number of messages whose bodies are included; later bodies are omitted.
 const BODIES_MAX: u32 = 200_000;
@@ -47,7 +47,7 @@ const LINE_CHARS_MAX: usize = 300;
 
 /// An operation that has not completed yet.
 #[derive(Clone, Debug)]
-struct Open {
+struct PendingOperation {
     /// The request's value, as JSON.
     value: String,
     /// The operation's number.
@@ -61,7 +61,7 @@ struct Open {
 pub struct Scene {
     text: String,
     /// The offset of each row in `text`.
-    starts: Vec<usize>,
+    row_offsets: Vec<usize>,
     /// Each actor's number, by name.
     actors: HashMap<String, u32>,
     actors_count: u32,
@@ -70,13 +70,13 @@ pub struct Scene {
     in_flight: HashMap<u64, (u32, Option<u64>)>,
     messages_count: u32,
     /// Pending operations, by process.
-    open: HashMap<i64, Open>,
+    pending_operations: HashMap<i64, PendingOperation>,
     operations_count: u32,
-    cuts: Cuts,
+    cuts: CutLinks,
     /// The role and term of each node that reports them.
     roles: BTreeMap<String, (String, u64)>,
     /// The latest term and its candidates, or `None` once one of them has won.
-    votes: (u64, Option<Vec<String>>),
+    election: (u64, Option<Vec<String>>),
     end_us: u64,
     wording: Option<crate::Wording>,
     is_real_time: bool,
@@ -89,7 +89,7 @@ impl Scene {
         let mut scene = Self { is_real_time: header.clock == "wall", ..Self::default() };
         for member in &header.actors {
             if member.role != Role::Fault {
-                scene.actor(&member.name, member.role);
+                scene.intern_actor(&member.name, member.role);
             }
         }
         scene
@@ -136,13 +136,13 @@ impl Scene {
     /// Returns the number of rows.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.starts.len()
+        self.row_offsets.len()
     }
 
     /// Returns whether there are no rows.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.starts.is_empty()
+        self.row_offsets.is_empty()
     }
 
     /// Returns the time of the last event, in µs since the start.
@@ -154,7 +154,7 @@ impl Scene {
     /// Returns the rows starting at `row` as a JSON array.
     #[must_use]
     pub fn json_from(&self, row: usize) -> String {
-        let start = self.starts.get(row).copied().unwrap_or(self.text.len());
+        let start = self.row_offsets.get(row).copied().unwrap_or(self.text.len());
         let rows = &self.text[start..];
         ["[", rows.strip_suffix(ROW_END).unwrap_or(rows), "]"].concat()
     }
@@ -162,7 +162,7 @@ impl Scene {
     /// Returns the sentences starting at `row`, each with its time in µs since the start.
     #[must_use]
     pub fn sentences_from(&self, row: usize) -> Vec<(u64, String)> {
-        let starts = self.starts.get(row..).unwrap_or_default();
+        let starts = self.row_offsets.get(row..).unwrap_or_default();
         let ends = starts.iter().skip(1).copied().chain([self.text.len()]);
         let rows = starts.iter().zip(ends).map(|(&start, end)| &self.text[start..end]);
         let said = rows.filter(|row| row.starts_with("[\"h\","));
@@ -176,87 +176,88 @@ impl Scene {
 
     /// Returns the number of leading rows that are identical in `other`.
     #[must_use]
-    pub fn shared_with(&self, other: &Self) -> usize {
+    pub fn common_prefix_len(&self, other: &Self) -> usize {
         let (ours, theirs) = (self.text.as_bytes(), other.text.as_bytes());
         let differs = ours.iter().zip(theirs).position(|(a, b)| a != b);
         let same = differs.unwrap_or(ours.len().min(theirs.len()));
-        let ends = self.starts.iter().skip(1).copied().chain([self.text.len()]);
+        let ends = self.row_offsets.iter().skip(1).copied().chain([self.text.len()]);
         ends.take_while(|&end| end <= same).count()
     }
 
     /// Adds a line of the trace.
     pub fn add(&mut self, line: &Line<'_>) {
-        self.end_us = self.end_us.max(us(line.t));
+        self.end_us = self.end_us.max(ns_to_us(line.t));
         match line.k {
-            Kind::Send => self.send(line),
-            Kind::Recv => self.receive(line),
+            Kind::Send => self.add_send(line),
+            Kind::Recv => self.add_receive(line),
             Kind::Lost => {
                 let message = line.of.and_then(|of| self.in_flight.remove(&of));
                 if let Some((message, _)) = message {
-                    self.lose(line.t, message, line.why.as_deref().unwrap_or("lost"));
+                    self.add_lost_message(line.t, message, line.why.as_deref().unwrap_or("lost"));
                 }
             }
-            Kind::Op => self.operation(line),
-            Kind::View => self.view(line),
-            Kind::Life => self.life(line),
-            Kind::Fault => self.fault(line),
+            Kind::Op => self.add_operation(line),
+            Kind::View => self.add_view(line),
+            Kind::Life => self.add_lifecycle_event(line),
+            Kind::Fault => self.add_fault(line),
             Kind::Phase => {
                 let name = line.name.as_deref().unwrap_or_default();
-                self.row('p', line.t, |out| quote(name, out));
+                self.push_row('p', line.t, |out| write_json_string(name, out));
                 self.narrate_phase(line.t, name);
             }
-            Kind::Line => self.line(line),
-            Kind::Note if line.of.is_some() => self.touch(line),
+            Kind::Line => self.narrate_output_line(line),
+            Kind::Note if line.of.is_some() => self.add_edit(line),
             Kind::Timer | Kind::Disk | Kind::Note | Kind::Verdict => {}
         }
     }
 
     /// Adds a sentence that describes an event at time `t`, in ns.
-    pub fn say(&mut self, t: u64, tone: Tone, text: &str) {
-        self.end_us = self.end_us.max(us(t));
-        self.row('h', t, |out| {
-            quote(tone.as_str(), out);
+    pub fn add_sentence(&mut self, t: u64, tone: SentenceKind, text: &str) {
+        self.end_us = self.end_us.max(ns_to_us(t));
+        self.push_row('h', t, |out| {
+            write_json_string(tone.as_str(), out);
             out.push(',');
-            quote(text, out);
+            write_json_string(text, out);
         });
     }
 
     /// Adds the number of messages sent on a link since its previous count, at time `t` in ns.
-    pub fn count(&mut self, t: u64, from: &str, to: &str, count: u64) {
-        self.end_us = self.end_us.max(us(t));
-        let (from, to) = (self.actor(from, Role::Node), self.actor(to, Role::Node));
-        self.row('t', t, |out| {
+    pub fn add_message_count(&mut self, t: u64, from: &str, to: &str, count: u64) {
+        self.end_us = self.end_us.max(ns_to_us(t));
+        let (from, to) = (self.intern_actor(from, Role::Node), self.intern_actor(to, Role::Node));
+        self.push_row('t', t, |out| {
             write!(out, "{from},{to},{count}").expect("writing to a string cannot fail");
         });
     }
 
     /// Adds a timestamped row.
-    fn row(&mut self, letter: char, t: u64, rest: impl FnOnce(&mut String)) {
-        self.starts.push(self.text.len());
-        write!(self.text, "[\"{letter}\",{},", us(t)).expect("writing to a string cannot fail");
+    fn push_row(&mut self, letter: char, t: u64, rest: impl FnOnce(&mut String)) {
+        self.row_offsets.push(self.text.len());
+        write!(self.text, "[\"{letter}\",{},", ns_to_us(t))
+            .expect("writing to a string cannot fail");
         rest(&mut self.text);
         self.text.push(']');
         self.text.push_str(ROW_END);
     }
 
     /// Adds a row that defines an actor or a message name.
-    fn definition(&mut self, letter: char, rest: impl FnOnce(&mut String)) {
-        self.starts.push(self.text.len());
+    fn push_definition(&mut self, letter: char, rest: impl FnOnce(&mut String)) {
+        self.row_offsets.push(self.text.len());
         write!(self.text, "[\"{letter}\",").expect("writing to a string cannot fail");
         rest(&mut self.text);
         self.text.push(']');
         self.text.push_str(ROW_END);
     }
 
-    fn actor(&mut self, name: &str, role: Role) -> u32 {
+    fn intern_actor(&mut self, name: &str, role: Role) -> u32 {
         if let Some(&known) = self.actors.get(name) {
             return known;
         }
-        self.named_actor(name, name, role)
+        self.add_actor(name, name, role)
     }
 
     /// Adds an actor whose display name may differ from its name in the trace.
-    fn named_actor(&mut self, name: &str, shown: &str, role: Role) -> u32 {
+    fn add_actor(&mut self, name: &str, shown: &str, role: Role) -> u32 {
         let number = self.actors_count;
         self.actors_count += 1;
         self.actors.insert(name.to_owned(), number);
@@ -265,33 +266,34 @@ impl Scene {
             Role::Service => "service",
             Role::Client | Role::Fault => "client",
         };
-        self.definition('a', |out| {
-            quote(shown, out);
+        self.push_definition('a', |out| {
+            write_json_string(shown, out);
             write!(out, ",\"{role}\"").expect("writing to a string cannot fail");
         });
         number
     }
 
-    fn send(&mut self, line: &Line<'_>) {
+    fn add_send(&mut self, line: &Line<'_>) {
         let name = line.name.as_deref().unwrap_or_default();
         let to = line.to.as_deref().unwrap_or_default();
         // Skip initialization, which is the same in every run.
         if matches!(name, "init" | "init_ok") {
             return;
         }
-        let (from, to) = (self.actor(&line.a, Role::Client), self.actor(to, Role::Client));
+        let (from, to) =
+            (self.intern_actor(&line.a, Role::Client), self.intern_actor(to, Role::Client));
         let known = self.names.get(name).copied();
         let name = known.unwrap_or_else(|| {
             let number = u32::try_from(self.names.len()).unwrap_or(u32::MAX);
             self.names.insert(name.to_owned(), number);
-            self.definition('n', |out| quote(name, out));
+            self.push_definition('n', |out| write_json_string(name, out));
             number
         });
         let message = self.messages_count;
         self.messages_count += 1;
-        let took = line.due.map(|due| us(due) - us(line.t));
+        let took = line.due.map(|due| ns_to_us(due) - ns_to_us(line.t));
         let link = line.link.unwrap_or(0);
-        self.row('m', line.t, |out| {
+        self.push_row('m', line.t, |out| {
             match took {
                 Some(took) => write!(out, "{took}"),
                 None => write!(out, "-1"),
@@ -299,75 +301,76 @@ impl Scene {
             .and_then(|()| write!(out, ",{from},{to},{name},{link}"))
             .expect("writing to a string cannot fail");
             if message < BODIES_MAX {
-                body(line, out);
+                write_body(line, out);
             }
         });
         match line.fate.as_deref() {
-            Some(why) => self.lose(line.t, message, why),
+            Some(why) => self.add_lost_message(line.t, message, why),
             None => {
                 self.in_flight.insert(line.e, (message, line.due));
             }
         }
     }
 
-    fn receive(&mut self, line: &Line<'_>) {
+    fn add_receive(&mut self, line: &Line<'_>) {
         let Some((message, due)) = line.of.and_then(|of| self.in_flight.remove(&of)) else {
             return;
         };
-        if due.map(us) != Some(us(line.t)) {
-            self.row('r', line.t, |out| {
+        if due.map(ns_to_us) != Some(ns_to_us(line.t)) {
+            self.push_row('r', line.t, |out| {
                 write!(out, "{message}").expect("writing to a string cannot fail");
             });
         }
     }
 
-    fn lose(&mut self, t: u64, message: u32, why: &str) {
-        self.row('l', t, |out| {
+    fn add_lost_message(&mut self, t: u64, message: u32, why: &str) {
+        self.push_row('l', t, |out| {
             write!(out, "{message},").expect("writing to a string cannot fail");
-            quote(why, out);
+            write_json_string(why, out);
         });
     }
 
     /// Records a manual edit of a message in flight.
-    fn touch(&mut self, line: &Line<'_>) {
+    fn add_edit(&mut self, line: &Line<'_>) {
         let in_flight = line.of.and_then(|of| self.in_flight.get(&of));
         let Some(message) = in_flight.map(|(message, _)| *message) else { return };
-        self.row('w', line.t, |out| {
+        self.push_row('w', line.t, |out| {
             write!(out, "{message},").expect("writing to a string cannot fail");
-            quote(line.what_is_done.as_deref().unwrap_or_default(), out);
+            write_json_string(line.what_is_done.as_deref().unwrap_or_default(), out);
         });
         self.narrate_edit(line);
     }
 
-    fn operation(&mut self, line: &Line<'_>) {
+    fn add_operation(&mut self, line: &Line<'_>) {
         let process = line.process.unwrap_or(-1);
         let value = line.value.map_or("null", |value| value.get());
         let done = line.what_is_done.as_deref().unwrap_or_default();
         if done == "invoke" {
             if !self.actors.contains_key(&*line.a) {
                 let name = if process < 0 { "you".to_owned() } else { format!("client {process}") };
-                self.named_actor(&line.a, &name, Role::Client);
+                self.add_actor(&line.a, &name, Role::Client);
             }
-            let node = line.to.as_deref().map(|node| self.actor(node, Role::Node));
+            let node = line.to.as_deref().map(|node| self.intern_actor(node, Role::Node));
             let has_key = value.starts_with('[');
             let operation = self.operations_count;
-            self.open.insert(process, Open { value: value.to_owned(), operation, has_key });
+            self.pending_operations
+                .insert(process, PendingOperation { value: value.to_owned(), operation, has_key });
             self.operations_count += 1;
-            self.row('o', line.t, |out| {
+            self.push_row('o', line.t, |out| {
                 let node = node.map_or(-1, i64::from);
                 write!(out, "{process},{node},").expect("writing to a string cannot fail");
-                quote(line.f.as_deref().unwrap_or_default(), out);
+                write_json_string(line.f.as_deref().unwrap_or_default(), out);
                 let index = line.index.unwrap_or(0);
                 write!(out, ",{value},{index}").expect("writing to a string cannot fail");
             });
             return;
         }
-        let Some(open) = self.open.remove(&process) else { return };
-        let Open { value: asked, operation, has_key } = open;
+        let Some(open) = self.pending_operations.remove(&process) else { return };
+        let PendingOperation { value: asked, operation, has_key } = open;
         // Most responses to writes repeat the request's value.
         let value = if value == asked { "null" } else { value };
         let error = line.error.map_or("null", |error| error.get());
-        self.row('d', line.t, |out| {
+        self.push_row('d', line.t, |out| {
             let index = line.index.unwrap_or(0);
             write!(out, "{operation},\"{done}\",{value},{error},{index}")
                 .expect("writing to a string cannot fail");
@@ -375,57 +378,57 @@ impl Scene {
         self.narrate_completion(line, has_key);
     }
 
-    fn view(&mut self, line: &Line<'_>) {
-        let node = self.actor(&line.a, Role::Node);
+    fn add_view(&mut self, line: &Line<'_>) {
+        let node = self.intern_actor(&line.a, Role::Node);
         let fields = line.fields.map_or("{}", |fields| fields.get());
-        self.row('v', line.t, |out| {
+        self.push_row('v', line.t, |out| {
             write!(out, "{node},{fields}").expect("writing to a string cannot fail");
         });
         self.narrate_role(line.t, &line.a, fields);
     }
 
-    fn life(&mut self, line: &Line<'_>) {
-        let node = self.actor(&line.a, Role::Node);
-        let life = line.what_is_done.as_deref().unwrap_or_default();
-        self.row('x', line.t, |out| {
+    fn add_lifecycle_event(&mut self, line: &Line<'_>) {
+        let node = self.intern_actor(&line.a, Role::Node);
+        let incarnation = line.what_is_done.as_deref().unwrap_or_default();
+        self.push_row('x', line.t, |out| {
             write!(out, "{node},").expect("writing to a string cannot fail");
-            quote(life, out);
+            write_json_string(incarnation, out);
         });
         self.narrate_lifecycle(line);
-        if life != "resume" && life != "pause" {
+        if incarnation != "resume" && incarnation != "pause" {
             self.roles.remove(&*line.a);
         }
     }
 
-    fn fault(&mut self, line: &Line<'_>) {
+    fn add_fault(&mut self, line: &Line<'_>) {
         let begins = line.what_is_done.as_deref() == Some("begin");
         let what = line.what.as_deref().unwrap_or("fault");
         let targets = line.targets.map_or("{}", |targets| targets.get());
         let id = line.id.unwrap_or(0);
-        self.row('f', line.t, |out| {
+        self.push_row('f', line.t, |out| {
             write!(out, "{id},{},", u8::from(begins)).expect("writing to a string cannot fail");
-            quote(what, out);
+            write_json_string(what, out);
             out.push(',');
-            quote(&whom(targets), out);
+            write_json_string(&format_targets(targets), out);
         });
-        if self.cuts.change(id, begins.then_some(targets)) {
-            let cut: Vec<_> = self.cuts.all().collect();
+        if self.cuts.update_fault(id, begins.then_some(targets)) {
+            let cut: Vec<_> = self.cuts.cut_links().collect();
             let numbers = cut.iter().flat_map(|(from, to)| [from, to]);
             let numbers: Vec<_> = numbers.filter_map(|name| self.actors.get(name)).collect();
             let list = serde_json::to_string(&numbers).unwrap_or_default();
-            self.row('c', line.t, |out| out.push_str(&list));
+            self.push_row('c', line.t, |out| out.push_str(&list));
         }
         self.narrate_fault(line.t, what, targets, begins);
     }
 }
 
 /// Converts nanoseconds to microseconds.
-const fn us(ns: u64) -> u64 {
+const fn ns_to_us(ns: u64) -> u64 {
     ns / 1_000
 }
 
 /// Appends `text` as a JSON string.
-fn quote(text: &str, out: &mut String) {
+fn write_json_string(text: &str, out: &mut String) {
     // Most names need no escaping.
     if text.bytes().all(|b| b.is_ascii_graphic() && b != b'"' && b != b'\\' || b == b' ') {
         out.push('"');
@@ -437,14 +440,14 @@ fn quote(text: &str, out: &mut String) {
 }
 
 /// Appends a human-readable form of a message's body.
-fn body(line: &Line<'_>, out: &mut String) {
+fn write_body(line: &Line<'_>, out: &mut String) {
     out.push(',');
     let json = line.body.map_or("", |body| body.get());
     match &line.text {
-        Some(text) => quote(text, out),
-        None if json.len() <= BODY_BYTES_MAX => quote(json, out),
+        Some(text) => write_json_string(text, out),
+        None if json.len() <= BODY_BYTES_MAX => write_json_string(json, out),
         None => {
-            let size = squall_history::grouped(json.len() as u64);
+            let size = squall_history::format_thousands(json.len() as u64);
             write!(out, "\"{size} bytes\"").expect("writing to a string cannot fail");
         }
     }

@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 
 use squall_history::trace::Line;
-use squall_history::{Value, plain};
+use squall_history::{Value, escape_for_display};
 
-use super::cuts::links;
+use super::cuts::partition_links;
 use super::{LINE_CHARS_MAX, Scene};
-use crate::run::whom;
-use crate::text::cut;
-use crate::wording::{key_name, short};
+use crate::run::format_targets;
+use crate::text::truncate;
+use crate::wording::{format_truncated, key_name};
 
 /// The error for a request that timed out.
 const NET_TIMEOUT: &str = "net-timeout";
@@ -22,7 +22,7 @@ const MESSAGES_SHOWN: usize = 5;
 
 /// The category of a sentence, which determines its icon on the page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tone {
+pub enum SentenceKind {
     /// A fault was injected.
     Fault,
     /// A fault ended.
@@ -45,7 +45,7 @@ pub enum Tone {
     Phase,
 }
 
-impl Tone {
+impl SentenceKind {
     /// Returns the name used in the rows.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -72,31 +72,35 @@ impl Scene {
             "final" => "Clients make their final requests.",
             _ => return,
         };
-        self.say(t, Tone::Phase, text);
+        self.add_sentence(t, SentenceKind::Phase, text);
     }
 
     pub(super) fn narrate_lifecycle(&mut self, line: &Line<'_>) {
         let node = &line.a;
         let is_first = line.incarnation.unwrap_or(0) == 0;
         let (tone, text) = match line.what_is_done.as_deref().unwrap_or_default() {
-            "start" if !is_first => (Tone::Heal, format!("{node} was restarted.")),
+            "start" if !is_first => (SentenceKind::Heal, format!("{node} was restarted.")),
             // In the simulator, losing power is an ordinary part of being killed.
             "kill" if self.is_real_time && line.power == Some(true) => {
-                (Tone::Fault, format!("{node} lost power."))
+                (SentenceKind::Fault, format!("{node} lost power."))
             }
-            "kill" => (Tone::Fault, format!("{node} was killed.")),
-            "pause" => (Tone::Fault, format!("{node} was paused.")),
-            "resume" => (Tone::Heal, format!("{node} was resumed.")),
-            "absent" => {
-                (Tone::Phase, format!("{node} has not joined yet; to add it, type: start {node}."))
-            }
+            "kill" => (SentenceKind::Fault, format!("{node} was killed.")),
+            "pause" => (SentenceKind::Fault, format!("{node} was paused.")),
+            "resume" => (SentenceKind::Heal, format!("{node} was resumed.")),
+            "absent" => (
+                SentenceKind::Phase,
+                format!("{node} has not joined yet; to add it, type: start {node}."),
+            ),
             "exit" => {
                 let status = line.status.as_deref().unwrap_or("reason unknown");
-                (Tone::Broken, format!("{node} exited unexpectedly: {}.", plain(status)))
+                (
+                    SentenceKind::Broken,
+                    format!("{node} exited unexpectedly: {}.", escape_for_display(status)),
+                )
             }
             _ => return,
         };
-        self.say(line.t, tone, &text);
+        self.add_sentence(line.t, tone, &text);
     }
 
     /// Describes a change of role or term in a node's view.
@@ -114,24 +118,36 @@ impl Scene {
         match role.as_str() {
             "leader" if is_new => {
                 self.narrate_split_vote(t, term);
-                self.votes = (term, None);
-                self.say(t, Tone::Leader, &format!("{node} leads in term {term}."));
+                self.election = (term, None);
+                self.add_sentence(
+                    t,
+                    SentenceKind::Leader,
+                    &format!("{node} leads in term {term}."),
+                );
             }
             "candidate" if is_new => {
                 self.narrate_split_vote(t, term);
-                self.votes.1.iter_mut().for_each(|nodes| nodes.push(node.to_owned()));
-                self.say(t, Tone::Role, &format!("{node} requests votes in term {term}."));
+                self.election.1.iter_mut().for_each(|nodes| nodes.push(node.to_owned()));
+                self.add_sentence(
+                    t,
+                    SentenceKind::Role,
+                    &format!("{node} requests votes in term {term}."),
+                );
             }
             "pre-candidate" if role != before => {
                 let text = format!("{node} has not heard from a leader and starts a pre-vote.");
-                self.say(t, Tone::Role, &text);
+                self.add_sentence(t, SentenceKind::Role, &text);
             }
             "follower" if before == "leader" => {
                 let why = match term > term_before {
                     true => format!(" after seeing the newer term {term}"),
                     false => String::new(),
                 };
-                self.say(t, Tone::Role, &format!("{node} stepped down as leader{why}."));
+                self.add_sentence(
+                    t,
+                    SentenceKind::Role,
+                    &format!("{node} stepped down as leader{why}."),
+                );
             }
             _ => {}
         }
@@ -139,10 +155,10 @@ impl Scene {
 
     /// Reports a split vote in the previous election once one starts in the newer `term`.
     fn narrate_split_vote(&mut self, t: u64, term: u64) {
-        if term <= self.votes.0 {
+        if term <= self.election.0 {
             return;
         }
-        let (before, nodes) = std::mem::replace(&mut self.votes, (term, Some(Vec::new())));
+        let (before, nodes) = std::mem::replace(&mut self.election, (term, Some(Vec::new())));
         if let Some([others @ .., last]) = nodes.as_deref()
             && !others.is_empty()
         {
@@ -150,7 +166,7 @@ impl Scene {
             let text = format!(
                 "Nobody won term {before}: the candidates {nodes} all fell short of a majority."
             );
-            self.say(t, Tone::Role, &text);
+            self.add_sentence(t, SentenceKind::Role, &text);
         }
     }
 
@@ -159,18 +175,18 @@ impl Scene {
         if matches!(what, "kill" | "pause") {
             return;
         }
-        let tone = if begins { Tone::Fault } else { Tone::Heal };
-        let names = whom(targets);
-        let cut = links(&Value::from_json(targets).unwrap_or_default());
+        let tone = if begins { SentenceKind::Fault } else { SentenceKind::Heal };
+        let names = format_targets(targets);
+        let cut = partition_links(&Value::from_json(targets).unwrap_or_default());
         let text = match (cut.len(), begins) {
-            (0, true) => format!("{}: {names}.", described(what)),
-            (0, false) => format!("{} ended: {names}.", described(what)),
+            (0, true) => format!("{}: {names}.", describe_fault(what)),
+            (0, false) => format!("{} ended: {names}.", describe_fault(what)),
             (count, _) => {
-                if let Some(node) = isolated(&names) {
+                if let Some(node) = isolated_node(&names) {
                     let done = if begins { "was isolated" } else { "was reconnected" };
-                    return self.say(t, tone, &format!("{node} {done}."));
+                    return self.add_sentence(t, tone, &format!("{node} {done}."));
                 }
-                let link = named(&cut.into_iter().collect::<Vec<_>>());
+                let link = describe_single_link(&cut.into_iter().collect::<Vec<_>>());
                 match (link, begins) {
                     (Some(link), true) => format!("{link} was cut."),
                     (Some(link), false) => format!("{link} was healed."),
@@ -180,23 +196,23 @@ impl Scene {
                 }
             }
         };
-        self.say(t, tone, &text);
+        self.add_sentence(t, tone, &text);
     }
 
     /// Describes a manual edit of a message in flight.
     pub(super) fn narrate_edit(&mut self, line: &Line<'_>) {
         let (tone, done) = match line.what_is_done.as_deref().unwrap_or_default() {
-            "hold" => (Tone::Fault, "was held"),
-            "deliver" => (Tone::Heal, "was delivered"),
-            "repeat" => (Tone::Fault, "was duplicated"),
-            _ => (Tone::Fault, "was dropped"),
+            "hold" => (SentenceKind::Fault, "was held"),
+            "deliver" => (SentenceKind::Heal, "was delivered"),
+            "repeat" => (SentenceKind::Fault, "was duplicated"),
+            _ => (SentenceKind::Fault, "was dropped"),
         };
         let text = |text: &Option<Cow<'_, str>>| text.as_deref().unwrap_or("?").to_owned();
         let (name, from, to) = (text(&line.name), text(&line.from), text(&line.to));
-        self.say(
+        self.add_sentence(
             line.t,
             tone,
-            &format!("The {} message from {from} to {to} {done}.", plain(&name)),
+            &format!("The {} message from {from} to {to} {done}.", escape_for_display(&name)),
         );
     }
 
@@ -213,43 +229,50 @@ impl Scene {
         let value = value.unwrap_or_default();
         let error = line.error.and_then(|error| Value::from_json(error.get()).ok());
         let error = error.unwrap_or_default();
-        let (tone, text) = match (line.what_is_done.as_deref().unwrap_or_default(), name(&error)) {
-            ("ok", _) => {
-                let own = self.wording.and_then(|wording| wording(f, &value));
-                let done = own.unwrap_or_else(|| describe_operation(f, &value, has_key));
-                (Tone::Ok, format!("{client} {done} at {node}."))
-            }
-            (_, MALFORMED_REPLY) => {
-                let why = reason(&error);
-                (Tone::Unknown, format!("The response from {node} to {whom} was invalid{why}."))
-            }
-            ("fail", NET_TIMEOUT) => (Tone::Refused, format!("{node} did not respond to {whom}.")),
-            ("fail", _) => {
-                (Tone::Refused, format!("{client} {was} refused by {node}{}.", reason(&error)))
-            }
-            _ => {
-                let text = format!(
-                    "{client} {does} not know whether {node} executed this request: {}.",
-                    plain(&request(f, &value))
-                );
-                (Tone::Unknown, text)
-            }
-        };
-        self.say(line.t, tone, &text);
+        let (tone, text) =
+            match (line.what_is_done.as_deref().unwrap_or_default(), error_name(&error)) {
+                ("ok", _) => {
+                    let own = self.wording.and_then(|wording| wording(f, &value));
+                    let done = own.unwrap_or_else(|| describe_operation(f, &value, has_key));
+                    (SentenceKind::Ok, format!("{client} {done} at {node}."))
+                }
+                (_, MALFORMED_REPLY) => {
+                    let why = format_error_reason(&error);
+                    (
+                        SentenceKind::Unknown,
+                        format!("The response from {node} to {whom} was invalid{why}."),
+                    )
+                }
+                ("fail", NET_TIMEOUT) => {
+                    (SentenceKind::Refused, format!("{node} did not respond to {whom}."))
+                }
+                ("fail", _) => (
+                    SentenceKind::Refused,
+                    format!("{client} {was} refused by {node}{}.", format_error_reason(&error)),
+                ),
+                _ => {
+                    let text = format!(
+                        "{client} {does} not know whether {node} executed this request: {}.",
+                        escape_for_display(&describe_request(f, &value))
+                    );
+                    (SentenceKind::Unknown, text)
+                }
+            };
+        self.add_sentence(line.t, tone, &text);
     }
 
     /// Describes a line of node output that is not a message.
-    pub(super) fn line(&mut self, line: &Line<'_>) {
-        let text = plain(line.text.as_deref().unwrap_or_default()).into_owned();
-        let text = cut(text.trim_end(), LINE_CHARS_MAX);
+    pub(super) fn narrate_output_line(&mut self, line: &Line<'_>) {
+        let text = escape_for_display(line.text.as_deref().unwrap_or_default()).into_owned();
+        let text = truncate(text.trim_end(), LINE_CHARS_MAX);
         let code = line.code.as_deref().map(|code| format!(" ({code})")).unwrap_or_default();
-        let tone = if line.code.is_some() { Tone::Broken } else { Tone::Said };
-        self.say(line.t, tone, &format!("{} reported{code}: {text}", line.a));
+        let tone = if line.code.is_some() { SentenceKind::Broken } else { SentenceKind::Said };
+        self.add_sentence(line.t, tone, &format!("{} reported{code}: {text}", line.a));
     }
 }
 
 /// Names the link if only one is cut, in one or both directions.
-fn named(cut: &[(String, String)]) -> Option<String> {
+fn describe_single_link(cut: &[(String, String)]) -> Option<String> {
     match cut {
         [(from, to)] => Some(format!("{from} → {to}")),
         [(a, b), (c, d)] if a == d && b == c => Some(format!("{a}–{b}")),
@@ -258,7 +281,7 @@ fn named(cut: &[(String, String)]) -> Option<String> {
 }
 
 /// Returns the isolated node if the partition separates just one node from the rest.
-fn isolated(names: &str) -> Option<&str> {
+fn isolated_node(names: &str) -> Option<&str> {
     let (a, b) = names.split_once(" | ").filter(|(_, rest)| !rest.contains('|'))?;
     let others = if a.contains(' ') { a } else { b };
     let alone = if a.contains(' ') { b } else { a };
@@ -266,7 +289,7 @@ fn isolated(names: &str) -> Option<&str> {
 }
 
 /// Returns a noun phrase that names a kind of fault.
-fn described(what: &str) -> String {
+fn describe_fault(what: &str) -> String {
     match what {
         "drop" => "Random message loss".to_owned(),
         "dup" => "Random message duplication".to_owned(),
@@ -287,44 +310,55 @@ fn describe_operation(f: &str, value: &Value, has_key: bool) -> String {
     let pair = value.as_list().filter(|list| list.len() == 2);
     match (f, pair) {
         ("read", Some([key, value])) if has_key => {
-            format!("read {} = {}", key_name(key), short(value))
+            format!("read {} = {}", key_name(key), format_truncated(value))
         }
         ("peek", Some([key, value])) => {
-            format!("saw {} = {}, which may be stale,", key_name(key), short(value))
+            format!("saw {} = {}, which may be stale,", key_name(key), format_truncated(value))
         }
         ("poke", Some([key, value])) => {
-            format!("wrote {} = {}, which may not be replicated yet,", key_name(key), short(value))
+            format!(
+                "wrote {} = {}, which may not be replicated yet,",
+                key_name(key),
+                format_truncated(value)
+            )
         }
-        ("write", Some([key, value])) => format!("wrote {} = {}", key_name(key), short(value)),
+        ("write", Some([key, value])) => {
+            format!("wrote {} = {}", key_name(key), format_truncated(value))
+        }
         ("cas", Some([key, change])) => match change.as_list() {
             Some([from, to]) => {
-                format!("changed {} from {} to {}", key_name(key), short(from), short(to))
+                format!(
+                    "changed {} from {} to {}",
+                    key_name(key),
+                    format_truncated(from),
+                    format_truncated(to)
+                )
             }
             _ => format!("changed {}", key_name(key)),
         },
         ("read", _) => match value.as_list() {
             Some([]) => "read no values".to_owned(),
-            Some([one]) => format!("read one value: {}", short(one)),
-            Some(list) => format!("read {} values: {}", list.len(), short(value)),
-            None => format!("read {}", short(value)),
+            Some([one]) => format!("read one value: {}", format_truncated(one)),
+            Some(list) => format!("read {} values: {}", list.len(), format_truncated(value)),
+            None => format!("read {}", format_truncated(value)),
         },
         ("txn" | "send" | "poll", _) => {
             let steps = value.as_list().unwrap_or_default();
-            let steps: Vec<_> = steps.iter().map(step).collect();
-            cut(&steps.join(", "), TRANSACTION_CHARS_MAX).into_owned()
+            let steps: Vec<_> = steps.iter().map(describe_step).collect();
+            truncate(&steps.join(", "), TRANSACTION_CHARS_MAX).into_owned()
         }
-        ("add", _) => format!("added {}", short(value)),
+        ("add", _) => format!("added {}", format_truncated(value)),
         ("say", _) if value.get("room").is_some() => {
             format!("said {}", describe_chat_message(value))
         }
-        ("history", _) if value.get("room").is_some() => read_room(value),
-        _ => format!("requested {f} and got {}", short(value)),
+        ("history", _) if value.get("room").is_some() => describe_room_messages(value),
+        _ => format!("requested {f} and got {}", format_truncated(value)),
     }
 }
 
 /// Describes a chat message: `hello in lobby, as message 3`.
 fn describe_chat_message(message: &Value) -> String {
-    let field = |name| message.get(name).filter(|it| !it.is_nil()).map(short);
+    let field = |name| message.get(name).filter(|it| !it.is_nil()).map(format_truncated);
     let text = field("text").unwrap_or_default();
     let room = field("room").map(|room| format!(" in {room}")).unwrap_or_default();
     let number = field("sequence").map(|number| format!(", as message {number}"));
@@ -332,12 +366,14 @@ fn describe_chat_message(message: &Value) -> String {
 }
 
 /// Describes the messages read from a room: `"hello" by ada, "bye" by ben in lobby`.
-fn read_room(found: &Value) -> String {
-    let room = found.get("room").map(short).unwrap_or_default();
+fn describe_room_messages(found: &Value) -> String {
+    let room = found.get("room").map(format_truncated).unwrap_or_default();
     let messages = found.get("messages").and_then(Value::as_list).unwrap_or_default();
     let newest = &messages[messages.len().saturating_sub(MESSAGES_SHOWN)..];
     let shown = newest.iter().filter_map(|message| match message.as_list()? {
-        [_, user, text] => Some(format!("\"{}\" by {}", short(text), short(user))),
+        [_, user, text] => {
+            Some(format!("\"{}\" by {}", format_truncated(text), format_truncated(user)))
+        }
         _ => None,
     });
     let shown = shown.collect::<Vec<_>>().join(", ");
@@ -351,7 +387,7 @@ fn read_room(found: &Value) -> String {
 }
 
 /// Describes one step of a transaction or of a log operation.
-fn step(step: &Value) -> String {
+fn describe_step(step: &Value) -> String {
     match step.as_list() {
         Some([f, polled]) if f.as_text() == Some("poll") => {
             let logs = polled.as_pairs().unwrap_or_default();
@@ -363,30 +399,36 @@ fn step(step: &Value) -> String {
         }
         Some([f, key, sent]) if f.as_text() == Some("send") => match sent.as_pair() {
             Some((offset, message)) => {
-                let (message, key, offset) = (short(message), short(key), short(offset));
+                let (message, key, offset) =
+                    (format_truncated(message), format_truncated(key), format_truncated(offset));
                 format!("sent {message} to log {key}, offset {offset}")
             }
-            None => format!("sent {} to log {}", short(sent), short(key)),
+            None => format!("sent {} to log {}", format_truncated(sent), format_truncated(key)),
         },
         Some([f, key, value]) => match f.as_text().unwrap_or_default() {
-            "r" => format!("read {} = {}", key_name(key), short(value)),
-            "w" => format!("wrote {} = {}", key_name(key), short(value)),
-            "append" => format!("appended {} to {}", short(value), key_name(key)),
-            _ => short(step),
+            "r" => format!("read {} = {}", key_name(key), format_truncated(value)),
+            "w" => format!("wrote {} = {}", key_name(key), format_truncated(value)),
+            "append" => format!("appended {} to {}", format_truncated(value), key_name(key)),
+            _ => format_truncated(step),
         },
-        _ => short(step),
+        _ => format_truncated(step),
     }
 }
 
 /// Describes a request whose outcome is unknown.
-fn request(f: &str, value: &Value) -> String {
+fn describe_request(f: &str, value: &Value) -> String {
     match (f, value.as_list()) {
         ("write" | "poke", Some([key, value])) => {
-            format!("write {} = {}", key_name(key), short(value))
+            format!("write {} = {}", key_name(key), format_truncated(value))
         }
         ("cas", Some([key, change])) => match change.as_list() {
             Some([from, to]) => {
-                format!("change {} from {} to {}", key_name(key), short(from), short(to))
+                format!(
+                    "change {} from {} to {}",
+                    key_name(key),
+                    format_truncated(from),
+                    format_truncated(to)
+                )
             }
             _ => format!("change {}", key_name(key)),
         },
@@ -394,20 +436,20 @@ fn request(f: &str, value: &Value) -> String {
             format!("say {}", describe_chat_message(value))
         }
         _ if value.is_nil() => f.to_owned(),
-        _ => format!("{f} {}", short(value)),
+        _ => format!("{f} {}", format_truncated(value)),
     }
 }
 
 /// Returns an error's name, which is either the whole value or its first element.
-fn name(error: &Value) -> &str {
+fn error_name(error: &Value) -> &str {
     let name = error.as_list().map_or(Some(error), <[_]>::first);
     name.and_then(Value::as_text).unwrap_or_default()
 }
 
-fn reason(error: &Value) -> String {
+fn format_error_reason(error: &Value) -> String {
     let text = match error.as_list() {
         Some(list) => list.last().and_then(Value::as_text),
         None => error.as_text(),
     };
-    text.map(|text| format!(": {}", plain(&cut(text, 120)))).unwrap_or_default()
+    text.map(|text| format!(": {}", escape_for_display(&truncate(text, 120)))).unwrap_or_default()
 }

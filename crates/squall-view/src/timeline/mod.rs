@@ -9,11 +9,11 @@ use std::fmt::{self, Write};
 use squall_history::{Kind, Operation, Process, Value};
 
 use self::columns::Columns;
-use crate::ink;
-use crate::plots::ticks_of_time;
+use crate::color;
+use crate::plots::time_ticks;
 use crate::run::{Fault, Run};
 use crate::svg::Px;
-use crate::text::{Safe, counted, cut, duration, seconds};
+use crate::text::{Escaped, format_count, format_duration, format_seconds, truncate};
 
 const STYLE: &str = include_str!("style.css");
 /// The hash of the style sheet, which is the only resource that the content security policy allows.
@@ -48,19 +48,19 @@ struct Timeline<'r> {
 impl<'r> Timeline<'r> {
     fn new(run: &'r Run<'r>) -> Self {
         let operations = &run.operations[..run.operations.len().min(OPERATIONS_MAX)];
-        let columns = Columns::of(operations);
-        let height = height(run, operations, &columns);
+        let columns = Columns::from_operations(operations);
+        let height = required_height(run, operations, &columns);
         Self { run, operations, columns, height }
     }
 
     /// Returns the y coordinate for a time, leaving space for one line of text at the top.
-    fn y(&self, at_ns: u64) -> f32 {
+    fn time_to_y(&self, at_ns: u64) -> f32 {
         LINE + self.height * (at_ns as f32 / self.run.end_ns.max(1) as f32)
     }
 
     fn write(&self, out: &mut String) -> fmt::Result {
         let title = format!("{}: timeline of operations", self.run.workload);
-        let title = Safe(&title);
+        let title = Escaped(&title);
         writeln!(
             out,
             "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\"/>\n\
@@ -68,7 +68,7 @@ impl<'r> Timeline<'r> {
              content=\"default-src 'none'; style-src '{STYLE_HASH}'\"/>\n\
              <title>{title}</title>\n<style>{STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>"
         )?;
-        self.remarks(out)?;
+        self.write_summary(out)?;
         let faults = usize::from(!self.run.faults.is_empty());
         let width = Px(GUTTER + COLUMN * (self.columns.names.len() + faults) as f32);
         let height = Px(self.height + 4.0 * LINE);
@@ -77,23 +77,27 @@ impl<'r> Timeline<'r> {
             writeln!(out, "<text x=\"{}\" y=\"15\">faults</text>", Px(GUTTER + 4.0))?;
         }
         for (column, name) in self.columns.names.iter().enumerate() {
-            let x = Px(self.x(column) + 4.0);
-            writeln!(out, "<text x=\"{x}\" y=\"15\">{}</text>", Safe(&cut(name, COLUMN_CHARS)))?;
+            let x = Px(self.column_to_x(column) + 4.0);
+            writeln!(
+                out,
+                "<text x=\"{x}\" y=\"15\">{}</text>",
+                Escaped(&truncate(name, COLUMN_CHARS))
+            )?;
         }
         writeln!(out, "</svg></header>\n<main><svg width=\"{width}\" height=\"{height}\">")?;
-        self.times(&width, out)?;
-        self.faults(&width, out)?;
+        self.write_time_axis(&width, out)?;
+        self.write_faults(&width, out)?;
         for (place, operation) in self.operations.iter().enumerate() {
-            self.operation(place, operation, out)?;
+            self.write_operation(place, operation, out)?;
         }
         out.write_str("</svg></main>\n</body>\n</html>\n")
     }
 
-    fn x(&self, column: usize) -> f32 {
+    fn column_to_x(&self, column: usize) -> f32 {
         GUTTER + COLUMN * (column + usize::from(!self.run.faults.is_empty())) as f32
     }
 
-    fn remarks(&self, out: &mut String) -> fmt::Result {
+    fn write_summary(&self, out: &mut String) -> fmt::Result {
         let clock = if self.run.is_virtual { "virtual" } else { "real" };
         let count = |kind| self.operations.iter().filter(|it| it.outcome() == kind).count();
         let (ok, info, fail) = (count(Kind::Ok), count(Kind::Info), count(Kind::Fail));
@@ -107,11 +111,11 @@ impl<'r> Timeline<'r> {
              y=\"14\">? info, outcome unknown: {info}</text><rect class=\"fail\" x=\"341\" \
              y=\"3\" width=\"14\" height=\"14\"/><text x=\"361\" y=\"14\">✗ fail, did not \
              happen: {fail}</text></svg></p>",
-            counted(all, "operation"),
-            seconds(self.run.end_ns)
+            format_count(all, "operation"),
+            format_seconds(self.run.end_ns)
         )?;
         if all > self.operations.len() {
-            let rest = counted(all - self.operations.len(), "later operation");
+            let rest = format_count(all - self.operations.len(), "later operation");
             writeln!(
                 out,
                 "<p><strong>{rest} not shown; history.txt has all of them.</strong></p>"
@@ -120,11 +124,11 @@ impl<'r> Timeline<'r> {
         Ok(())
     }
 
-    fn times(&self, width: &Px, out: &mut String) -> fmt::Result {
+    fn write_time_axis(&self, width: &Px, out: &mut String) -> fmt::Result {
         let mut counts = 1..2_000_u64;
         let count_max = counts.find(|count| *count as f32 * 60.0 > self.height).unwrap_or(2_000);
-        for (at, label) in ticks_of_time(self.run.end_ns, count_max) {
-            let (line, text) = (Px(self.y(at)), Px(self.y(at) + 4.0));
+        for (at, label) in time_ticks(self.run.end_ns, count_max) {
+            let (line, text) = (Px(self.time_to_y(at)), Px(self.time_to_y(at) + 4.0));
             write!(out, "<path class=\"tick\" d=\"M{GUTTER} {line}H{width}\"/>")?;
             let x = Px(GUTTER - 6.0);
             writeln!(
@@ -137,7 +141,7 @@ impl<'r> Timeline<'r> {
 
     /// Shades the duration of each fault and labels it with a box. Overlapping boxes share the
     /// width.
-    fn faults(&self, width: &Px, out: &mut String) -> fmt::Result {
+    fn write_faults(&self, width: &Px, out: &mut String) -> fmt::Result {
         let end = |fault: &Fault| fault.end.map_or(self.run.end_ns, |end| end.1);
         let mut free: Vec<u64> = Vec::new();
         let mut lanes = Vec::new();
@@ -149,12 +153,12 @@ impl<'r> Timeline<'r> {
         }
         let lane_width = COLUMN / free.len().max(1) as f32;
         for (fault, lane) in self.run.faults.iter().zip(lanes) {
-            let (top, bottom) = (self.y(fault.begin.1), self.y(end(fault)));
+            let (top, bottom) = (self.time_to_y(fault.begin.1), self.time_to_y(end(fault)));
             let (y, height) = (Px(top), Px((bottom - top).max(2.0)));
             let x = GUTTER + lane_width * lane as f32;
-            let ink = ink::of_fault(&fault.what);
-            let took = duration(end(fault).saturating_sub(fault.begin.1));
-            let about = format!("{} for {took}\n{}", fault.what, fault.whom);
+            let ink = color::for_fault(&fault.kind);
+            let took = format_duration(end(fault).saturating_sub(fault.begin.1));
+            let about = format!("{} for {took}\n{}", fault.kind, fault.targets);
             let (x, text, line) = (Px(x), Px(x + 3.0), Px(top + 11.0));
             let band = Px(GUTTER);
             write!(
@@ -162,26 +166,31 @@ impl<'r> Timeline<'r> {
                 "<rect x=\"{band}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" \
                  fill=\"{ink}\" fill-opacity=\"0.3\"/><g><title>{}</title>\
                  <rect x=\"{x}\" y=\"{y}\" width=\"{}\" height=\"{height}\" fill=\"{ink}\"/>",
-                Safe(&about),
+                Escaped(&about),
                 Px(lane_width - 3.0)
             )?;
-            let name = cut(&fault.what, COLUMN_CHARS / free.len());
-            writeln!(out, "<text x=\"{text}\" y=\"{line}\">{}</text></g>", Safe(&name))?;
+            let name = truncate(&fault.kind, COLUMN_CHARS / free.len());
+            writeln!(out, "<text x=\"{text}\" y=\"{line}\">{}</text></g>", Escaped(&name))?;
         }
         Ok(())
     }
 
-    fn operation(&self, place: usize, operation: &Operation<'_>, out: &mut String) -> fmt::Result {
-        let (column, room_ns) = self.columns.places[place];
+    fn write_operation(
+        &self,
+        place: usize,
+        operation: &Operation<'_>,
+        out: &mut String,
+    ) -> fmt::Result {
+        let (column, room_ns) = self.columns.placements[place];
         let begin = operation.invocation.time;
         let end = operation.completion.map_or(self.run.end_ns, |completion| completion.time);
-        let (x, top) = (self.x(column), self.y(begin));
-        let height = (self.y(end) - top).max(2.0);
+        let (x, top) = (self.column_to_x(column), self.time_to_y(begin));
+        let height = (self.time_to_y(end) - top).max(2.0);
         let outcome = operation.outcome();
         write!(
             out,
             "<g><title>{}</title><rect class=\"{}\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\"/>",
-            Safe(&self.about(operation, end)),
+            Escaped(&self.tooltip(operation, end)),
             outcome.as_str(),
             Px(x + 1.0),
             Px(top),
@@ -191,35 +200,43 @@ impl<'r> Timeline<'r> {
         // Put the label inside the box, or below it if the box is too short. Omit it if the next
         // operation follows too closely.
         let line = if height < LINE { top + height + 9.5 } else { top + 11.0 };
-        if self.y(begin.saturating_add(room_ns)) >= line + 2.5 {
+        if self.time_to_y(begin.saturating_add(room_ns)) >= line + 2.5 {
             let sign = match outcome {
                 Kind::Ok | Kind::Invoke => "",
                 Kind::Info => "? ",
                 Kind::Fail => "✗ ",
             };
-            let text = format!("{sign}{}", words(operation));
+            let text = format!("{sign}{}", operation_label(operation));
             let (x, y) = (Px(x + 4.0), Px(line));
-            write!(out, "<text x=\"{x}\" y=\"{y}\">{}</text>", Safe(&cut(&text, COLUMN_CHARS)))?;
+            write!(
+                out,
+                "<text x=\"{x}\" y=\"{y}\">{}</text>",
+                Escaped(&truncate(&text, COLUMN_CHARS))
+            )?;
         }
         out.write_str("</g>\n")
     }
 
     /// Returns the tooltip for an operation.
-    fn about(&self, operation: &Operation<'_>, end: u64) -> String {
+    fn tooltip(&self, operation: &Operation<'_>, end: u64) -> String {
         let begin = operation.invocation.time;
         let node = operation.invocation.node.as_deref();
         let asked = node.map_or_else(String::new, |node| format!(" to {node}"));
-        let process = name(&operation.invocation.process);
-        let took = duration(end.saturating_sub(begin));
+        let process = process_name(&operation.invocation.process);
+        let took = format_duration(end.saturating_sub(begin));
         let clock = if self.run.is_virtual { "virtual" } else { "real" };
-        let mut about = format!("{process}{asked}: {}\n", words(operation));
+        let mut about = format!("{process}{asked}: {}\n", operation_label(operation));
         about.push_str(&match operation.completion {
             Some(completion) => format!("{} after {took}", completion.kind.as_str()),
             None => format!("no response after {took}"),
         });
-        about.push_str(&format!("\nfrom {} to {} of {clock} time", duration(begin), duration(end)));
+        about.push_str(&format!(
+            "\nfrom {} to {} of {clock} time",
+            format_duration(begin),
+            format_duration(end)
+        ));
         if let Some(error) = operation.error() {
-            about.push_str(&format!("\nerror {}", cut(&error.to_edn(), 300)));
+            about.push_str(&format!("\nerror {}", truncate(&error.to_edn(), 300)));
         }
         about.push_str(&format!("\nevent {} of the history", operation.invocation.index));
         about
@@ -227,7 +244,7 @@ impl<'r> Timeline<'r> {
 }
 
 /// Returns an operation's label: its function and value, or the steps of a transaction.
-fn words(operation: &Operation<'_>) -> String {
+fn operation_label(operation: &Operation<'_>) -> String {
     let value = operation.value();
     let steps = value.as_list().unwrap_or_default();
     let step = |step: &Value| {
@@ -244,7 +261,7 @@ fn words(operation: &Operation<'_>) -> String {
 }
 
 /// Returns a process's name for a column heading.
-fn name(process: &Process) -> String {
+fn process_name(process: &Process) -> String {
     match process {
         Process::Client(number) => format!("process {number}"),
         other => other.to_value().as_text().map_or_else(|| "process".to_owned(), str::to_owned),
@@ -252,8 +269,8 @@ fn name(process: &Process) -> String {
 }
 
 /// Returns a timeline height that is just enough to fit the labels of most operations.
-fn height(run: &Run<'_>, operations: &[Operation<'_>], columns: &Columns<'_>) -> f32 {
-    let mut rooms: Vec<u64> = columns.places.iter().map(|(_, room_ns)| *room_ns).collect();
+fn required_height(run: &Run<'_>, operations: &[Operation<'_>], columns: &Columns<'_>) -> f32 {
+    let mut rooms: Vec<u64> = columns.placements.iter().map(|(_, room_ns)| *room_ns).collect();
     rooms.sort_unstable();
     let usual = rooms.get(rooms.len() / 4).copied().unwrap_or(run.end_ns).max(1);
     let height = LINE * (run.end_ns as f32 / usual as f32);

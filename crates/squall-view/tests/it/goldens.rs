@@ -6,13 +6,13 @@ use std::io::Write;
 use goldenfile::{Mint, differs};
 use squall_history::Kind;
 use squall_view::{
-    Compared, Comparison, Conflict, Curve, Curves, Figures, Log, LogLine, Order, PICTURES, Panel,
-    Run, Shown,
+    ComparedRun, Comparison, Conflict, Curve, Curves, LogDiagram, LogLine, MetricValues,
+    OperationSpan, OrderConstraint, PICTURES, Panel, Run,
 };
 
-use crate::sample::{Asked, SMALL, draw, history};
+use crate::sample::{SMALL, SampleOperation, build_history, draw};
 
-const ASKED: [Asked<'_>; 6] = [
+const ASKED: [SampleOperation<'_>; 6] = [
     (0, "write", "[0,1]", [100, 112], Kind::Ok),
     (1, "read", "[0,1]", [150, 151], Kind::Ok),
     (1, "cas", "[0,[2,3]]", [400, 460], Kind::Fail),
@@ -25,13 +25,13 @@ const ASKED: [Asked<'_>; 6] = [
 fn small_run_matches_golden_files() {
     let mut mint = Mint::new("tests/goldens");
     for picture in PICTURES {
-        put(&mut mint, picture.file, &draw(picture.file, &history(&ASKED), SMALL));
+        write_golden(&mut mint, picture.file, &draw(picture.file, &build_history(&ASKED), SMALL));
     }
 }
 
 #[test]
 fn comparison_matches_golden_files() {
-    let run = |size: &str, rate: &str, verdict: &str| Compared {
+    let run = |size: &str, rate: &str, verdict: &str| ComparedRun {
         values: vec![size.to_owned(), rate.to_owned()],
         verdict: verdict.to_owned(),
     };
@@ -45,27 +45,28 @@ fn comparison_matches_golden_files() {
         panels: vec![
             panel(
                 "latency, ms",
-                Figures::Durations(vec![ms([0, 0, 1, 3]), ms([2, 40, 300, 5_000]), None]),
+                MetricValues::Durations(vec![ms([0, 0, 1, 3]), ms([2, 40, 300, 5_000]), None]),
             ),
-            panel("messages / op", Figures::Amounts(vec![Some(2_820), Some(13_649), None])),
+            panel("messages / op", MetricValues::Amounts(vec![Some(2_820), Some(13_649), None])),
         ],
         command: "squall bench broadcast --vary node-count=5,25 --vary rate=10,100".to_owned(),
     };
     let mut mint = Mint::new("tests/goldens");
-    for (kind, bytes) in comparison.files().unwrap() {
-        put(&mut mint, &format!("comparison.{kind}"), &bytes);
+    for (kind, bytes) in comparison.render_files().unwrap() {
+        write_golden(&mut mint, &format!("comparison.{kind}"), &bytes);
     }
 }
 
 #[test]
 fn conflict_matches_golden_file() {
-    let shown = |name: &str, text: &str, outcome, from_ms: u64, until_ms: Option<u64>| Shown {
-        name: name.to_owned(),
-        text: text.to_owned(),
-        outcome,
-        from_ns: from_ms * 1_000_000,
-        until_ns: until_ms.map(|ms| ms * 1_000_000),
-    };
+    let shown =
+        |name: &str, text: &str, outcome, from_ms: u64, until_ms: Option<u64>| OperationSpan {
+            name: name.to_owned(),
+            text: text.to_owned(),
+            outcome,
+            from_ns: from_ms * 1_000_000,
+            until_ns: until_ms.map(|ms| ms * 1_000_000),
+        };
     let conflict = Conflict {
         title: "G2-item: T1 and T2 missed each other's writes".to_owned(),
         operations: vec![
@@ -73,12 +74,20 @@ fn conflict_matches_golden_file() {
             shown("T2", "process 0: info txn [[\"w\" 8 2]]", Kind::Info, 200, None),
         ],
         orders: vec![
-            Order { from: 0, to: 1, why: "T1 before T2: T1 read what T2 replaced".to_owned() },
-            Order { from: 1, to: 0, why: "T2 before T1: ".to_owned() + &"because ".repeat(30) },
+            OrderConstraint {
+                from: 0,
+                to: 1,
+                why: "T1 before T2: T1 read what T2 replaced".to_owned(),
+            },
+            OrderConstraint {
+                from: 1,
+                to: 0,
+                why: "T2 before T1: ".to_owned() + &"because ".repeat(30),
+            },
         ],
     };
     let mut mint = Mint::new("tests/goldens");
-    put(&mut mint, "conflict.svg", &conflict.svg().unwrap());
+    write_golden(&mut mint, "conflict.svg", &conflict.svg().unwrap());
     let many = Conflict { operations: vec![conflict.operations[0].clone(); 2_000], ..conflict };
     assert!(many.svg().unwrap_err().to_string().contains("too many operations to draw (2000)"));
 }
@@ -89,7 +98,7 @@ fn log_matches_golden_file() {
         name: name.to_owned(),
         seen: seen.iter().map(|(at, value, sent)| (*at, (*value).to_owned(), *sent)).collect(),
     };
-    let log = Log {
+    let log = LogDiagram {
         title: "key \"7\"".to_owned(),
         offsets: vec![0, 1, 9_007_199_254_740_991],
         lines: vec![
@@ -98,16 +107,16 @@ fn log_matches_golden_file() {
         ],
     };
     let mut mint = Mint::new("tests/goldens");
-    put(&mut mint, "log.svg", &log.svg().unwrap());
+    write_golden(&mut mint, "log.svg", &log.svg().unwrap());
     // Only the latest 1,000 offsets are drawn; the rest are counted.
-    let long = Log { offsets: (0..1_200).collect(), ..log };
+    let long = LogDiagram { offsets: (0..1_200).collect(), ..log };
     let long = String::from_utf8(long.svg().unwrap()).unwrap();
     assert!(long.contains("omitted: the first 200 offsets and 2 operations"), "{long}");
 }
 
 #[test]
 fn curves_match_golden_file() {
-    let history = history(&ASKED);
+    let history = build_history(&ASKED);
     let run = Run::read(&history, SMALL.as_bytes(), drop).unwrap();
     let curve = |name: u64| Curve {
         name: name.to_string(),
@@ -120,10 +129,10 @@ fn curves_match_golden_file() {
         are_durations: false,
     };
     let mut mint = Mint::new("tests/goldens");
-    put(&mut mint, "curves.png", &curves.png(&run).unwrap());
+    write_golden(&mut mint, "curves.png", &curves.png(&run).unwrap());
 }
 
-fn put(mint: &mut Mint, file: &str, bytes: &[u8]) {
+fn write_golden(mint: &mut Mint, file: &str, bytes: &[u8]) {
     let differ = if file.ends_with(".png") {
         Box::new(differs::binary_diff) as differs::Differ
     } else {

@@ -6,7 +6,7 @@ use sha2::{Digest, Sha256};
 use squall_history::Kind;
 use squall_view::PICTURES;
 
-use crate::sample::{draw, history, trace};
+use crate::sample::{build_history, build_trace, draw};
 
 /// A string that closes an attribute, a tag, a comment and a script, sends a terminal escape,
 /// reverses the text direction and is invalid XML.
@@ -28,13 +28,13 @@ fn hostile_text_is_escaped_in_every_diagram() {
     let word = serde_json::to_string(HOSTILE).unwrap();
     let asked = [(0, HOSTILE, word.as_str(), [1, 900], Kind::Info)];
     let targets = format!(r#""a":"nemesis","targets":{{"nodes":[{word}]}}"#);
-    let trace = trace(&[
+    let trace = build_trace(&[
         format!(r#""t":0,"k":"fault","id":1,"do":"begin","what":{word},{targets}"#),
         format!(r#""t":0,"k":"send","a":{word},"to":"n0","name":{word},"body":[{word}]"#),
         format!(r#""t":5,"k":"lost","a":"n0","of":1,"why":{word}"#),
     ]);
     for picture in PICTURES {
-        let bytes = draw(picture.file, &history(&asked), &trace);
+        let bytes = draw(picture.file, &build_history(&asked), &trace);
         if picture.file.ends_with(".png") {
             continue;
         }
@@ -57,7 +57,8 @@ fn hostile_text_is_escaped_in_every_diagram() {
 
 #[test]
 fn the_timeline_allows_its_own_style_and_nothing_else() {
-    let page = String::from_utf8(draw("timeline.html", &history(&[]), &trace(&[]))).unwrap();
+    let page =
+        String::from_utf8(draw("timeline.html", &build_history(&[]), &build_trace(&[]))).unwrap();
     let (_, rest) = page.split_once("<style>").unwrap();
     let (style, _) = rest.split_once("</style>").unwrap();
     let hash = base64::prelude::BASE64_STANDARD.encode(Sha256::digest(style));

@@ -1,21 +1,21 @@
 //! Diagrams of empty runs and of runs too large to draw in full.
 
 use squall_history::Kind;
-use squall_view::{Compared, Comparison, PICTURES, Page, Run};
+use squall_view::{ComparedRun, Comparison, PICTURES, Page, Run};
 
-use crate::sample::{Asked, draw, history, trace};
+use crate::sample::{SampleOperation, build_history, build_trace, draw};
 
-fn text(file: &str, asked: &[Asked<'_>], lines: &[String]) -> String {
-    String::from_utf8(draw(file, &history(asked), &trace(lines))).unwrap()
+fn render_to_string(file: &str, asked: &[SampleOperation<'_>], lines: &[String]) -> String {
+    String::from_utf8(draw(file, &build_history(asked), &build_trace(lines))).unwrap()
 }
 
 #[test]
 fn empty_run_has_all_diagrams() {
     for picture in PICTURES {
-        let bytes = draw(picture.file, &history(&[]), &trace(&[]));
+        let bytes = draw(picture.file, &build_history(&[]), &build_trace(&[]));
         assert!(!bytes.is_empty(), "{}", picture.file);
     }
-    assert!(text("rate.svg", &[], &[]).contains("No requests were made."));
+    assert!(render_to_string("rate.svg", &[], &[]).contains("No requests were made."));
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn every_message_of_a_long_run_is_drawn_once() {
     let lines: Vec<_> = (0..30_000).flat_map(message).collect();
     let read = |count: usize| {
         let mut files = Vec::new();
-        let (history, trace) = (history(&[]), trace(&lines[..2 * count]));
+        let (history, trace) = (build_history(&[]), build_trace(&lines[..2 * count]));
         let each = |page: Page| files.push((page.file(), page.draw().unwrap()));
         let run = Run::read(&history, trace.as_bytes(), each).unwrap();
         let picture = PICTURES.iter().find(|picture| picture.file == "messages.svg").unwrap();
@@ -57,7 +57,7 @@ fn many_clients_share_a_column() {
     let ask = |count: usize| {
         let ask =
             |at| format!(r#""t":{at},"k":"send","a":"c{at}","to":"n0","name":"m","body":{{}}"#);
-        text("messages.svg", &[], &(11..11 + count).map(ask).collect::<Vec<_>>())
+        render_to_string("messages.svg", &[], &(11..11 + count).map(ask).collect::<Vec<_>>())
     };
     let (few, many) = (ask(2), ask(5));
     assert!(few.contains(">c11</text>") && !few.contains("share a column"));
@@ -66,11 +66,11 @@ fn many_clients_share_a_column() {
 
 #[test]
 fn omitted_operations_are_counted() {
-    let asked: Vec<Asked<'_>> =
+    let asked: Vec<SampleOperation<'_>> =
         (0..50_002).map(|at| (0, "read", "1", [at, at], Kind::Ok)).collect();
-    let page = text("timeline.html", &asked, &[]);
+    let page = render_to_string("timeline.html", &asked, &[]);
     assert!(page.contains("2 later operations not shown"));
-    assert!(!text("timeline.html", &asked[..50_000], &[]).contains("not shown"));
+    assert!(!render_to_string("timeline.html", &asked[..50_000], &[]).contains("not shown"));
 }
 
 #[test]
@@ -80,27 +80,27 @@ fn renumbered_client_keeps_its_column() {
         (1, "read", "2", [0, 2_000], Kind::Ok),
         (2, "read", "3", [1_500, 1_600], Kind::Ok),
     ];
-    let page = text("timeline.html", &asked, &[]);
+    let page = render_to_string("timeline.html", &asked, &[]);
     assert!(page.contains(">process 0, …</text>") && !page.contains(">process 2</text>"));
 }
 
 #[test]
 fn invalid_trace_is_rejected_with_its_line_number() {
-    let history = history(&[]);
+    let history = build_history(&[]);
     let refused =
         |trace: &str| Run::read(&history, trace.as_bytes(), drop).unwrap_err().to_string();
     assert!(refused("").starts_with("line 1 of the trace: "));
-    let damaged = trace(&[r#""t":0,"k":"phase","a":"n0""#.into(), r#""k":"send""#.into()]);
+    let damaged = build_trace(&[r#""t":0,"k":"phase","a":"n0""#.into(), r#""k":"send""#.into()]);
     assert!(refused(&damaged).starts_with("line 3 of the trace: "));
 }
 
 #[test]
 fn comparison_accepts_zero_to_1000_runs() {
     let of = |count: usize| Comparison {
-        runs: vec![Compared::default(); count],
+        runs: vec![ComparedRun::default(); count],
         ..Comparison::default()
     };
-    assert!(of(0).files().is_ok() && of(1_000).files().is_ok());
-    let why = of(1_001).files().unwrap_err().to_string();
+    assert!(of(0).render_files().is_ok() && of(1_000).render_files().is_ok());
+    let why = of(1_001).render_files().unwrap_err().to_string();
     assert_eq!(why, "too many runs to compare (1001)");
 }

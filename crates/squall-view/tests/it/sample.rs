@@ -8,10 +8,10 @@ use squall_view::{PICTURES, Run};
 pub(crate) const SMALL: &str = include_str!("small.jsonl");
 
 /// An operation: its process, function, value, start and end times in ms, and outcome.
-pub(crate) type Asked<'a> = (i64, &'a str, &'a str, [u64; 2], Kind);
+pub(crate) type SampleOperation<'a> = (i64, &'a str, &'a str, [u64; 2], Kind);
 
 /// Builds a history with its events sorted by time.
-pub(crate) fn history(asked: &[Asked<'_>]) -> History {
+pub(crate) fn build_history(asked: &[SampleOperation<'_>]) -> History {
     let mut events = Vec::new();
     for (process, f, value, [begin, end], outcome) in asked {
         for (at, kind) in [(begin, Kind::Invoke), (end, *outcome)] {
@@ -28,7 +28,7 @@ pub(crate) fn history(asked: &[Asked<'_>]) -> History {
 }
 
 /// Builds a trace by numbering `lines` and prepending the header of `SMALL`.
-pub(crate) fn trace(lines: &[String]) -> String {
+pub(crate) fn build_trace(lines: &[String]) -> String {
     let header = SMALL.lines().next().unwrap();
     let mut trace = format!("{header}\n");
     for (e, line) in lines.iter().enumerate() {

@@ -13,6 +13,6 @@ fn log_lines_that_only_quote_a_message_are_left_out() {
     ];
     let line = |text| json!({ "e": 1, "t": 0, "k": "line", "a": "n1", "text": text }).to_string();
     let trace = format!("{{}}\n{}", logged.map(line).join("\n"));
-    let steps = Sequence::of(trace.as_bytes(), None, &[]).steps;
+    let steps = Sequence::from_trace(trace.as_bytes(), None, &[]).steps;
     assert_eq!(steps.iter().map(|step| &step.text).collect::<Vec<_>>(), logged[2..]);
 }

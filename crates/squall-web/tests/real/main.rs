@@ -16,18 +16,18 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::routing::get;
 use serde_json::{Value, json};
-use squall_raft_kv::message::{Redis, Word};
+use squall_raft_kv::message::{Command, Redis};
 use squall_raft_kv::node::node;
 use squall_tcp::{Member, MemberHandle, Options, Peer};
-use squall_web::{Entry, Error, Json, Limits, Running, start_api};
+use squall_web::{AccessControl, Error, Json, Limits, ServerHandle, start_api};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-type Node = MemberHandle<Word>;
+type Node = MemberHandle<Command>;
 
 async fn read(State(node): State<Node>, Path(key): Path<String>) -> Result<String, Error> {
-    match node.request(Word::Get(key.into_bytes())).await? {
-        Word::Value(Some(value)) => Ok(String::from_utf8_lossy(&value).into_owned()),
+    match node.request(Command::Get(key.into_bytes())).await? {
+        Command::Value(Some(value)) => Ok(String::from_utf8_lossy(&value).into_owned()),
         _ => Err(Error::not_found()),
     }
 }
@@ -38,32 +38,32 @@ async fn write(
     Json(value): Json<Value>,
 ) -> Result<(), Error> {
     let value = value.to_string().into_bytes();
-    node.request(Word::Set { key: key.into_bytes(), value, only_if: None }).await?;
+    node.request(Command::Set { key: key.into_bytes(), value, only_if: None }).await?;
     Ok(())
 }
 
 /// A single-member group with a web server.
 struct Service {
-    folder: PathBuf,
+    dir: PathBuf,
     stop: Arc<AtomicBool>,
     member: Option<JoinHandle<()>>,
-    web: Option<Running>,
+    web: Option<ServerHandle>,
     node: Node,
 }
 
-fn local(port: u16) -> SocketAddr {
+fn local_address(port: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }
 
 impl Service {
     fn start() -> Self {
-        let folder = tempfile::tempdir().expect("a temporary directory").keep();
-        let peer = Peer { name: "n1".to_owned(), address: local(0).to_string() };
+        let dir = tempfile::tempdir().expect("a temporary directory").keep();
+        let peer = Peer { name: "n1".to_owned(), address: local_address(0).to_string() };
         let options = Options {
             members: vec![peer],
             me: 0,
-            clients: local(0),
-            data: folder.clone(),
+            clients: local_address(0),
+            data: dir.clone(),
             recovers: false,
             trace: None,
             fail_sync: None,
@@ -73,12 +73,12 @@ impl Service {
         let (node, stop) = (member.requests(), Arc::new(AtomicBool::new(false)));
         let has_stopped = Arc::clone(&stop);
         let member = thread::spawn(move || member.run(&has_stopped).unwrap());
-        let listener = TcpListener::bind(local(0)).unwrap();
+        let listener = TcpListener::bind(local_address(0)).unwrap();
         let routes = Router::new().route("/key/{key}", get(read).put(write));
         let (routes, limits) = (routes.with_state(node.clone()), Limits::default());
-        let web = start_api(listener, routes, limits, Entry::default()).unwrap();
-        let service = Self { folder, stop, member: Some(member), web: Some(web), node };
-        service.until_it_says("PUT /key/first", "1", 200);
+        let web = start_api(listener, routes, limits, AccessControl::default()).unwrap();
+        let service = Self { dir, stop, member: Some(member), web: Some(web), node };
+        service.wait_for_status("PUT /key/first", "1", 200);
         service
     }
 
@@ -89,7 +89,7 @@ impl Service {
     }
 
     /// Sends `bytes`, and reads until the server closes the connection.
-    fn say(&self, bytes: &[u8]) -> String {
+    fn send_raw(&self, bytes: &[u8]) -> String {
         let mut stream = self.connect();
         // The write may fail if the server rejects the request early and closes the connection.
         stream.write_all(bytes).ok();
@@ -103,17 +103,20 @@ impl Service {
     }
 
     /// Sends a request, and returns the status and body of the response.
-    fn ask(&self, what: &str, headers: &str, body: &str) -> (u16, String) {
+    fn request(&self, what: &str, headers: &str, body: &str) -> (u16, String) {
         let address = self.web.as_ref().unwrap().address();
         let host =
             if headers.contains("Host:") { String::new() } else { format!("Host: {address}\r\n") };
         let head = format!("{what} HTTP/1.1\r\n{host}Connection: close\r\n{headers}");
-        parts(&self.say(format!("{head}Content-Length: {}\r\n\r\n{body}", body.len()).as_bytes()))
+        parse_response(
+            &self
+                .send_raw(format!("{head}Content-Length: {}\r\n\r\n{body}", body.len()).as_bytes()),
+        )
     }
 
-    fn until_it_says(&self, what: &str, body: &str, status: u16) {
+    fn wait_for_status(&self, what: &str, body: &str, status: u16) {
         let begun = Instant::now();
-        while self.ask(what, "", body).0 != status {
+        while self.request(what, "", body).0 != status {
             assert!(begun.elapsed() < PATIENCE, "{what} does not get {status}");
             thread::sleep(Duration::from_millis(5));
         }
@@ -123,28 +126,28 @@ impl Service {
 impl Drop for Service {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
-        self.ask("GET /key/first", "", "");
+        self.request("GET /key/first", "", "");
         self.member.take().unwrap().join().unwrap();
         self.web = None;
-        fs::remove_dir_all(&self.folder).unwrap();
+        fs::remove_dir_all(&self.dir).unwrap();
     }
 }
 
-fn parts(answer: &str) -> (u16, String) {
+fn parse_response(answer: &str) -> (u16, String) {
     let (head, body) = answer.split_once("\r\n\r\n").unwrap_or((answer, ""));
     let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
     (status.unwrap_or(0), body.to_owned())
 }
 
-fn error(text: &str) -> String {
+fn error_body(text: &str) -> String {
     json!({ "error": text }).to_string()
 }
 
 #[test]
 fn value_written_over_http_can_be_read() {
     let service = Service::start();
-    assert_eq!(service.ask("PUT /key/x", "", "{\"a\":7}").0, 200);
-    assert_eq!(service.ask("GET /key/x", "", ""), (200, "{\"a\":7}".to_owned()));
+    assert_eq!(service.request("PUT /key/x", "", "{\"a\":7}").0, 200);
+    assert_eq!(service.request("GET /key/x", "", ""), (200, "{\"a\":7}".to_owned()));
 }
 
 #[test]
@@ -174,10 +177,10 @@ fn invalid_requests_get_json_errors() {
              it with --announce HOST:PORT",
         ),
     ] {
-        assert_eq!(service.ask(what, headers, body), (status, error(text)), "{what}");
+        assert_eq!(service.request(what, headers, body), (status, error_body(text)), "{what}");
     }
     let of_us = format!("Origin: http://{own}\r\n");
-    assert_eq!(service.ask("PUT /key/x", &of_us, "1").0, 200);
+    assert_eq!(service.request("PUT /key/x", &of_us, "1").0, 200);
 }
 
 #[test]
@@ -187,8 +190,8 @@ fn truncated_request_writes_nothing() {
     let mut stream = service.connect();
     stream.write_all(half).unwrap();
     drop(stream);
-    assert!(service.say(b"\x16\x03\x01 this is no HTTP\r\n\r\n").starts_with("HTTP/1.1 400"));
-    assert_eq!(service.ask("GET /key/half", "", "").0, 404);
+    assert!(service.send_raw(b"\x16\x03\x01 this is no HTTP\r\n\r\n").starts_with("HTTP/1.1 400"));
+    assert_eq!(service.request("GET /key/half", "", "").0, 404);
 }
 
 /// Simulates connections that close while their requests are pending. Their client names are
@@ -203,10 +206,11 @@ fn concurrent_requests_are_unaffected_by_cancellations() {
                 let node = service.node.clone();
                 let (key, value) = (vec![b'k', at], vec![round, at]);
                 tokio::spawn(async move {
-                    let set = Word::Set { key: key.clone(), value: value.clone(), only_if: None };
+                    let set =
+                        Command::Set { key: key.clone(), value: value.clone(), only_if: None };
                     node.request(set).await.unwrap();
-                    let read = node.request(Word::Get(key)).await.unwrap();
-                    assert_eq!(read, Word::Value(Some(value)));
+                    let read = node.request(Command::Get(key)).await.unwrap();
+                    assert_eq!(read, Command::Value(Some(value)));
                 })
             };
             let all: Vec<_> = (0..100).map(ask).collect();
@@ -228,7 +232,7 @@ fn requests_fail_definitely_after_the_member_stops() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
     assert!(runtime.block_on(node.status()).is_some());
     drop(service);
-    let refusal = runtime.block_on(node.request(Word::Get(vec![1]))).unwrap_err();
+    let refusal = runtime.block_on(node.request(Command::Get(vec![1]))).unwrap_err();
     assert!(refusal.is_definite(), "{refusal}");
     assert_eq!(runtime.block_on(node.status()), None);
 }

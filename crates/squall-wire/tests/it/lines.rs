@@ -1,6 +1,6 @@
 //! Checks each rule of the envelope format with an input line and its expected result.
 
-use squall_wire::{Id, LineFault, parse_line, write_line, write_node_line};
+use squall_wire::{Id, LineErrorKind, parse_line, write_line, write_node_line};
 
 #[test]
 fn a_message_is_read_without_touching_its_body() {
@@ -38,7 +38,7 @@ fn non_integer_ids_never_match() {
         );
         let head = parse_line(text.as_bytes()).unwrap().head;
         assert_eq!((head.in_reply_to, head.msg_id), (expected, expected), "{written}");
-        assert_eq!(head.msg_id.is_odd(), expected == Id::Other);
+        assert_eq!(head.msg_id.is_invalid(), expected == Id::Other);
     }
 }
 
@@ -183,7 +183,7 @@ fn excessive_nesting_is_rejected_in_any_position() {
     assert!(serde_json::from_str::<serde_json::Value>(read.body).is_ok());
     for text in [line(&nested(128)), line(&nested(100_000))] {
         let error = parse_line(text.as_bytes()).unwrap_err();
-        assert_eq!((&error.fault, error.column), (&LineFault::TooDeep, 32 + 127));
+        assert_eq!((&error.fault, error.column), (&LineErrorKind::TooDeep, 32 + 127));
         assert_eq!(error.to_string(), "the body is nested deeper than 127 levels");
     }
     // Brackets inside strings do not count as nesting.

@@ -6,7 +6,7 @@ use squall_wire::{
 };
 
 /// Generates bytes that resemble a line closely enough to pass the first checks.
-fn nearly_a_line() -> impl Strategy<Value = Vec<u8>> {
+fn line_like_bytes() -> impl Strategy<Value = Vec<u8>> {
     const PARTS: [&[u8]; 20] = [
         b"{",
         b"}",
@@ -36,7 +36,7 @@ fn nearly_a_line() -> impl Strategy<Value = Vec<u8>> {
 proptest! {
     #[test]
     fn parsing_never_panics(
-        bytes in prop_oneof![nearly_a_line(), prop::collection::vec(any::<u8>(), 0..64)]
+        bytes in prop_oneof![line_like_bytes(), prop::collection::vec(any::<u8>(), 0..64)]
     ) {
         match parse_line(&bytes) {
             Ok(line) => prop_assert!(line.rest.len() < bytes.len()),
@@ -74,7 +74,7 @@ proptest! {
         write_binary(&mut body, &name, id, id, &bytes);
         let (read_name, read) = decode_binary(&body).unwrap();
         prop_assert_eq!((&*read_name, &read), (&*name, &bytes));
-        prop_assert_eq!(squall_wire::Head::of(&body).msg_id.number(), id);
+        prop_assert_eq!(squall_wire::Head::parse(&body).msg_id.number(), id);
         let mut frame = Vec::new();
         write_frame(&mut frame, &bytes).unwrap();
         prop_assert_eq!(read_frame(&frame).unwrap().unwrap().payload, &bytes[..]);

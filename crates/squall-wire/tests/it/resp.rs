@@ -1,13 +1,13 @@
 //! Parsing of Redis requests that arrive whole or in fragments.
 
 use proptest::prelude::*;
-use squall_wire::resp::{Partial, read_request};
+use squall_wire::resp::{ParseState, read_request};
 
-fn words() -> impl Strategy<Value = Vec<Vec<u8>>> {
+fn arbitrary_args() -> impl Strategy<Value = Vec<Vec<u8>>> {
     prop::collection::vec(prop::collection::vec(any::<u8>(), 0..40), 1..6)
 }
 
-fn written(parts: &[Vec<u8>]) -> Vec<u8> {
+fn encode_request(parts: &[Vec<u8>]) -> Vec<u8> {
     let mut bytes = format!("*{}\r\n", parts.len()).into_bytes();
     for part in parts {
         bytes.extend_from_slice(format!("${}\r\n", part.len()).as_bytes());
@@ -21,13 +21,14 @@ proptest! {
     /// A request parses the same however it is fragmented, and the bytes after it are not consumed.
     #[test]
     fn fragmented_request_parses_like_a_whole_one(
-        parts in words(),
+        parts in arbitrary_args(),
         steps in prop::collection::vec(1_usize..30, 1..9),
     ) {
-        let mut bytes = written(&parts);
+        let mut bytes = encode_request(&parts);
         let end = bytes.len();
         bytes.extend_from_slice(b"*1\r\n$4\r\nPING\r\n");
-        let (mut partial, mut upto, mut steps) = (Partial::default(), 0, steps.into_iter().cycle());
+        let (mut partial, mut upto, mut steps) =
+            (ParseState::default(), 0, steps.into_iter().cycle());
         let request = loop {
             if let Some(request) = read_request(&mut partial, &bytes[..upto]).unwrap() {
                 break request;
@@ -46,7 +47,7 @@ proptest! {
     #[test]
     fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let bytes = [&b"*3\r\n"[..], &bytes].concat();
-        read_request(&mut Partial::default(), &bytes).ok();
+        read_request(&mut ParseState::default(), &bytes).ok();
     }
 }
 
@@ -55,8 +56,8 @@ proptest! {
 #[test]
 fn a_long_request_in_small_pieces_is_read_once() {
     let parts = vec![Vec::new(); 200_000];
-    let bytes = written(&parts);
-    let mut partial = Partial::default();
+    let bytes = encode_request(&parts);
+    let mut partial = ParseState::default();
     for upto in 0..bytes.len() {
         assert_eq!(read_request(&mut partial, &bytes[..upto]), Ok(None));
     }
@@ -66,7 +67,7 @@ fn a_long_request_in_small_pieces_is_read_once() {
 #[test]
 fn quotes_group_words_in_inline_commands() {
     let read = |line: &str| -> Result<Vec<String>, String> {
-        let request = read_request(&mut Partial::default(), line.as_bytes());
+        let request = read_request(&mut ParseState::default(), line.as_bytes());
         let request = request.map_err(|error| error.to_string())?.unwrap();
         Ok(request.parts.into_iter().map(|part| line[part].to_owned()).collect())
     };

@@ -16,9 +16,9 @@ pub(super) type Replies = Vec<(ActorId, Option<Map<String, Value>>)>;
 
 /// Returns the number of matching replies that the plan's clients need, or `None` if each client
 /// trusts its own node.
-pub(super) fn needed(plan: &Plan) -> Option<u64> {
+pub(super) fn required_replies(plan: &Plan) -> Option<u64> {
     let is_tolerant = has_matching_replies(&plan.workload, plan.text_knob("impl").unwrap_or(""));
-    let tolerated = Twins::of(plan).identities().saturating_sub(1) as u64 / 3;
+    let tolerated = Twins::from_plan(plan).identity_count().saturating_sub(1) as u64 / 3;
     plan.number_knob(MATCHING_REPLIES).or(is_tolerant.then_some(tolerated + 1))
 }
 
@@ -26,26 +26,26 @@ impl Clients {
     /// Sends a request to every node. Only one copy of a Byzantine node receives it, so that the
     /// copies disagree on the order of requests.
     pub(super) fn send_to_all(&mut self, client: ActorId, message: &Outgoing, out: &mut Outputs) {
-        for &node in &self.nodes[..self.twins.identities()] {
+        for &node in &self.nodes[..self.twins.identity_count()] {
             let lineage = message.lineage.child(u64::from(node.0));
             let to = self.twins.twin(node).filter(|_| lineage.0 & 1 == 1).unwrap_or(node);
             let message = Outgoing { to, lineage, ..message.clone() };
             out.list.push(Output::Send { from: client, message });
         }
-        let past = self.pasts.entry(client).or_default();
-        if past.repeated.insert(message.msg_id.unwrap_or(0)) {
+        let past = self.call_histories.entry(client).or_default();
+        if past.retried_ids.insert(message.msg_id.unwrap_or(0)) {
             past.replies.clear();
         }
     }
 
     /// Records a reply, and returns whether enough nodes have now sent the same one.
-    pub(super) fn is_confirmed(&mut self, client: ActorId, reply: &Envelope) -> bool {
+    pub(super) fn record_reply(&mut self, client: ActorId, reply: &Envelope) -> bool {
         let Some(needed) = self.matching_replies else { return true };
         let mut body: Option<Map<String, Value>> = serde_json::from_slice(&reply.body).ok();
         if let Some(fields) = &mut body {
             fields.retain(|name, _| name != "msg_id" && name != "text");
         }
-        let replies = &mut self.pasts.entry(client).or_default().replies;
+        let replies = &mut self.call_histories.entry(client).or_default().replies;
         let sender = self.twins.identity(reply.src);
         let others = replies.iter().filter(|(from, other)| *from != sender && *other == body);
         let count = others.count() as u64 + 1;

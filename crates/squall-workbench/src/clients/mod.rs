@@ -5,30 +5,32 @@
 //! its final requests. The host is plain data and its random draws are keyed by slot number, so a
 //! run can be cloned, and a slot can be omitted without affecting the others.
 
-mod by_hand;
 mod calls;
+mod manual;
 mod matching;
 mod phases;
 mod pipeline;
-mod servers;
+mod retries;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
 use squall_node::{
-    ActorId, Bytes, Duration, Instant, Lineage, Moment, Random, Token, draw_key, word,
+    ActorId, Bytes, Duration, Instant, Lineage, Moment, Random, Token, draw_key, random_word,
 };
 use squall_world::{
-    Finding, Host, HostInput, Life, Notice, Output, Outputs, Plan, Progress, Twins,
+    Finding, Host, HostInput, LifecycleChange, Notice, Output, Outputs, Plan, Progress, Twins,
 };
 
 use squall_workload::{DOMAIN_SLOT, Machine, Request, Workload, slot_random};
 
-pub use self::by_hand::{Asked, ByHand, Load, check_by_hand, functions_by_hand};
-pub(crate) use self::by_hand::{FINISH, LOADS, NEXT};
+pub(crate) use self::manual::{FINISH, LOADS, NEXT};
+pub use self::manual::{
+    LoadChange, ManualActions, ManualRequest, check_manual_request, manual_functions,
+};
 pub(crate) use self::matching::MATCHING_REPLIES;
-pub(crate) use self::pipeline::{REORDERING, check as check_pipeline};
+pub(crate) use self::pipeline::{REORDERING, check_pipelining as check_pipeline};
 pub(crate) use squall_workload::manual::ASKS;
 
 const DOMAIN_INIT: u64 = 0x696e_6974_0000_0001;
@@ -45,7 +47,7 @@ pub(crate) struct Timeouts {
 
 impl Timeouts {
     /// Returns the timeouts configured in a plan.
-    pub(crate) fn of(plan: &Plan) -> Self {
+    pub(crate) fn from_plan(plan: &Plan) -> Self {
         let ms =
             |knob: &str, usual: u64| Duration::from_millis(plan.number_knob(knob).unwrap_or(usual));
         Self { init: ms("init_timeout_ms", 10_000), rpc: ms("rpc_timeout_ms", 5_000) }
@@ -74,32 +76,32 @@ pub(crate) struct Clients {
     matching_replies: Option<u64>,
 
     /// The manual actions, and the start of the main phase, from which their times are measured.
-    by_hand: ByHand,
-    main_at: Instant,
+    manual_actions: ManualActions,
+    main_phase_start: Instant,
     /// Number of manual clients so far. They are numbered downward from -1.
     manual_clients_count: i64,
 
     /// The first client, which exists in every run.
-    first: ActorId,
+    first_client: ActorId,
     next_actor: u32,
     next_name: u64,
-    tokens: u64,
-    due: BTreeMap<u64, Due>,
+    last_token: u64,
+    timers: BTreeMap<u64, ClientTimer>,
     calls: BTreeMap<ActorId, Call>,
-    pasts: BTreeMap<ActorId, Past>,
+    call_histories: BTreeMap<ActorId, CallHistory>,
 
     workers: Vec<Worker>,
     /// Number of workers that run the workload. The rest send manual requests.
     regular_workers: usize,
-    starts: BTreeMap<ActorId, u64>,
+    start_counts: BTreeMap<ActorId, u64>,
     /// Clients whose `init` timed out. Their node may still flush a buffered response.
-    silent: BTreeSet<ActorId>,
+    timed_out_inits: BTreeSet<ActorId>,
     /// Nodes that exited on their own.
-    gone: BTreeSet<ActorId>,
+    exited_nodes: BTreeSet<ActorId>,
     /// Nodes that were killed and have not yet responded to a new `init`.
-    down: BTreeSet<ActorId>,
+    down_nodes: BTreeSet<ActorId>,
     /// Nodes that have been paused since they were sent `init`, and whether they are still paused.
-    paused: BTreeMap<ActorId, bool>,
+    paused_nodes: BTreeMap<ActorId, bool>,
     /// The maximum gap between two slots in ns, or 0 if the load has stopped.
     gap_max_ns: u64,
     /// The next slot and the token of its timer.
@@ -110,7 +112,7 @@ pub(crate) struct Clients {
     /// to maintain the requested rate.
     slot_delay: Duration,
     /// A slot that is waiting for an idle worker.
-    waiting: Option<u64>,
+    waiting_slot: Option<u64>,
     pending_setup: usize,
 }
 
@@ -128,7 +130,7 @@ enum Phase {
 
 /// The purpose of a client timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Due {
+enum ClientTimer {
     Slot(u64),
     /// A manual request is due.
     Asked(usize),
@@ -151,29 +153,29 @@ struct Call {
     node: ActorId,
     msg_id: u64,
     request: Request,
-    purpose: Purpose,
+    purpose: CallPurpose,
     /// Number of retries so far.
-    repeats: u64,
+    retries: u64,
     /// For a follow-up request, the operation's first request and its result.
-    first: Option<Box<(Request, String)>>,
+    first_request: Option<Box<(Request, String)>>,
 }
 
 /// A client's past requests and responses.
 #[derive(Clone, Debug, Default)]
-struct Past {
+struct CallHistory {
     /// The id of the latest request. Ids start at 1.
-    asked: u64,
+    last_request_id: u64,
     /// Requests that were retried, and may therefore get several responses.
-    repeated: BTreeSet<u64>,
+    retried_ids: BTreeSet<u64>,
     /// Ids of the requests that were answered.
-    answered: BTreeSet<u64>,
+    answered_ids: BTreeSet<u64>,
     /// The latest response and the id of its request, for reporting duplicate responses.
-    last_answer: Option<(u64, Bytes)>,
+    last_response: Option<(u64, Bytes)>,
     replies: matching::Replies,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Purpose {
+enum CallPurpose {
     Init,
     /// The `init` request to a restarted node.
     InitAgain,
@@ -185,35 +187,35 @@ enum Purpose {
 struct Worker {
     process: i64,
     /// For a manual worker, the index of the node that it sends requests to.
-    hand: Option<usize>,
+    manual_target: Option<usize>,
     client: Option<ActorId>,
-    msg_ids: u64,
+    last_msg_id: u64,
     is_busy: bool,
     is_final: bool,
     has_finished: bool,
     /// The worker's next request in the final phase.
-    further: Option<Request>,
+    next_final_request: Option<Request>,
     /// The time at which the worker entered the final phase or last made progress in it.
     progressed_at: Instant,
     /// Requests sent behind the open one, in order.
-    queued: VecDeque<pipeline::Queued>,
-    retries: servers::Retries,
+    queued: VecDeque<pipeline::QueuedCall>,
+    retries: retries::RetryState,
 }
 
 impl Worker {
     fn new(process: i64) -> Self {
         Self {
             process,
-            hand: None,
+            manual_target: None,
             client: None,
-            msg_ids: 0,
+            last_msg_id: 0,
             is_busy: false,
             is_final: false,
             has_finished: false,
-            further: None,
+            next_final_request: None,
             progressed_at: Instant(0),
             queued: VecDeque::new(),
-            retries: servers::Retries::default(),
+            retries: retries::RetryState::default(),
         }
     }
 }
@@ -221,7 +223,7 @@ impl Worker {
 /// Returns the time between the previous slot and `slot`.
 #[must_use]
 pub(crate) fn slot_gap(seed: u64, slot: u64, gap_max_ns: u64) -> Duration {
-    let mut random = Random::new(word(draw_key(seed, DOMAIN_SLOT, slot, PURPOSE_GAP), 0, 0));
+    let mut random = Random::new(random_word(draw_key(seed, DOMAIN_SLOT, slot, PURPOSE_GAP), 0, 0));
     Duration(random.below(gap_max_ns.saturating_add(1)))
 }
 
@@ -231,11 +233,11 @@ impl Clients {
         plan: &Arc<Plan>,
         workload: &'static Workload,
         nodes: Vec<ActorId>,
-        first: ActorId,
+        first_client: ActorId,
     ) -> Self {
         let concurrency = plan.number_knob("concurrency").unwrap_or(nodes.len() as u64);
         let concurrency = i64::try_from(concurrency).unwrap_or(i64::MAX);
-        let (machine, twins) = ((workload.machine)(plan), Twins::of(plan));
+        let (machine, twins) = ((workload.machine)(plan), Twins::from_plan(plan));
         let is_target = |id: &ActorId| {
             plan.is_target(&plan.nodes[id.index()])
                 && (machine.uses_byzantine_nodes() || !twins.is_byzantine(*id))
@@ -245,40 +247,40 @@ impl Clients {
             workload,
             machine,
             plan: Arc::clone(plan),
-            timeouts: Timeouts::of(plan),
+            timeouts: Timeouts::from_plan(plan),
             targets,
             twins,
-            matching_replies: matching::needed(plan),
+            matching_replies: matching::required_replies(plan),
             nodes,
             phase: Phase::Init,
-            by_hand: ByHand::of(plan).unwrap_or_default(),
-            main_at: Instant(0),
+            manual_actions: ManualActions::from_plan(plan).unwrap_or_default(),
+            main_phase_start: Instant(0),
             manual_clients_count: 0,
-            first,
-            next_actor: first.0,
+            first_client,
+            next_actor: first_client.0,
             next_name: 0,
-            tokens: 0,
-            due: BTreeMap::new(),
+            last_token: 0,
+            timers: BTreeMap::new(),
             calls: BTreeMap::new(),
-            pasts: BTreeMap::new(),
+            call_histories: BTreeMap::new(),
             workers: (0..concurrency).map(Worker::new).collect(),
             regular_workers: usize::try_from(concurrency).unwrap_or(usize::MAX),
-            starts: BTreeMap::new(),
-            silent: BTreeSet::new(),
-            gone: BTreeSet::new(),
-            down: BTreeSet::new(),
-            paused: BTreeMap::new(),
+            start_counts: BTreeMap::new(),
+            timed_out_inits: BTreeSet::new(),
+            exited_nodes: BTreeSet::new(),
+            down_nodes: BTreeSet::new(),
+            paused_nodes: BTreeMap::new(),
             gap_max_ns: plan.ops.gap_max_ns,
             next_slot: None,
             slot_due: Instant(0),
             slot_delay: Duration(0),
-            waiting: None,
+            waiting_slot: None,
             pending_setup: 0,
         }
     }
 
     /// Creates a client.
-    fn open(&mut self, out: &mut Outputs) -> ActorId {
+    fn open_client(&mut self, out: &mut Outputs) -> ActorId {
         let actor = ActorId(self.next_actor);
         let name = format!("c{}", self.next_name);
         self.next_actor += 1;
@@ -287,24 +289,30 @@ impl Clients {
         actor
     }
 
-    fn close(&mut self, client: ActorId, out: &mut Outputs) {
+    fn close_client(&mut self, client: ActorId, out: &mut Outputs) {
         self.calls.remove(&client);
-        self.silent.remove(&client);
-        self.pasts.remove(&client);
+        self.timed_out_inits.remove(&client);
+        self.call_histories.remove(&client);
         out.list.push(Output::Close { actor: client });
     }
 
-    fn arm(&mut self, after: Duration, due: Due, lineage: Lineage, out: &mut Outputs) {
-        self.tokens += 1;
-        self.due.insert(self.tokens, due);
-        let name = out.observing().then(|| due.name());
+    fn arm_timer(
+        &mut self,
+        after: Duration,
+        due: ClientTimer,
+        lineage: Lineage,
+        out: &mut Outputs,
+    ) {
+        self.last_token += 1;
+        self.timers.insert(self.last_token, due);
+        let name = out.is_recording().then(|| due.name());
         // Client timers do not belong to a particular client, so any client id will do.
         let actor = ActorId(self.next_actor.saturating_sub(1));
-        let lineage = lineage.child(self.tokens);
-        out.list.push(Output::Arm { actor, token: Token(self.tokens), after, lineage, name });
+        let lineage = lineage.child(self.last_token);
+        out.list.push(Output::Arm { actor, token: Token(self.last_token), after, lineage, name });
     }
 
-    fn find(&self, node: ActorId, finding: Finding, out: &mut Outputs) {
+    fn report_finding(&self, node: ActorId, finding: Finding, out: &mut Outputs) {
         let text = finding.what.clone();
         let finding = Some(finding);
         out.list.push(Output::Line(squall_world::Line { actor: node, text, finding }));
@@ -315,7 +323,7 @@ impl Clients {
     }
 }
 
-impl Due {
+impl ClientTimer {
     fn name(self) -> String {
         match self {
             Self::Slot(slot) => ["slot ", itoa::Buffer::new().format(slot)].concat(),
@@ -333,43 +341,49 @@ impl Due {
 impl Host for Clients {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         match input {
-            HostInput::Begin => self.begin(at, out),
+            HostInput::Begin => self.start_init_phase(at, out),
             HostInput::Message { to, envelope, name, .. } => {
-                self.message(at, to, envelope, name, out);
+                self.handle_message(at, to, envelope, name, out);
             }
-            HostInput::Timer { token, .. } => match self.due.remove(&token.0) {
-                Some(due) => self.timer(at, due, out),
+            HostInput::Timer { token, .. } => match self.timers.remove(&token.0) {
+                Some(due) => self.handle_timer(at, due, out),
                 None => out.stale = true,
             },
             HostInput::Notice { node, notice: Notice::Started } => {
-                self.gone.remove(&node);
-                self.paused.remove(&node);
-                self.init(at, node, Purpose::InitAgain, out);
+                self.exited_nodes.remove(&node);
+                self.paused_nodes.remove(&node);
+                self.send_init(at, node, CallPurpose::InitAgain, out);
             }
             HostInput::Notice { node, notice: Notice::Paused } => {
-                self.paused.insert(node, true);
+                self.paused_nodes.insert(node, true);
             }
             HostInput::Notice { node, notice: Notice::Resumed } => {
-                self.paused.insert(node, false);
+                self.paused_nodes.insert(node, false);
             }
-            HostInput::Notice { node, notice: Notice::Killed } => self.killed(node, out),
-            HostInput::Notice { node, notice: Notice::Exited } => self.exited(node, out),
-            HostInput::Notice { node, notice: Notice::NotReading } => self.not_reading(node, out),
-            HostInput::Notice { notice: Notice::Misaddressed, .. } => self.misaddressed(out),
+            HostInput::Notice { node, notice: Notice::Killed } => {
+                self.handle_node_killed(node, out);
+            }
+            HostInput::Notice { node, notice: Notice::Exited } => self.handle_node_exit(node, out),
+            HostInput::Notice { node, notice: Notice::NotReading } => {
+                self.report_unread_init(node, out);
+            }
+            HostInput::Notice { notice: Notice::Misaddressed, .. } => {
+                self.handle_misaddressed_message(out);
+            }
             HostInput::Synced { .. } => {}
         }
         Progress::Quiescent
     }
 
-    fn life(&mut self, _: Moment, _: ActorId, _: Life, _: &mut Outputs) -> Progress {
+    fn life(&mut self, _: Moment, _: ActorId, _: LifecycleChange, _: &mut Outputs) -> Progress {
         Progress::Quiescent
     }
 
     fn amend(&mut self, at: Moment, plan: &Arc<Plan>, out: &mut Outputs) {
         self.plan = Arc::clone(plan);
         // Errors in the knobs were already reported when the plan was validated.
-        if let Ok(by_hand) = ByHand::of(plan) {
-            self.amended(at, by_hand, out);
+        if let Ok(by_hand) = ManualActions::from_plan(plan) {
+            self.schedule_added_actions(at, by_hand, out);
         }
     }
 
@@ -388,28 +402,28 @@ impl Host for Clients {
             twins: self.twins,
             matching_replies: self.matching_replies,
             phase: self.phase,
-            by_hand: self.by_hand.clone(),
-            main_at: self.main_at,
+            manual_actions: self.manual_actions.clone(),
+            main_phase_start: self.main_phase_start,
             manual_clients_count: self.manual_clients_count,
-            first: self.first,
+            first_client: self.first_client,
             next_actor: self.next_actor,
             next_name: self.next_name,
-            tokens: self.tokens,
-            due: self.due.clone(),
+            last_token: self.last_token,
+            timers: self.timers.clone(),
             calls: self.calls.clone(),
-            pasts: self.pasts.clone(),
+            call_histories: self.call_histories.clone(),
             workers: self.workers.clone(),
             regular_workers: self.regular_workers,
-            starts: self.starts.clone(),
-            silent: self.silent.clone(),
-            gone: self.gone.clone(),
-            down: self.down.clone(),
-            paused: self.paused.clone(),
+            start_counts: self.start_counts.clone(),
+            timed_out_inits: self.timed_out_inits.clone(),
+            exited_nodes: self.exited_nodes.clone(),
+            down_nodes: self.down_nodes.clone(),
+            paused_nodes: self.paused_nodes.clone(),
             gap_max_ns: self.gap_max_ns,
             next_slot: self.next_slot,
             slot_due: self.slot_due,
             slot_delay: self.slot_delay,
-            waiting: self.waiting,
+            waiting_slot: self.waiting_slot,
             pending_setup: self.pending_setup,
         }))
     }

@@ -1,74 +1,80 @@
 //! The phases of a run, from `init` to the last operation.
 
-use squall_node::{ActorId, Duration, Instant, Lineage, Moment, draw_key, quoted};
+use squall_node::{ActorId, Duration, Instant, Lineage, Moment, draw_key, to_json_string};
 use squall_world::{Finding, Output, Outputs, Phase as Told};
 
-use super::servers::Retry;
+use super::retries::RetryDecision;
 use super::{
-    Call, Clients, DOMAIN_INIT, DOMAIN_SLOT, Due, FINAL_IDLE_TIMEOUT, FLUSH_GRACE, Phase, Purpose,
-    SETUP_TIMEOUT, Worker, slot_gap, slot_random,
+    Call, CallPurpose, ClientTimer, Clients, DOMAIN_INIT, DOMAIN_SLOT, FINAL_IDLE_TIMEOUT,
+    FLUSH_GRACE, Phase, SETUP_TIMEOUT, Worker, slot_gap, slot_random,
 };
-use crate::in_force::TORN_WRITE;
-use crate::progress::shows_progress;
+use crate::fault_spans::TORN_WRITE;
+use crate::progress::has_progress_check;
 use crate::workloads::{Request, Turn};
 
 impl Clients {
     /// Sends `init` to every node once they have all been started.
-    pub(super) fn begin(&mut self, at: Moment, out: &mut Outputs) {
+    pub(super) fn start_init_phase(&mut self, at: Moment, out: &mut Outputs) {
         self.pending_setup = self.nodes.len();
         for node in self.nodes.clone() {
-            self.init(at, node, Purpose::Init, out);
+            self.send_init(at, node, CallPurpose::Init, out);
         }
         // Some nodes may have exited before they were sent `init`.
-        for node in self.gone.clone() {
-            self.exited(node, out);
+        for node in self.exited_nodes.clone() {
+            self.handle_node_exit(node, out);
         }
     }
 
     /// Sends `init` to a node, with its own id and those of all nodes.
-    pub(super) fn init(&mut self, at: Moment, node: ActorId, purpose: Purpose, out: &mut Outputs) {
-        let client = self.open(out);
-        let members = &self.plan.nodes[..self.twins.identities()];
-        let ids: Vec<_> = members.iter().map(|name| quoted(name)).collect();
-        let me = quoted(self.node_name(self.twins.identity(node)));
+    pub(super) fn send_init(
+        &mut self,
+        at: Moment,
+        node: ActorId,
+        purpose: CallPurpose,
+        out: &mut Outputs,
+    ) {
+        let client = self.open_client(out);
+        let members = &self.plan.nodes[..self.twins.identity_count()];
+        let ids: Vec<_> = members.iter().map(|name| to_json_string(name)).collect();
+        let me = to_json_string(self.node_name(self.twins.identity(node)));
         let all = ids.join(",");
         // Allocate the exact size: there may be thousands of these strings, each listing thousands
         // of nodes.
         let fields = ["\"node_id\":", &me, ",\"node_ids\":[", &all, "]"].concat();
         let request = Request { f: "init", value: String::new(), fields };
-        let life = self.starts.entry(node).or_insert(0);
-        *life += 1;
-        let key = draw_key(self.plan.seed, DOMAIN_INIT, u64::from(node.0), *life);
-        let call = Call { node, msg_id: 1, request, purpose, repeats: 0, first: None };
-        self.ask(at, client, call, (Lineage(key), self.timeouts.init), out);
+        let incarnation = self.start_counts.entry(node).or_insert(0);
+        *incarnation += 1;
+        let key = draw_key(self.plan.seed, DOMAIN_INIT, u64::from(node.0), *incarnation);
+        let call = Call { node, msg_id: 1, request, purpose, retries: 0, first_request: None };
+        self.start_call(at, client, call, (Lineage(key), self.timeouts.init), out);
     }
 
     /// Sends the workload's setup request to every node. Called once all have responded to `init`.
-    pub(super) fn setup(&mut self, at: Moment, out: &mut Outputs) {
+    pub(super) fn start_setup_phase(&mut self, at: Moment, out: &mut Outputs) {
         self.phase = Phase::Setup;
         self.pending_setup = 0;
         for (place, node) in self.nodes.clone().into_iter().enumerate() {
-            let client = self.open(out);
+            let client = self.open_client(out);
             let Some(request) = self.machine.setup(place) else { continue };
             self.pending_setup += 1;
             let key = draw_key(self.plan.seed, DOMAIN_INIT, u64::from(node.0), u64::MAX);
-            let purpose = Purpose::Setup;
-            let call = Call { node, msg_id: 1, request, purpose, repeats: 0, first: None };
-            self.ask(at, client, call, (Lineage(key), SETUP_TIMEOUT), out);
+            let purpose = CallPurpose::Setup;
+            let call = Call { node, msg_id: 1, request, purpose, retries: 0, first_request: None };
+            self.start_call(at, client, call, (Lineage(key), SETUP_TIMEOUT), out);
         }
         if self.pending_setup == 0 {
-            self.work(at, out);
+            self.start_main_phase(at, out);
         }
     }
 
     /// Starts the main phase, in which operations and faults occur.
-    pub(super) fn work(&mut self, at: Moment, out: &mut Outputs) {
+    pub(super) fn start_main_phase(&mut self, at: Moment, out: &mut Outputs) {
         self.phase = Phase::Main;
         out.list.push(Output::Phase(Told::Main));
         self.schedule_manual_actions(at, out);
         let root = Lineage(draw_key(self.plan.seed, DOMAIN_SLOT, u64::MAX, 0));
         let length = Duration::from_millis(self.plan.phases.main_ms);
-        self.arm(length, Due::MainOver, root, out);
+        self.arm_timer(length, ClientTimer::MainOver, root, out);
         self.arm_slot(at, self.plan.ops.from, out);
     }
 
@@ -76,46 +82,46 @@ impl Clients {
         if slot >= self.plan.ops.to {
             return;
         }
-        if self.gap_max_ns == 0 && !self.by_hand.loads.is_empty() {
+        if self.gap_max_ns == 0 && !self.manual_actions.loads.is_empty() {
             self.next_slot = Some((0, slot));
         } else {
             let gap = slot_gap(self.plan.seed, slot, self.gap_max_ns);
             let gap = Duration(gap.0.saturating_sub(std::mem::take(&mut self.slot_delay).0));
             self.slot_due = Instant(at.now.0.saturating_add(gap.0));
             let lineage = Lineage(draw_key(self.plan.seed, DOMAIN_SLOT, slot, 0));
-            self.arm(gap, Due::Slot(slot), lineage, out);
-            self.next_slot = Some((self.tokens, slot));
+            self.arm_timer(gap, ClientTimer::Slot(slot), lineage, out);
+            self.next_slot = Some((self.last_token, slot));
         }
     }
 
     /// Handles an expired timer.
-    pub(super) fn timer(&mut self, at: Moment, due: Due, out: &mut Outputs) {
+    pub(super) fn handle_timer(&mut self, at: Moment, due: ClientTimer, out: &mut Outputs) {
         match due {
             // Start the next operation on the worker whose turn it is, or on the next idle one. If
             // all are busy the slot waits, and there is no catch-up burst afterwards.
-            Due::Slot(slot) if self.phase == Phase::Main => {
+            ClientTimer::Slot(slot) if self.phase == Phase::Main => {
                 self.next_slot = None;
                 self.slot_delay = at.now.since(self.slot_due);
-                self.slot(at, slot, out);
+                self.run_slot(at, slot, out);
             }
-            Due::Slot(_) => out.stale = true,
-            Due::Asked(nth) => self.asked(at, nth, out),
-            Due::Load(nth) => self.load_changes(at, nth, out),
-            Due::MainOver if self.phase != Phase::Main => out.stale = true,
-            Due::MainOver => {
+            ClientTimer::Slot(_) => out.stale = true,
+            ClientTimer::Asked(nth) => self.send_manual_request(at, nth, out),
+            ClientTimer::Load(nth) => self.apply_load_change(at, nth, out),
+            ClientTimer::MainOver if self.phase != Phase::Main => out.stale = true,
+            ClientTimer::MainOver => {
                 self.phase = Phase::Ending;
-                self.waiting = None;
+                self.waiting_slot = None;
                 self.maybe_heal(out);
             }
-            Due::Recovered => self.ask_last(at, out),
-            Due::Further(worker) => self.go_further(at, worker, out),
-            Due::Timeout(client, msg_id) => self.timeout(at, client, msg_id, out),
-            Due::LastWords(client) => self.init_timed_out(client, out),
+            ClientTimer::Recovered => self.start_final_phase(at, out),
+            ClientTimer::Further(worker) => self.send_next_final_request(at, worker, out),
+            ClientTimer::Timeout(client, msg_id) => self.handle_timeout(at, client, msg_id, out),
+            ClientTimer::LastWords(client) => self.report_init_timeout(client, out),
         }
     }
 
-    fn slot(&mut self, at: Moment, slot: u64, out: &mut Outputs) {
-        if !self.plan.ops.has(slot) {
+    fn run_slot(&mut self, at: Moment, slot: u64, out: &mut Outputs) {
+        if !self.plan.ops.has_slot(slot) {
             self.arm_slot(at, slot + 1, out);
             return;
         }
@@ -123,17 +129,17 @@ impl Clients {
         let is_random = self.plan.knobs.get("random_clients").is_some_and(|knob| knob == true);
         let turn = if is_random { draw_key(self.plan.seed, DOMAIN_SLOT, slot, 3) } else { slot };
         let first = usize::try_from(turn % count.max(1) as u64).unwrap_or(0);
-        let free = (0..count).map(|i| (first + i) % count).find(|&w| self.has_room(w));
+        let free = (0..count).map(|i| (first + i) % count).find(|&w| self.has_pipeline_capacity(w));
         let Some(worker) = free else {
-            self.waiting = Some(slot);
+            self.waiting_slot = Some(slot);
             out.stale = out.list.is_empty();
             return;
         };
-        let turn = self.turn_of(worker, slot);
+        let turn = self.worker_turn(worker, slot);
         let mut random = slot_random(self.plan.seed, slot);
         if let Some(request) = self.machine.next(turn, &mut random) {
             if self.workers[worker].is_busy {
-                self.send_behind(at, turn, request, out);
+                self.send_pipelined(at, turn, request, out);
             } else {
                 self.invoke(at, turn, request, out);
             }
@@ -142,26 +148,27 @@ impl Clients {
     }
 
     /// Returns the node that a worker sends its requests to.
-    pub(super) fn node_of(&self, worker: usize) -> ActorId {
-        let own =
-            || self.targets[(worker + self.workers[worker].retries.moves) % self.targets.len()];
-        self.workers[worker].hand.map_or_else(own, |node| self.nodes[node])
+    pub(super) fn target_node(&self, worker: usize) -> ActorId {
+        let own = || {
+            self.targets[(worker + self.workers[worker].retries.node_switches) % self.targets.len()]
+        };
+        self.workers[worker].manual_target.map_or_else(own, |node| self.nodes[node])
     }
 
-    pub(super) fn turn_of(&self, worker: usize, slot: u64) -> Turn {
+    pub(super) fn worker_turn(&self, worker: usize, slot: u64) -> Turn {
         // A real server must get a write to tear, after the World already counts it as down.
         let awaits_write =
             || self.plan.has_servers() && self.plan.events.iter().any(|it| it.what == TORN_WRITE);
-        let is_down = self.down.contains(&self.node_of(worker)) && !awaits_write();
+        let is_down = self.down_nodes.contains(&self.target_node(worker)) && !awaits_write();
         Turn { slot, worker, process: self.workers[worker].process, is_down }
     }
 
     /// Advances the current phase after a worker has become idle.
-    pub(super) fn freed(&mut self, at: Moment, out: &mut Outputs) {
+    pub(super) fn handle_idle_worker(&mut self, at: Moment, out: &mut Outputs) {
         match self.phase {
             Phase::Main => {
-                if let Some(slot) = self.waiting.take() {
-                    self.slot(at, slot, out);
+                if let Some(slot) = self.waiting_slot.take() {
+                    self.run_slot(at, slot, out);
                 }
             }
             Phase::Ending => self.maybe_heal(out),
@@ -179,22 +186,22 @@ impl Clients {
         }
         self.phase = Phase::Heal;
         out.list.push(Output::Phase(Told::Heal));
-        if !self.workload.has_final && !shows_progress(&self.plan) && !self.plan.has_servers() {
+        if !self.workload.has_final && !has_progress_check(&self.plan) && !self.plan.has_servers() {
             self.finish(out);
             return;
         }
         let root = Lineage(draw_key(self.plan.seed, DOMAIN_SLOT, u64::MAX, 1));
         let length = Duration::from_millis(self.plan.phases.recovery_ms);
-        self.arm(length, Due::Recovered, root, out);
+        self.arm_timer(length, ClientTimer::Recovered, root, out);
     }
 
     /// Starts the final phase, in which every worker sends a final request.
-    fn ask_last(&mut self, at: Moment, out: &mut Outputs) {
+    fn start_final_phase(&mut self, at: Moment, out: &mut Outputs) {
         self.phase = Phase::Final;
         out.list.push(Output::Phase(Told::Final));
         for worker in 0..self.regular_workers {
             let slot = self.plan.ops.to + worker as u64;
-            let turn = self.turn_of(worker, slot);
+            let turn = self.worker_turn(worker, slot);
             let mut request = self.machine.last(turn);
             if request.is_none() && self.plan.has_servers() {
                 // Every real server must show that it has recovered.
@@ -206,7 +213,7 @@ impl Clients {
             self.workers[worker].progressed_at = at.now;
             self.invoke(at, turn, request, out);
         }
-        let has_more = |worker: &Worker| worker.is_busy || worker.further.is_some();
+        let has_more = |worker: &Worker| worker.is_busy || worker.next_final_request.is_some();
         if !self.workers.iter().any(has_more) {
             self.finish(out);
         }
@@ -214,35 +221,41 @@ impl Clients {
 
     /// Schedules a worker's next request, if any, after it completes an operation in the final
     /// phase.
-    pub(super) fn ended_last(&mut self, at: Moment, worker: usize, out: &mut Outputs) {
+    pub(super) fn schedule_next_final_request(
+        &mut self,
+        at: Moment,
+        worker: usize,
+        out: &mut Outputs,
+    ) {
         let slot = self.plan.ops.to + worker as u64;
-        let turn = self.turn_of(worker, slot);
+        let turn = self.worker_turn(worker, slot);
         if self.machine.has_progressed(turn) {
             self.workers[worker].progressed_at = at.now;
         }
-        let further = match self.retry(at, worker) {
-            Retry::After(pause, request) => Some((pause, request)),
-            Retry::GiveUp => None,
-            Retry::No => {
+        let further = match self.decide_retry(at, worker) {
+            RetryDecision::After(pause, request) => Some((pause, request)),
+            RetryDecision::GiveUp => None,
+            RetryDecision::No => {
                 let idle = at.now.0 - self.workers[worker].progressed_at.0;
                 self.machine.further(turn).filter(|_| idle < FINAL_IDLE_TIMEOUT.0)
             }
         };
         self.workers[worker].has_finished = further.is_none();
         if let Some((after, request)) = further {
-            self.workers[worker].further = Some(request);
+            self.workers[worker].next_final_request = Some(request);
             let key = draw_key(self.plan.seed, DOMAIN_SLOT, slot, 2);
-            self.arm(after, Due::Further(worker), Lineage(key), out);
+            self.arm_timer(after, ClientTimer::Further(worker), Lineage(key), out);
         }
     }
 
-    fn go_further(&mut self, at: Moment, worker: usize, out: &mut Outputs) {
+    fn send_next_final_request(&mut self, at: Moment, worker: usize, out: &mut Outputs) {
         let row = &mut self.workers[worker];
-        let Some(request) = row.further.take().filter(|_| self.phase == Phase::Final) else {
+        let Some(request) = row.next_final_request.take().filter(|_| self.phase == Phase::Final)
+        else {
             out.stale = true;
             return;
         };
-        let turn = self.turn_of(worker, self.plan.ops.to + worker as u64);
+        let turn = self.worker_turn(worker, self.plan.ops.to + worker as u64);
         self.invoke(at, turn, request, out);
     }
 
@@ -253,92 +266,97 @@ impl Clients {
 
     /// Handles an `init` timeout by closing the node's input, which reveals whether the response
     /// was stuck in a buffer.
-    pub(super) fn no_init(&mut self, client: ActorId, node: ActorId, out: &mut Outputs) {
-        self.silent.insert(client);
+    pub(super) fn handle_init_timeout(
+        &mut self,
+        client: ActorId,
+        node: ActorId,
+        out: &mut Outputs,
+    ) {
+        self.timed_out_inits.insert(client);
         out.list.push(Output::CloseInput { node });
-        self.arm(FLUSH_GRACE, Due::LastWords(client), Lineage::default(), out);
+        self.arm_timer(FLUSH_GRACE, ClientTimer::LastWords(client), Lineage::default(), out);
     }
 
     /// Marks a killed node as down and stops waiting for its setup response. Faults start in the
     /// main phase, so this never cancels a node's first `init`.
-    pub(super) fn killed(&mut self, node: ActorId, out: &mut Outputs) {
-        self.down.insert(node);
-        if let Some((client, _)) = self.setup_call(node) {
-            self.close(client, out);
+    pub(super) fn handle_node_killed(&mut self, node: ActorId, out: &mut Outputs) {
+        self.down_nodes.insert(node);
+        if let Some((client, _)) = self.pending_setup_call(node) {
+            self.close_client(client, out);
         }
     }
 
     /// Returns the pending `init` or setup request to `node`, if any.
-    fn setup_call(&self, node: ActorId) -> Option<(ActorId, Call)> {
+    fn pending_setup_call(&self, node: ActorId) -> Option<(ActorId, Call)> {
         let is_waited_for =
-            |call: &Call| call.node == node && !matches!(call.purpose, Purpose::Work(_));
+            |call: &Call| call.node == node && !matches!(call.purpose, CallPurpose::Work(_));
         let found = self.calls.iter().find(|(_, call)| is_waited_for(call));
         found.map(|(client, call)| (*client, call.clone()))
     }
 
     /// Handles a node that exited on its own. A pending `init` or setup request fails immediately
     /// instead of timing out.
-    pub(super) fn exited(&mut self, node: ActorId, out: &mut Outputs) {
-        self.gone.insert(node);
-        let Some((client, call)) = self.setup_call(node) else { return };
-        if self.silent.contains(&client) {
+    pub(super) fn handle_node_exit(&mut self, node: ActorId, out: &mut Outputs) {
+        self.exited_nodes.insert(node);
+        let Some((client, call)) = self.pending_setup_call(node) else { return };
+        if self.timed_out_inits.contains(&client) {
             // The node reached the end of its input without flushing a response.
-            self.init_timed_out(client, out);
+            self.report_init_timeout(client, out);
             return;
         }
         self.calls.remove(&client);
         let f = call.request.f;
         let what = format!("no answer to {f}: the process had already ended");
         let help = "first find out why the process exited";
-        self.setup_failed(node, ("SQ03", what, help), &call, out);
+        self.report_setup_failure(node, ("SQ03", what, help), &call, out);
     }
 
-    fn init_timed_out(&mut self, client: ActorId, out: &mut Outputs) {
-        if !self.silent.remove(&client) {
+    fn report_init_timeout(&mut self, client: ActorId, out: &mut Outputs) {
+        if !self.timed_out_inits.remove(&client) {
             out.stale = true;
             return;
         }
         let Some(call) = self.calls.remove(&client) else { return };
         let node = call.node;
-        let what = format!("no init_ok within {} s", seconds(self.timeouts.init));
+        let what = format!("no init_ok within {} s", format_seconds(self.timeouts.init));
         let help = "reply to {\"type\":\"init\"} with {\"type\":\"init_ok\",\"in_reply_to\":1}, \
              and flush after every line";
-        self.setup_failed(node, ("SQ03", what, help), &call, out);
+        self.report_setup_failure(node, ("SQ03", what, help), &call, out);
     }
 
     /// Reports that `init` timed out because the node is still starting and has not read it yet.
-    pub(super) fn not_reading(&mut self, node: ActorId, out: &mut Outputs) {
+    pub(super) fn report_unread_init(&mut self, node: ActorId, out: &mut Outputs) {
         let is_its = |client: &&ActorId| self.calls.get(client).is_some_and(|it| it.node == node);
-        let Some(client) = self.silent.iter().find(is_its).copied() else { return };
-        self.silent.remove(&client);
+        let Some(client) = self.timed_out_inits.iter().find(is_its).copied() else { return };
+        self.timed_out_inits.remove(&client);
         let Some(call) = self.calls.remove(&client) else { return };
-        let seconds = seconds(self.timeouts.init);
+        let seconds = format_seconds(self.timeouts.init);
         let what = format!("the node started too slowly: after {seconds} s it had not read init");
         let help = "give it more time with --init-timeout SECONDS, or run fewer nodes";
-        self.setup_failed(node, ("SQ03", what, help), &call, out);
+        self.report_setup_failure(node, ("SQ03", what, help), &call, out);
     }
 
     /// Ends the run if a node misaddressed a message before the first operation. The finding has
     /// already been reported.
-    pub(super) fn misaddressed(&mut self, out: &mut Outputs) {
+    pub(super) fn handle_misaddressed_message(&mut self, out: &mut Outputs) {
         if matches!(self.phase, Phase::Init | Phase::Setup) {
             self.finish(out);
         }
     }
 
     /// Reports that a node responded to `init` only after its input was closed.
-    pub(super) fn init_was_buffered(&mut self, node: ActorId, call: &Call, out: &mut Outputs) {
+    pub(super) fn report_buffered_init(&mut self, node: ActorId, call: &Call, out: &mut Outputs) {
         let what = "the answer to init came only when the node's input was closed".to_owned();
         let help = "there are two common causes. Either the node reads all its input before it \
              replies: handle each line as it arrives (Python: for line in sys.stdin, not \
              readlines()). Or it does not flush its output: flush after every line (Python \
              print(..., flush=True), Go w.Flush(), Java System.out.flush(), Rust \
              stdout().flush(), C++ std::flush)";
-        self.setup_failed(node, ("SQ02", what, help), call, out);
+        self.report_setup_failure(node, ("SQ02", what, help), call, out);
     }
 
     /// Reports that a node failed to initialize. Before the first operation, this ends the run.
-    pub(super) fn setup_failed(
+    pub(super) fn report_setup_failure(
         &mut self,
         node: ActorId,
         (code, what, help): (&'static str, String, &str),
@@ -351,11 +369,11 @@ impl Clients {
             node: self.node_name(node).to_owned(),
             line_no: None,
             column: None,
-            raw: squall_workload::shown(&sent),
+            raw: squall_workload::truncate_for_display(&sent),
             what,
             help: help.to_owned(),
         };
-        self.find(node, finding, out);
+        self.report_finding(node, finding, out);
         if matches!(self.phase, Phase::Init | Phase::Setup) {
             self.finish(out);
         }
@@ -363,7 +381,7 @@ impl Clients {
 }
 
 /// Formats a timeout as on the command line: in seconds, with a fraction if needed.
-fn seconds(time: Duration) -> String {
+fn format_seconds(time: Duration) -> String {
     let ms = time.as_millis();
     let text = format!("{}.{:03}", ms / 1_000, ms % 1_000);
     text.trim_end_matches('0').trim_end_matches('.').to_owned()

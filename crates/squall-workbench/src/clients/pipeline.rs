@@ -8,28 +8,28 @@ use squall_node::{ActorId, Lineage, Moment, draw_key};
 use squall_workload::{DOMAIN_SLOT, Request, Turn, Workload};
 use squall_world::{Envelope, Outputs, Plan, Shape, Stage};
 
-use super::{Call, Clients, Purpose};
+use super::{Call, CallPurpose, Clients};
 
 /// Faults that reorder or repeat messages, which a TCP connection never does.
 pub(crate) const REORDERING: [&str; 3] = ["delay", "reorder", "dup"];
 
 /// A request that was sent behind the open one.
 #[derive(Clone, Debug)]
-pub(super) struct Queued {
+pub(super) struct QueuedCall {
     call: Call,
     /// Set if the request ended before its predecessors did.
-    pub(super) end: Option<Ending>,
+    pub(super) completion: Option<CallCompletion>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Ending {
+pub(super) enum CallCompletion {
     /// The response and its type.
     Response(Box<Envelope>, String),
     Timeout,
 }
 
 /// Checks that a plan's network delivers in order, as pipelining requires.
-pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), String> {
+pub(crate) fn check_pipelining(plan: &Plan, workload: &Workload) -> Result<(), String> {
     let reordering = plan.events.iter().find(|event| REORDERING.contains(&&*event.what));
     // Real servers have real TCP connections.
     let reordering = reordering.filter(|_| !plan.has_servers());
@@ -49,55 +49,61 @@ pub(crate) fn check(plan: &Plan, workload: &Workload) -> Result<(), String> {
 
 impl Clients {
     /// Whether a worker can send another request.
-    pub(super) fn has_room(&self, worker: usize) -> bool {
+    pub(super) fn has_pipeline_capacity(&self, worker: usize) -> bool {
         let row = &self.workers[worker];
         let open = row.queued.len() as u64 + 1;
         !row.is_busy || self.plan.number_knob("pipeline").is_some_and(|depth| open < depth)
     }
 
     /// Sends a request from a worker that still has one open.
-    pub(super) fn send_behind(
+    pub(super) fn send_pipelined(
         &mut self,
         at: Moment,
         turn: Turn,
         request: Request,
         out: &mut Outputs,
     ) {
-        let node = self.node_of(turn.worker);
+        let node = self.target_node(turn.worker);
         let row = &mut self.workers[turn.worker];
         let Some(client) = row.client else { return };
-        row.msg_ids += 1;
-        let (msg_id, purpose) = (row.msg_ids, Purpose::Work(turn.worker));
-        let call = Call { node, msg_id, request, purpose, repeats: 0, first: None };
+        row.last_msg_id += 1;
+        let (msg_id, purpose) = (row.last_msg_id, CallPurpose::Work(turn.worker));
+        let call = Call { node, msg_id, request, purpose, retries: 0, first_request: None };
         let lineage = Lineage(draw_key(self.plan.seed, DOMAIN_SLOT, turn.slot, 0));
-        self.send(at, client, &call, (lineage, self.timeouts.rpc), out);
-        self.workers[turn.worker].queued.push_back(Queued { call, end: None });
+        self.send_request(at, client, &call, (lineage, self.timeouts.rpc), out);
+        self.workers[turn.worker].queued.push_back(QueuedCall { call, completion: None });
     }
 
     /// Returns the queued request with this id, unless it has ended.
-    pub(super) fn queued(&mut self, client: ActorId, msg_id: Option<u64>) -> Option<&mut Queued> {
-        let Purpose::Work(worker) = self.calls.get(&client)?.purpose else { return None };
+    pub(super) fn queued_call_mut(
+        &mut self,
+        client: ActorId,
+        msg_id: Option<u64>,
+    ) -> Option<&mut QueuedCall> {
+        let CallPurpose::Work(worker) = self.calls.get(&client)?.purpose else { return None };
         let mut queued = self.workers[worker].queued.iter_mut();
-        queued.find(|it| Some(it.call.msg_id) == msg_id && it.end.is_none())
+        queued.find(|it| Some(it.call.msg_id) == msg_id && it.completion.is_none())
     }
 
     /// Makes a worker's next queued request its open one, and completes it if it has ended.
-    pub(super) fn advance(
+    pub(super) fn advance_pipeline(
         &mut self,
         at: Moment,
         (client, worker): (ActorId, usize),
         out: &mut Outputs,
     ) {
-        let Some(Queued { call, end }) = self.workers[worker].queued.pop_front() else { return };
+        let Some(QueuedCall { call, completion }) = self.workers[worker].queued.pop_front() else {
+            return;
+        };
         let msg_id = call.msg_id;
-        self.tell(client, &call, (Stage::Invoke, None, None), out);
+        self.record_event(client, &call, (Stage::Invoke, None, None), out);
         self.calls.insert(client, call);
-        match end {
-            Some(Ending::Response(envelope, name)) => {
-                self.message(at, client, &envelope, &name, out);
+        match completion {
+            Some(CallCompletion::Response(envelope, name)) => {
+                self.handle_message(at, client, &envelope, &name, out);
             }
-            Some(Ending::Timeout) => self.timeout(at, client, msg_id, out),
-            None => self.freed(at, out),
+            Some(CallCompletion::Timeout) => self.handle_timeout(at, client, msg_id, out),
+            None => self.handle_idle_worker(at, out),
         }
     }
 }

@@ -14,9 +14,9 @@ use serde_json::json;
 use squall_node::{Random, draw_key};
 use squall_world::{EventPlan, Trigger};
 
-use super::keep_power;
+use super::downgrade_power_loss;
 use crate::settings::Settings;
-use crate::words::LeaderSign;
+use crate::traffic::LeaderMessage;
 
 const DOMAIN_LEADERS: u64 = 0x6c65_6164_0000_0001;
 
@@ -40,18 +40,18 @@ const HEARD_US: [u64; 2] = [1_000, 10_000];
 pub(super) fn add_leader_faults(
     settings: &Settings,
     seed: u64,
-    sign: &LeaderSign,
+    leader_message: &LeaderMessage,
     usual: Vec<EventPlan>,
 ) -> Vec<EventPlan> {
     let half_us = settings.time_limit_ms.saturating_mul(1_000) / 2;
     let may = |name: &str| settings.faults.iter().any(|fault| fault.name == name);
-    let is_long_enough = half_us / ELECTIONS_MIN >= sign.elected_us;
+    let is_long_enough = half_us / ELECTIONS_MIN >= leader_message.elected_us;
     let mut random = Random::new(draw_key(seed, DOMAIN_LEADERS, 0, 0));
     if random.below(2) == 0 || !may("partition") || !is_long_enough || settings.nodes.len() < 3 {
         return usual;
     }
     let last = random.pick(&settings.nodes);
-    let mut storm = LeaderFaults { settings, sign, random, events: Vec::new() };
+    let mut storm = LeaderFaults { settings, leader_message, random, events: Vec::new() };
     for node in &settings.nodes {
         if may("kill") {
             let is_last = last == Some(node);
@@ -59,7 +59,7 @@ pub(super) fn add_leader_faults(
             storm.restart_others(node);
         } else {
             storm.isolate(node, 1, ISOLATED_PERCENT);
-            let nth = storm.heard_again();
+            let nth = storm.deliveries_after_reelection();
             storm.isolate(node, nth, ISOLATED_PERCENT);
         }
     }
@@ -70,7 +70,7 @@ pub(super) fn add_leader_faults(
 
 struct LeaderFaults<'s> {
     settings: &'s Settings,
-    sign: &'s LeaderSign,
+    leader_message: &'s LeaderMessage,
     random: Random,
     events: Vec<EventPlan>,
 }
@@ -81,25 +81,25 @@ impl LeaderFaults<'_> {
         let percent = self.random.range(least..most + 1);
         let answers_us = self.settings.latency_ms.saturating_mul(2_000);
         let after_us = answers_us + self.random.range(HEARD_US[0]..HEARD_US[1]);
-        let (received, from) = (Some(self.sign.word.clone()), Some(node.to_owned()));
-        let words = json!({ "kind": "one", "groups": [[node], self.others(node)] });
+        let (received, from) = (Some(self.leader_message.word.clone()), Some(node.to_owned()));
+        let words = json!({ "kind": "one", "groups": [[node], self.other_nodes(node)] });
         self.events.push(EventPlan {
             at_us: None,
             when: Some(Trigger { received, from, nth: Some(nth), ..Trigger::default() }),
             after_us: Some(after_us),
             what: "partition".to_owned(),
             words: words.as_object().cloned().unwrap_or_default(),
-            ..EventPlan::at(0, self.sign.elected_us.saturating_mul(percent) / 100)
+            ..EventPlan::at(0, self.leader_message.elected_us.saturating_mul(percent) / 100)
         });
     }
 
     /// Restarts all nodes except `node` when the most recently added fault begins.
     fn restart_others(&mut self, node: &str) {
         let Some(last) = self.events.last().cloned() else { return };
-        let words = json!({ "kind": "others", "nodes": self.others(node), "power": true });
+        let words = json!({ "kind": "others", "nodes": self.other_nodes(node), "power": true });
         let words = words.as_object().cloned().unwrap_or_default();
         let mut event = EventPlan { what: "kill".to_owned(), for_us: RESTART_US, words, ..last };
-        keep_power(self.settings, &mut event);
+        downgrade_power_loss(self.settings, &mut event);
         self.events.push(event);
     }
 
@@ -107,12 +107,12 @@ impl LeaderFaults<'_> {
     /// replicated its entries. All other nodes receive its first message. All but the next leader
     /// receive one when it returns, one when it is elected and one with its entries. Either of the
     /// last two works as a trigger.
-    fn heard_again(&mut self) -> u64 {
+    fn deliveries_after_reelection(&mut self) -> u64 {
         let others_count = self.settings.nodes.len() as u64 - 1;
         others_count + self.random.range(2..4) * (others_count - 1)
     }
 
-    fn others(&self, node: &str) -> Vec<&str> {
+    fn other_nodes(&self, node: &str) -> Vec<&str> {
         self.settings.nodes.iter().map(String::as_str).filter(|other| *other != node).collect()
     }
 }

@@ -10,11 +10,12 @@
 
 use serde_json::{Map, Value};
 use squall_node::{Random, draw_key, hash_text};
-use squall_world::faults::{Act, Fault};
+use squall_world::faults::{Fault, FaultAction};
 use squall_world::{EventPlan, Trigger, node_id};
 
 use super::{
-    DOMAIN_PLAN, DRAWS_MAX, keep_power, make_global_power_loss, targets, wait_for_promise,
+    DOMAIN_PLAN, DRAWS_MAX, downgrade_power_loss, make_global_power_loss, target_nodes,
+    trigger_on_acknowledgment,
 };
 use crate::settings::Settings;
 
@@ -35,22 +36,26 @@ const BURST_MESSAGES: u64 = 10;
 const BLACKOUT_US: u64 = 400_000;
 
 /// Returns the faults of a run, sorted by start time.
-pub(super) fn events(settings: &Settings, seed: u64, nodes_say: &[String]) -> Vec<EventPlan> {
-    let mut turns = Turns::new(settings, seed);
+pub(super) fn generate_events(
+    settings: &Settings,
+    seed: u64,
+    nodes_say: &[String],
+) -> Vec<EventPlan> {
+    let mut turns = NodeRotation::new(settings, seed);
     let mut events: Vec<EventPlan> = Vec::new();
-    for ScheduledFault { fault, at_us, for_us } in strikes(settings, seed) {
+    for ScheduledFault { fault, at_us, for_us } in schedule_bursts(settings, seed) {
         let nth = events.iter().filter(|event| event.what == fault.name).count() as u64;
         let mut random = Random::new(draw_key(seed, DOMAIN_PLAN, hash_text(fault.name), nth));
         let (id, what) = (events.len() as u64 + 1, fault.name.to_owned());
         let words = turns.draw(fault, &mut random);
         let mut event = EventPlan { id, what, words, ..EventPlan::at(at_us, for_us) };
         if fault.name == "kill" {
-            aim(settings, &mut event, &mut random);
+            add_kill_trigger(settings, &mut event, &mut random);
         }
         if !nodes_say.is_empty() && event.when.is_none() && random.below(4) > 0 {
             trigger_on_message(nodes_say, &mut event, &mut random);
         }
-        keep_power(settings, &mut event);
+        downgrade_power_loss(settings, &mut event);
         events.push(event);
     }
     events
@@ -58,13 +63,13 @@ pub(super) fn events(settings: &Settings, seed: u64, nodes_say: &[String]) -> Ve
 
 /// Makes half of all kills wait until a target has sent an acknowledgment. A quarter of all kills
 /// become a cluster-wide power loss, the only fault that exposes data that is on no disk.
-fn aim(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
+fn add_kill_trigger(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
     if random.below(4) == 0 {
         make_global_power_loss(settings, event);
         event.for_us = event.for_us.min(BLACKOUT_US);
-        wait_for_promise(settings, event, random);
+        trigger_on_acknowledgment(settings, event, random);
     } else if random.below(3) == 0 {
-        wait_for_promise(settings, event, random);
+        trigger_on_acknowledgment(settings, event, random);
     }
 }
 
@@ -72,7 +77,7 @@ fn aim(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
 /// the receiver. Half of these kills restart the node at once, to test what it has forgotten.
 fn trigger_on_message(words: &[String], event: &mut EventPlan, random: &mut Random) {
     let sent = random.pick(words).cloned();
-    let struck: Vec<String> = targets(&event.words).map(str::to_owned).collect();
+    let struck: Vec<String> = target_nodes(&event.words).map(str::to_owned).collect();
     let one = random.pick(&struck).cloned();
     let nth = Some(1 + random.below(4));
     let (from, to) = if random.below(2) == 0 { (one, None) } else { (None, one) };
@@ -91,10 +96,11 @@ struct ScheduledFault {
 }
 
 /// Returns the faults of all bursts, sorted by start time.
-fn strikes(settings: &Settings, seed: u64) -> Vec<ScheduledFault> {
+fn schedule_bursts(settings: &Settings, seed: u64) -> Vec<ScheduledFault> {
     let end_us = settings.time_limit_ms.saturating_mul(1_000);
-    let storm = Lengths::of(settings, BURST_PART, BURST_MS, BURST_MESSAGES);
-    let calm = Lengths::of(settings, 2 * BURST_PART, QUIET_PERIOD_MS, BURST_MESSAGES / 2);
+    let storm = LengthDistribution::new(settings, BURST_PART, BURST_MS, BURST_MESSAGES);
+    let calm =
+        LengthDistribution::new(settings, 2 * BURST_PART, QUIET_PERIOD_MS, BURST_MESSAGES / 2);
     let mut strikes: Vec<ScheduledFault> = Vec::new();
     let mut kinds = settings.faults.clone();
     let mut now_us = 0;
@@ -129,15 +135,15 @@ fn strikes(settings: &Settings, seed: u64) -> Vec<ScheduledFault> {
 
 /// The distribution of burst or calm lengths. It is roughly log-uniform: each halving of the
 /// maximum length is equally likely.
-struct Lengths {
+struct LengthDistribution {
     longest_us: u64,
     halvings: u64,
 }
 
-impl Lengths {
+impl LengthDistribution {
     /// Returns lengths of at most 1/`part` of the run. Within that limit, they lie between
     /// `least_ms` and `most_ms` and cover at least `messages` message latencies.
-    fn of(settings: &Settings, part: u64, [least_ms, most_ms]: [u64; 2], messages: u64) -> Self {
+    fn new(settings: &Settings, part: u64, [least_ms, most_ms]: [u64; 2], messages: u64) -> Self {
         let least_ms = least_ms.max(messages.saturating_mul(settings.latency_ms));
         let run_us = settings.time_limit_ms.saturating_mul(1_000);
         let least_us = least_ms.saturating_mul(1_000);
@@ -153,13 +159,13 @@ impl Lengths {
 }
 
 /// The order in which nodes are disabled.
-struct Turns<'s> {
+struct NodeRotation<'s> {
     nodes: &'s [String],
     /// All nodes, starting with those that have been healthy longest.
     queue: Vec<String>,
 }
 
-impl<'s> Turns<'s> {
+impl<'s> NodeRotation<'s> {
     fn new(settings: &'s Settings, seed: u64) -> Self {
         let mut queue = settings.nodes.clone();
         Random::new(draw_key(seed, DOMAIN_TURNS, 0, 0)).shuffle(&mut queue);
@@ -174,8 +180,11 @@ impl<'s> Turns<'s> {
         for _ in 0..DRAWS_MAX {
             let before = random.clone();
             let words = fault.draw_fair(random, self.nodes);
-            let Some(act) = (fault.load)(&words, &of).ok().filter(Act::strikes) else { continue };
-            (shape, disabled) = (before, act.disabled(self.nodes.len()));
+            let Some(act) = (fault.load)(&words, &of).ok().filter(FaultAction::affects_any_node)
+            else {
+                continue;
+            };
+            (shape, disabled) = (before, act.disabled_nodes(self.nodes.len()));
             if disabled.len() < self.nodes.len() {
                 break;
             }

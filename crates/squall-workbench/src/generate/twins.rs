@@ -12,8 +12,8 @@ const ROUND_LATENCIES: u64 = 30;
 /// Divides the main phase into rounds, each with its own partition into two groups. The copies of a
 /// node are always in different groups, and the honest nodes are assigned at random.
 pub(super) fn add_partitions(plan: &mut Plan) {
-    let twins = Twins::of(plan);
-    if twins.pairs() == 0 {
+    let twins = Twins::from_plan(plan);
+    if twins.pair_count() == 0 {
         return;
     }
     let end_us = plan.phases.main_ms.saturating_mul(1_000);
@@ -24,7 +24,7 @@ pub(super) fn add_partitions(plan: &mut Plan) {
         // Short rounds interrupt single messages, and long ones outlast the nodes' timeouts.
         let most_us = longest_us >> random.below(4);
         let for_us = random.range(most_us / 2..most_us).min(end_us - at_us);
-        let sides: Vec<bool> = (0..twins.identities()).map(|_| random.below(2) == 0).collect();
+        let sides: Vec<bool> = (0..twins.identity_count()).map(|_| random.below(2) == 0).collect();
         let mut groups = [Vec::new(), Vec::new()];
         for (node, name) in (0..).map(ActorId).zip(&plan.nodes) {
             let identity = twins.identity(node);

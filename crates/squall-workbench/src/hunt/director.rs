@@ -11,15 +11,15 @@ use serde_json::json;
 use squall_node::ActorId;
 use squall_workload::Workload;
 use squall_world::{
-    EventPlan, LateDelivery, Observation, Op, Plan, RecordedWhat, Report, Stage, Symbol, Which,
-    World,
+    EventPlan, LateDelivery, MessageSelector, Observation, Op, Plan, RecordKind, Report, Stage,
+    Symbol, World,
 };
 
-use super::plans::{REACTIVE_MAIN_MS, fault};
+use super::plans::{REACTIVE_MAIN_MS, fault_event};
 use super::script::{Action, MessageRef, Recorder, Step};
 use super::verdict::has_final_phase;
 use super::{ShouldStop, run_until};
-use crate::clients::{ASKS, Asked, FINISH};
+use crate::clients::{ASKS, FINISH, ManualRequest};
 
 /// The silence after which the cluster counts as idle, in ns. It exceeds any latency or sync.
 pub(super) const QUIET_NS: u64 = 1_500_000;
@@ -28,7 +28,7 @@ const BUSY_NS_MAX: u64 = 50_000_000;
 
 /// The type of a turn: the names of its input and of its last output. A timer has no name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Class {
+pub(super) struct TurnClass {
     pub(super) input: Option<Arc<str>>,
     pub(super) output: Arc<str>,
 }
@@ -37,11 +37,11 @@ pub(super) struct Class {
 #[derive(Clone, Debug)]
 pub(super) struct Turn {
     pub(super) node: usize,
-    pub(super) class: Class,
+    pub(super) class: TurnClass,
     /// The number of messages to other nodes.
     pub(super) fan_out: usize,
     /// Whether the input was a client's request.
-    pub(super) is_requested: bool,
+    pub(super) is_client_request: bool,
     /// Whether the node told a client that a request with side effects had succeeded.
     pub(super) acknowledges: bool,
 }
@@ -53,7 +53,7 @@ pub(super) struct Message {
     pub(super) from: usize,
     pub(super) to: usize,
     pub(super) name: Arc<str>,
-    k: u64,
+    link_sequence: u64,
     /// The name of the message that the sender was handling.
     pub(super) cause: Option<Arc<str>>,
     pub(super) state: MessageState,
@@ -70,14 +70,14 @@ pub(super) enum MessageState {
 
 /// The condition under which a wait for the next turn ends without one.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Until {
+pub(super) enum WaitLimit {
     /// The cluster is idle, or this time is reached.
     Idle(u64),
     Time(u64),
 }
 
 /// A finished run.
-pub(super) struct Ended {
+pub(super) struct FinishedRun {
     pub(super) plan: Arc<Plan>,
     pub(super) report: Report,
     pub(super) steps: Vec<Step>,
@@ -91,7 +91,7 @@ pub(super) struct Director<'s> {
     observations: Vec<Observation>,
     /// Each node's latest input, and whether it came from a client.
     inputs: Vec<(Option<Arc<str>>, bool)>,
-    pending: VecDeque<Turn>,
+    pending_turns: VecDeque<Turn>,
     /// All events up to this time have been handled, in ns since the start.
     clock_ns: u64,
     main_ns: u64,
@@ -101,8 +101,8 @@ pub(super) struct Director<'s> {
     action_us: u64,
     /// The plan event of the current partition.
     partition: Option<usize>,
-    /// The number of records of the World that [`Self::completions`] has seen.
-    seen: usize,
+    /// The number of records of the World that [`Self::take_completions`] has seen.
+    seen_records: usize,
     recorder: Recorder,
     pub(super) messages: Vec<Message>,
     /// The number of inputs that nodes have handled.
@@ -125,27 +125,27 @@ impl<'s> Director<'s> {
             should_stop,
             names: BTreeMap::new(),
             observations: Vec::new(),
-            pending: VecDeque::new(),
+            pending_turns: VecDeque::new(),
             clock_ns: 0,
             main_ns: 0,
             active_ns: 0,
             action_us: 0,
             partition: None,
-            seen: 0,
+            seen_records: 0,
             recorder: Recorder::default(),
             messages: Vec::new(),
             inputs_count: 0,
         };
-        while director.world.main_ns().is_none() && !director.is_over() {
+        while director.world.main_phase_start_ns().is_none() && !director.is_over() {
             director.run_instant();
         }
-        director.main_ns = director.world.main_ns().unwrap_or(0);
-        director.pending.clear();
+        director.main_ns = director.world.main_phase_start_ns().unwrap_or(0);
+        director.pending_turns.clear();
         director.recorder = Recorder::starting_at(director.clock_ns);
         director
     }
 
-    pub(super) const fn size(&self) -> usize {
+    pub(super) const fn cluster_size(&self) -> usize {
         self.inputs.len()
     }
 
@@ -165,25 +165,25 @@ impl<'s> Director<'s> {
     }
 
     /// Returns a wait that begins now and ends when the cluster is idle.
-    pub(super) const fn until_idle(&self) -> Until {
-        Until::Idle(self.clock_ns + BUSY_NS_MAX)
+    pub(super) const fn until_idle(&self) -> WaitLimit {
+        WaitLimit::Idle(self.clock_ns + BUSY_NS_MAX)
     }
 
     /// Runs the World until a node has sent something, and returns that turn.
-    pub(super) fn next_turn(&mut self, until: Until) -> Option<Turn> {
+    pub(super) fn next_turn(&mut self, until: WaitLimit) -> Option<Turn> {
         loop {
-            if let Some(turn) = self.pending.pop_front() {
-                self.recorder.saw_turn(&turn, self.clock_ns);
+            if let Some(turn) = self.pending_turns.pop_front() {
+                self.recorder.record_turn(&turn, self.clock_ns);
                 return Some(turn);
             }
             let idle_ns = self.active_ns + QUIET_NS;
             let deadline_ns = match until {
-                Until::Idle(latest_ns) => idle_ns.min(latest_ns),
-                Until::Time(ns) => ns,
+                WaitLimit::Idle(latest_ns) => idle_ns.min(latest_ns),
+                WaitLimit::Time(ns) => ns,
             };
             if self.is_over() || self.world.next_ns().is_none_or(|next| next > deadline_ns) {
                 self.clock_ns = self.clock_ns.max(deadline_ns);
-                self.recorder.saw_deadline(self.clock_ns == idle_ns);
+                self.recorder.record_deadline(self.clock_ns == idle_ns);
                 return None;
             }
             self.run_instant();
@@ -194,8 +194,8 @@ impl<'s> Director<'s> {
     fn run_instant(&mut self) {
         let instant = self.world.next_ns();
         loop {
-            self.world.turn();
-            self.absorb_observations();
+            self.world.handle_next_event();
+            self.process_observations();
             if self.world.end().is_some() || self.world.next_ns() != instant {
                 break;
             }
@@ -203,41 +203,41 @@ impl<'s> Director<'s> {
         self.clock_ns = self.clock_ns.max(self.world.now_ns());
     }
 
-    fn absorb_observations(&mut self) {
+    fn process_observations(&mut self) {
         let mut observations = std::mem::take(&mut self.observations);
         self.world.take_observations(&mut observations);
         let mut turn = None;
         for observation in observations.drain(..) {
             match observation {
-                Observation::Timer { actor } => self.note_input(actor, None, false),
+                Observation::Timer { actor } => self.record_input(actor, None, false),
                 Observation::Received { id, from, to, name } => {
-                    let name = self.name(name);
-                    let is_request = self.node(from).is_none() && self.is_function(&name);
-                    self.note_input(to, Some(name), is_request);
-                    self.note_arrival(id, MessageState::Delivered);
+                    let name = self.message_name(name);
+                    let is_request = self.node_index(from).is_none() && self.is_function(&name);
+                    self.record_input(to, Some(name), is_request);
+                    self.record_arrival(id, MessageState::Delivered);
                 }
-                Observation::Lost { id } => self.note_arrival(id, MessageState::Lost),
+                Observation::Lost { id } => self.record_arrival(id, MessageState::Lost),
                 Observation::Sent { id, from, to, name, k } => {
-                    self.note_activity();
-                    let name = self.name(name);
-                    self.note_output(&mut turn, (from, to), name, (id, k));
+                    self.record_activity();
+                    let name = self.message_name(name);
+                    self.record_output(&mut turn, (from, to), name, (id, k));
                 }
                 _ => {}
             }
         }
-        self.pending.extend(turn);
+        self.pending_turns.extend(turn);
         self.observations = observations;
     }
 
-    fn note_input(&mut self, actor: ActorId, name: Option<Arc<str>>, is_request: bool) {
-        if let Some(node) = self.node(actor) {
+    fn record_input(&mut self, actor: ActorId, name: Option<Arc<str>>, is_request: bool) {
+        if let Some(node) = self.node_index(actor) {
             self.inputs[node] = (name, is_request);
             self.inputs_count += 1;
         }
     }
 
-    fn note_arrival(&mut self, id: u64, state: MessageState) {
-        self.note_activity();
+    fn record_arrival(&mut self, id: u64, state: MessageState) {
+        self.record_activity();
         if let Ok(index) = self.messages.binary_search_by_key(&id, |message| message.id)
             && self.messages[index].state == MessageState::InFlight
         {
@@ -245,31 +245,39 @@ impl<'s> Director<'s> {
         }
     }
 
-    fn note_activity(&mut self) {
+    fn record_activity(&mut self) {
         if self.world.now_ns() > self.active_ns + QUIET_NS {
-            self.recorder.saw_silence();
+            self.recorder.record_idle();
         }
         self.active_ns = self.active_ns.max(self.world.now_ns());
     }
 
-    fn note_output(
+    fn record_output(
         &mut self,
         turn: &mut Option<Turn>,
         (from, to): (ActorId, ActorId),
         name: Arc<str>,
-        (id, k): (u64, u64),
+        (id, link_sequence): (u64, u64),
     ) {
-        let Some(node) = self.node(from) else { return };
-        let (input, is_requested) = self.inputs[node].clone();
-        let class = Class { input: input.clone(), output: Arc::clone(&name) };
-        let first = Turn { node, class, fan_out: 0, is_requested, acknowledges: false };
+        let Some(node) = self.node_index(from) else { return };
+        let (input, is_client_request) = self.inputs[node].clone();
+        let class = TurnClass { input: input.clone(), output: Arc::clone(&name) };
+        let first = Turn { node, class, fan_out: 0, is_client_request, acknowledges: false };
         let turn = turn.get_or_insert(first);
         turn.class.output = Arc::clone(&name);
-        match self.node(to) {
+        match self.node_index(to) {
             Some(to) => {
                 turn.fan_out += usize::from(to != node);
                 let (cause, state) = (input, MessageState::InFlight);
-                self.messages.push(Message { id, from: node, to, name, k, cause, state });
+                self.messages.push(Message {
+                    id,
+                    from: node,
+                    to,
+                    name,
+                    link_sequence,
+                    cause,
+                    state,
+                });
             }
             None => {
                 let mut changes = self.workload.functions.iter().filter(|it| !it.is_idempotent);
@@ -278,60 +286,60 @@ impl<'s> Director<'s> {
         }
     }
 
-    fn node(&self, actor: ActorId) -> Option<usize> {
-        Some(actor.index()).filter(|index| *index < self.size())
+    fn node_index(&self, actor: ActorId) -> Option<usize> {
+        Some(actor.index()).filter(|index| *index < self.cluster_size())
     }
 
     fn is_function(&self, name: &str) -> bool {
         self.workload.functions.iter().any(|function| function.name == name)
     }
 
-    fn name(&mut self, symbol: Symbol) -> Arc<str> {
+    fn message_name(&mut self, symbol: Symbol) -> Arc<str> {
         let world = &self.world;
         Arc::clone(self.names.entry(symbol).or_insert_with(|| world.message_name(symbol).into()))
     }
 
     /// Returns the operations that have completed since the last call.
-    pub(super) fn completions(&mut self) -> impl Iterator<Item = &Op> {
-        let first = std::mem::replace(&mut self.seen, self.world.recorded().len());
+    pub(super) fn take_completions(&mut self) -> impl Iterator<Item = &Op> {
+        let first = std::mem::replace(&mut self.seen_records, self.world.recorded().len());
         self.world.recorded()[first..].iter().filter_map(|record| match &record.what {
-            RecordedWhat::Op(op) if op.stage != Stage::Invoke => Some(op),
+            RecordKind::Op(op) if op.stage != Stage::Invoke => Some(op),
             _ => None,
         })
     }
 
     /// Reserves the next free microsecond of the main phase.
-    fn next_microsecond(&mut self) -> u64 {
+    fn reserve_microsecond(&mut self) -> u64 {
         self.action_us = self.action_us.max((self.clock_ns - self.main_ns) / 1_000) + 1;
         self.active_ns = self.active_ns.max(self.main_ns + self.action_us * 1_000);
         self.action_us
     }
 
     /// Records an action, and returns its time. Returns `None` if the run is over.
-    fn begin(&mut self, action: Action) -> Option<u64> {
+    fn record_action(&mut self, action: Action) -> Option<u64> {
         if self.is_over() {
             return None;
         }
-        self.recorder.record(action, self.clock_ns, self.messages.len());
-        Some(self.next_microsecond())
+        self.recorder.record_step(action, self.clock_ns, self.messages.len());
+        Some(self.reserve_microsecond())
     }
 
-    /// Sends a client request to a node; see [`Asked`].
-    pub(super) fn request(&mut self, node: usize, f: &'static str, args: Vec<u64>) {
+    /// Sends a client request to a node; see [`ManualRequest`].
+    pub(super) fn send_request(&mut self, node: usize, f: &'static str, args: Vec<u64>) {
         let texts = args.iter().map(u64::to_string).collect();
-        let Some(at_us) = self.begin(Action::Request { node, f, args }) else { return };
+        let Some(at_us) = self.record_action(Action::Request { node, f, args }) else { return };
         let node = self.plan().nodes[node].clone();
-        let request = Asked { at_us, node, f: f.to_owned(), args: texts };
+        let request = ManualRequest { at_us, node, f: f.to_owned(), args: texts };
         self.world.add_client_action(ASKS, json!(request));
     }
 
     /// Separates `group` from the other nodes, or heals the network if it has all of them.
     pub(super) fn partition(&mut self, group: &[usize]) {
-        let is_whole = group.len() == self.size();
+        let is_whole = group.len() == self.cluster_size();
         if is_whole && self.partition.is_none() {
             return;
         }
-        let Some(at_us) = self.begin(Action::Partition(group.to_vec())) else { return };
+        let Some(at_us) = self.record_action(Action::Partition(group.to_vec())) else { return };
         self.heal(at_us);
         if !is_whole {
             let side = |is_inside: bool| {
@@ -351,33 +359,33 @@ impl<'s> Director<'s> {
 
     /// Kills a node, and starts it again at once.
     pub(super) fn restart(&mut self, node: usize, loses_power: bool) {
-        let Some(at_us) = self.begin(Action::Restart { node, loses_power }) else { return };
+        let Some(at_us) = self.record_action(Action::Restart { node, loses_power }) else { return };
         let name = &self.plan().nodes[node];
         let words = json!({ "kind": "one", "nodes": [name], "power": loses_power });
         self.add_fault("kill", words, EventPlan::at(at_us, 1));
-        self.next_microsecond();
+        self.reserve_microsecond();
     }
 
     fn add_fault(&mut self, what: &str, words: serde_json::Value, times: EventPlan) -> usize {
-        let event = fault(self.plan().events.len() as u64 + 1, what, words, times);
+        let event = fault_event(self.plan().events.len() as u64 + 1, what, words, times);
         self.world.add_fault(event).expect("the director's faults are valid")
     }
 
     /// Delivers a lost message after all, or a copy of a delivered one.
-    pub(super) fn release(&mut self, index: usize) {
-        let Message { from, to, name, k, state, .. } = self.messages[index].clone();
-        let reference: MessageRef = self.recorder.reference(&self.messages, index);
-        let Some(at_us) = self.begin(Action::Release(reference)) else { return };
+    pub(super) fn deliver_late(&mut self, index: usize) {
+        let Message { from, to, name, link_sequence, state, .. } = self.messages[index].clone();
+        let reference: MessageRef = self.recorder.message_ref(&self.messages, index);
+        let Some(at_us) = self.record_action(Action::Release(reference)) else { return };
         self.messages[index].state = MessageState::Released;
         let [from, to] = [from, to].map(|node| self.plan().nodes[node].clone());
-        let which = Which { from, to, name: name.to_string(), k };
+        let which = MessageSelector { from, to, name: name.to_string(), k: link_sequence };
         self.world.add_late_delivery(LateDelivery::new(which, at_us, state != MessageState::Lost));
     }
 
     /// Ends the main phase. If there are final requests, also lets the nodes recover and sends
     /// them.
-    pub(super) fn finish(mut self) -> Ended {
-        if let Some(at_us) = self.begin(Action::Finish) {
+    pub(super) fn finish(mut self) -> FinishedRun {
+        if let Some(at_us) = self.record_action(Action::Finish) {
             self.heal(at_us);
             self.world.add_client_action(FINISH, at_us.into());
         }
@@ -387,6 +395,6 @@ impl<'s> Director<'s> {
             true => run_until(self.world, self.should_stop),
             false => self.world.stop(),
         };
-        Ended { plan: Arc::new(plan), report, steps: self.recorder.steps }
+        FinishedRun { plan: Arc::new(plan), report, steps: self.recorder.steps }
     }
 }

@@ -30,20 +30,20 @@ use squall_world::{Bounds, OWN_TIME, Plan, ProcessPool, Report, World};
 
 use self::director::Director;
 use self::script::Script;
+use crate::check::check_run_without_minimizing;
 use crate::generate::Clock;
-use crate::judge::judge_briefly;
-use crate::results::Word;
+use crate::results::RunVerdict;
 use crate::run::RunError;
 use crate::runner::Runner;
 use crate::settings::Settings;
 use crate::shim::{self, Mode};
-use crate::sweep::exceptions;
-use crate::words::{Talk, listen};
+use crate::sweep::distinct_exceptions;
+use crate::traffic::{TrafficSummary, observe_traffic};
 
-pub use self::plans::{Fixed, fault_counts};
+pub use self::plans::{FixedSettings, fault_counts};
 pub use self::search::Limits;
-pub use self::shrink::Shrunk;
-pub use self::verdict::{Doubt, Outcomes};
+pub use self::shrink::ShrunkFinding;
+pub use self::verdict::{DismissalReason, Outcomes};
 pub use crate::runner::has_stored_data;
 
 /// One run in this many, starting with the first, has a light load and no faults.
@@ -63,19 +63,19 @@ type ShouldStop<'a> = &'a (dyn Fn() -> bool + Sync);
 #[derive(Debug)]
 pub struct Hunt {
     settings: Settings,
-    fixed: Fixed,
+    fixed: FixedSettings,
     clock: Clock,
     seed: u64,
     /// The kinds of fault that runs may contain.
     faults: Vec<&'static Fault>,
-    talk: Talk,
+    traffic: TrafficSummary,
     uses_launchers: bool,
     /// The runners that no thread is using. Their launchers are expensive to start.
     idle_runners: Mutex<Vec<Runner>>,
     stores_data: bool,
     is_deterministic: bool,
     calibration_hash: u64,
-    own_time: Option<String>,
+    real_time_reason: Option<String>,
 }
 
 /// The result of one run.
@@ -87,7 +87,7 @@ pub struct HuntRun {
     /// The run's plan.
     pub plan: Arc<Plan>,
     /// The verdict. It is `broken` or `node error` only if there is a finding.
-    pub word: Word,
+    pub word: RunVerdict,
     /// Whether the reactive scheduler chose the requests and faults.
     pub is_reactive: bool,
     /// The number of nodes.
@@ -105,7 +105,7 @@ pub struct HuntRun {
     /// The confirmed violation, if any.
     pub finding: Option<HuntFinding>,
     /// The reason for dismissing an apparent violation, if there was one.
-    pub doubt: Option<Doubt>,
+    pub doubt: Option<DismissalReason>,
 }
 
 /// A plan that produces a violation.
@@ -132,7 +132,7 @@ impl Hunt {
     /// If the nodes cannot be run.
     pub fn new(
         settings: Settings,
-        fixed: Fixed,
+        fixed: FixedSettings,
         clock: Clock,
         seed: u64,
     ) -> Result<Self, RunError> {
@@ -143,12 +143,12 @@ impl Hunt {
             clock,
             seed,
             faults: Vec::new(),
-            talk: Talk::default(),
+            traffic: TrafficSummary::default(),
             uses_launchers: true,
             idle_runners: Mutex::default(),
             is_deterministic: true,
             calibration_hash: 0,
-            own_time: None,
+            real_time_reason: None,
         };
         if hunt.is_virtual() {
             hunt.calibrate()?;
@@ -158,22 +158,22 @@ impl Hunt {
     }
 
     fn calibrate(&mut self) -> Result<(), RunError> {
-        let plan = Arc::new(plans::calibration(self));
-        let first = listen(&plan)?;
-        let may_have_stalled = first.0.findings.iter().any(|(_, it)| it.may_be_a_stall());
-        let (report, talk) = if may_have_stalled { listen(&plan)? } else { first };
-        (self.talk, self.calibration_hash) = (talk, report.hash);
+        let plan = Arc::new(plans::calibration_plan(self));
+        let first = observe_traffic(&plan)?;
+        let may_have_stalled = first.0.findings.iter().any(|(_, it)| it.may_be_caused_by_stall());
+        let (report, talk) = if may_have_stalled { observe_traffic(&plan)? } else { first };
+        (self.traffic, self.calibration_hash) = (talk, report.hash);
         if !self.settings.has_program() {
             return Ok(());
         }
-        self.own_time = self.own_time_in(&plan, &report)?;
-        if self.own_time.is_some() || !report.exits.is_empty() {
+        self.real_time_reason = self.find_real_time_reason(&plan, &report)?;
+        if self.real_time_reason.is_some() || !report.exits.is_empty() {
             return Ok(());
         }
         for uses_launchers in [true, false] {
             let runner = Runner::new(uses_launchers);
             let hash = runner.run(&plan, Bounds::WORKBENCH, World::run)?.hash;
-            self.stores_data |= runner.has_stored_data(Mode::of(&plan));
+            self.stores_data |= runner.has_stored_data(Mode::from_plan(&plan));
             if hash == report.hash {
                 self.uses_launchers = uses_launchers;
                 self.release_runner(runner);
@@ -202,12 +202,16 @@ impl Hunt {
 
     /// Returns why a run shows that a program cannot use virtual time. A stalled machine looks like
     /// a program that sleeps, so that takes a second run.
-    fn own_time_in(&self, plan: &Arc<Plan>, report: &Report) -> Result<Option<String>, RunError> {
+    fn find_real_time_reason(
+        &self,
+        plan: &Arc<Plan>,
+        report: &Report,
+    ) -> Result<Option<String>, RunError> {
         let find = |report: &Report| {
             report.findings.iter().map(|(_, it)| it).find(|it| it.code == OWN_TIME).cloned()
         };
         let mut found = find(report).filter(|_| self.clock == Clock::Virtual);
-        if found.as_ref().is_some_and(squall_world::Finding::may_be_a_stall) {
+        if found.as_ref().is_some_and(squall_world::Finding::may_be_caused_by_stall) {
             found = find(&crate::run::run(plan, None)?);
         }
         Ok(found.map(|it| format!("{} {}", it.node, it.what.trim_start_matches("the node "))))
@@ -216,7 +220,7 @@ impl Hunt {
     /// Returns the short, fault-free plan with which a hunt observes the nodes.
     #[must_use]
     pub fn calibration_plan(&self) -> Plan {
-        plans::calibration(self)
+        plans::calibration_plan(self)
     }
 
     /// Returns the hash of the run of [`Hunt::calibration_plan`], or 0 if it is not reproducible.
@@ -233,8 +237,8 @@ impl Hunt {
 
     /// Returns the reason why the programs need real time, if preparing the hunt revealed one.
     #[must_use]
-    pub fn own_time(&self) -> Option<&str> {
-        self.own_time.as_deref()
+    pub fn real_time_reason(&self) -> Option<&str> {
+        self.real_time_reason.as_deref()
     }
 
     /// Returns whether two runs of one plan were identical.
@@ -264,17 +268,17 @@ impl Hunt {
     /// Returns an ordinary plan for a run number. Real-time hunts use only these.
     #[must_use]
     pub fn ordinary_plan(&self, number: u64) -> Plan {
-        let (seed, mut random) = self.draws(number);
+        let (seed, mut random) = self.seed_and_random(number);
         match number % BASELINE_EVERY {
-            0 => plans::baseline(self, seed),
-            _ => plans::ordinary(self, seed, &mut random),
+            0 => plans::baseline_plan(self, seed),
+            _ => plans::ordinary_plan(self, seed, &mut random),
         }
     }
 
     /// Returns a short plan with many concurrent requests and brief pauses, for a run in real time.
     #[must_use]
     pub fn stress_plan(&self) -> Plan {
-        plans::stress(self)
+        plans::stress_plan(self)
     }
 
     /// Runs a plan from an earlier hunt. Returns a finding if it still has a violation, and
@@ -284,7 +288,7 @@ impl Hunt {
     /// If the nodes cannot be run.
     pub fn retry(&self, mut plan: Plan) -> Result<Option<HuntFinding>, RunError> {
         let has_other_size = self.fixed.nodes && plan.nodes != self.settings.nodes;
-        if has_other_size || !fault_counts(&plan).keys().all(|kind| self.allows(kind)) {
+        if has_other_size || !fault_counts(&plan).keys().all(|kind| self.allows_fault(kind)) {
             return Ok(None);
         }
         // The program may have gained or lost its need for a shim.
@@ -293,19 +297,20 @@ impl Hunt {
         plan.knobs.extend(knob.map(|(name, value)| ((*name).to_owned(), value.clone())));
         let plan = Arc::new(plan);
         self.with_runner(|runner| {
-            let judged = judge_briefly(&plan, runner.run(&plan, self.bounds(), World::run)?);
+            let judged =
+                check_run_without_minimizing(&plan, runner.run(&plan, self.bounds(), World::run)?);
             let is_confirmed =
-                verdict::is_failure(judged.word) && self.confirm(runner, &plan)?.is_ok();
+                verdict::is_failure(judged.word) && self.confirm_violation(runner, &plan)?.is_ok();
             Ok(is_confirmed.then_some(HuntFinding { plan, script: None }))
         })
     }
 
-    fn allows(&self, kind: &str) -> bool {
+    fn allows_fault(&self, kind: &str) -> bool {
         self.faults.iter().any(|fault| fault.name == kind)
     }
 
     /// Returns the seed of a run's plan, and the generator for all other choices about it.
-    fn draws(&self, number: u64) -> (u64, Random) {
+    fn seed_and_random(&self, number: u64) -> (u64, Random) {
         let seed = draw_key(self.seed, DOMAIN_RUN, number, 0) >> 32;
         (seed, Random::new(draw_key(self.seed, DOMAIN_SWARM, number, 0)))
     }
@@ -323,17 +328,17 @@ impl Hunt {
         number: u64,
         should_stop: ShouldStop<'_>,
     ) -> Result<Option<HuntRun>, RunError> {
-        let (seed, mut random) = self.draws(number);
+        let (seed, mut random) = self.seed_and_random(number);
         let is_reactive =
             !number.is_multiple_of(BASELINE_EVERY) && plans::is_reactive(self, &mut random);
         let (plan, report, script) = if is_reactive {
-            let start = Arc::new(plans::reactive(self, seed, &mut random));
-            let ended = runner.run(&start, self.bounds(), |world| {
+            let base_plan = Arc::new(plans::reactive_plan(self, seed, &mut random));
+            let ended = runner.run(&base_plan, self.bounds(), |world| {
                 let mut director = Director::new(world, self.settings.workload, should_stop);
-                scheduler::play(&mut director, self, random.clone());
+                scheduler::schedule_run(&mut director, self, random.clone());
                 director.finish()
             })?;
-            (ended.plan, ended.report, Some(Script { start, steps: ended.steps }))
+            (ended.plan, ended.report, Some(Script { base_plan, steps: ended.steps }))
         } else {
             let plan = Arc::new(self.ordinary_plan(number));
             let report = runner.run(&plan, self.bounds(), |mut world| {
@@ -345,16 +350,17 @@ impl Hunt {
         if should_stop() {
             return Ok(None);
         }
-        let own_time = self.own_time_in(&plan, &report)?;
-        let exceptions = exceptions(report.findings.iter().map(|(_, finding)| finding));
-        let mut run = HuntRun::of(number, &plan, &judge_briefly(&plan, report));
+        let own_time = self.find_real_time_reason(&plan, &report)?;
+        let exceptions = distinct_exceptions(report.findings.iter().map(|(_, finding)| finding));
+        let mut run =
+            HuntRun::from_checked(number, &plan, &check_run_without_minimizing(&plan, report));
         (run.is_reactive, run.exceptions) = (is_reactive, exceptions);
         if let Some(why) = own_time {
-            (run.word, run.doubt) = (Word::Unknown, Some(Doubt::OwnTime(why)));
+            (run.word, run.doubt) = (RunVerdict::Unknown, Some(DismissalReason::OwnTime(why)));
         } else if verdict::is_failure(run.word) {
-            match self.confirm(runner, &plan)? {
+            match self.confirm_violation(runner, &plan)? {
                 Ok(word) => (run.word, run.finding) = (word, Some(HuntFinding { plan, script })),
-                Err(doubt) => (run.word, run.doubt) = (Word::Unknown, Some(doubt)),
+                Err(doubt) => (run.word, run.doubt) = (RunVerdict::Unknown, Some(doubt)),
             }
         }
         Ok(Some(run))
@@ -368,9 +374,14 @@ fn run_until(mut world: World, should_stop: ShouldStop<'_>) -> Report {
     while world.end().is_none() && !should_stop() {
         for _ in 0..BATCH {
             if world.end().is_none() {
-                world.turn();
+                world.handle_next_event();
             }
         }
     }
     world.stop()
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::DismissalReason as Doubt;

@@ -11,12 +11,12 @@ use squall_world::{EventPlan, HUNT, LateDelivery, NetworkPlan, Plan, Shape};
 
 use super::Hunt;
 use crate::clients::{ASKS, REORDERING};
-use crate::generate::{Clock, plan_aimed};
+use crate::generate::{Clock, plan_with_traffic};
 use crate::progress::{BASELINE_MS, BASELINE_RATE};
 use crate::run::HASH_SEED;
 use crate::settings::{NodeChoice, Settings};
 use crate::shim;
-use crate::words::Talk;
+use crate::traffic::TrafficSummary;
 use crate::workloads::descriptor;
 
 /// The faults of an asynchronous network, which every protocol must tolerate.
@@ -62,7 +62,7 @@ const STRESS_CLIENTS_FACTOR: u64 = 4;
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the fields are named after the settings")]
-pub struct Fixed {
+pub struct FixedSettings {
     pub nodes: bool,
     pub rate: bool,
     pub time_limit: bool,
@@ -77,7 +77,7 @@ pub(super) fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
     *random.pick(choices).expect("every list of choices is non-empty")
 }
 
-pub(super) fn profile_of(settings: &Settings) -> &'static Profile {
+pub(super) fn node_profile(settings: &Settings) -> &'static Profile {
     let node = match settings.node {
         NodeChoice::Embedded(node) => Some(node.name),
         NodeChoice::Program(_) | NodeChoice::Own => None,
@@ -91,7 +91,7 @@ fn has_option(settings: &Settings, name: &str) -> bool {
 
 /// Returns the kinds of fault that the user, the workload and the nodes all allow.
 pub(super) fn allowed_faults(hunt: &Hunt) -> Vec<&'static Fault> {
-    let (settings, profile) = (&hunt.settings, profile_of(&hunt.settings));
+    let (settings, profile) = (&hunt.settings, node_profile(&hunt.settings));
     let mut kinds = settings.faults.clone();
     if !hunt.fixed.faults {
         let restarts = hunt.stores_data.then_some(&"kill");
@@ -110,46 +110,46 @@ pub(super) fn allowed_faults(hunt: &Hunt) -> Vec<&'static Fault> {
 pub fn fault_counts(plan: &Plan) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     let events = plan.events.iter().map(|event| crate::fault_name(plan, event));
-    for kind in events.chain(late_kinds(plan).into_iter().map(str::to_owned)) {
+    for kind in events.chain(late_delivery_kinds(plan).into_iter().map(str::to_owned)) {
         *counts.entry(kind).or_default() += 1;
     }
     counts
 }
 
-pub(super) fn late_kinds(plan: &Plan) -> Vec<&'static str> {
-    let all = LateDelivery::of(plan).unwrap_or_default();
+pub(super) fn late_delivery_kinds(plan: &Plan) -> Vec<&'static str> {
+    let all = LateDelivery::from_plan(plan).unwrap_or_default();
     all.iter().map(|late| if late.copy { "dup" } else { "delay" }).collect()
 }
 
 /// Decides whether a run is reactive. Those runs are shorter, so there are more of them.
 pub(super) fn is_reactive(hunt: &Hunt, random: &mut Random) -> bool {
     let Hunt { settings, fixed, .. } = hunt;
-    let is_possible = profile_of(settings).only_faults.is_none()
+    let is_possible = node_profile(settings).only_faults.is_none()
         && !hunt.faults.is_empty()
         && settings.nodes.len() > 1
         && !(fixed.rate || fixed.time_limit || fixed.latency || fixed.fault_interval)
         && !["pipeline", "byzantine"].iter().any(|name| has_option(settings, name));
     // The scheduler reacts to messages between nodes.
-    let percent = if hunt.talk.words.is_empty() { 30 } else { 88 };
+    let percent = if hunt.traffic.words.is_empty() { 30 } else { 88 };
     is_possible && random.below(100) < percent
 }
 
 /// Returns the settings with a cluster of `size` nodes, unless the user has chosen the nodes.
-fn resized(hunt: &Hunt, size: usize, clients_factor: u64) -> Settings {
+fn settings_for_size(hunt: &Hunt, size: usize, clients_factor: u64) -> Settings {
     let mut settings = hunt.settings.clone();
     if !hunt.fixed.nodes {
         settings.nodes = (1..=size).map(|number| format!("n{number}")).collect();
     }
     if !hunt.fixed.concurrency {
-        let factor = if profile_of(&settings).measures_throughput { 1 } else { clients_factor };
+        let factor = if node_profile(&settings).measures_throughput { 1 } else { clients_factor };
         let usual = settings.workload.concurrency_per_node * settings.nodes.len() as u64;
         settings.concurrency = usual * factor;
     }
     Settings { faults: Vec::new(), ..settings }
 }
 
-fn generate(hunt: &Hunt, settings: &Settings, seed: u64, talk: &Talk) -> Plan {
-    let mut plan = plan_aimed(settings, seed, hunt.clock, talk);
+fn generate_plan(hunt: &Hunt, settings: &Settings, seed: u64, talk: &TrafficSummary) -> Plan {
+    let mut plan = plan_with_traffic(settings, seed, hunt.clock, talk);
     plan.knobs.insert(HUNT.to_owned(), true.into());
     if settings.has_program() {
         // A fork server cannot change Python's hash seed between runs.
@@ -158,20 +158,20 @@ fn generate(hunt: &Hunt, settings: &Settings, seed: u64, talk: &Talk) -> Plan {
     plan
 }
 
-pub(super) fn calibration(hunt: &Hunt) -> Plan {
+pub(super) fn calibration_plan(hunt: &Hunt) -> Plan {
     let settings = Settings {
         rate_millionths: 15_000_000,
         time_limit_ms: 3_000,
         recovery_ms: 0,
         asserts: Vec::new(),
-        ..resized(hunt, SIZES[0], 1)
+        ..settings_for_size(hunt, SIZES[0], 1)
     };
-    generate(hunt, &settings, 0, &Talk::default())
+    generate_plan(hunt, &settings, 0, &TrafficSummary::default())
 }
 
 /// Returns a plan without requests or faults, for the scheduler to extend.
-pub(super) fn reactive(hunt: &Hunt, seed: u64, random: &mut Random) -> Plan {
-    let settings = resized(hunt, pick(random, REACTIVE_SIZES), pick(random, &[1, 2, 3]));
+pub(super) fn reactive_plan(hunt: &Hunt, seed: u64, random: &mut Random) -> Plan {
+    let settings = settings_for_size(hunt, pick(random, REACTIVE_SIZES), pick(random, &[1, 2, 3]));
     let timeout_ms = settings.rpc_timeout().max(REACTIVE_TIMEOUT_MS);
     let settings = Settings {
         rate_millionths: 0,
@@ -180,7 +180,7 @@ pub(super) fn reactive(hunt: &Hunt, seed: u64, random: &mut Random) -> Plan {
         asserts: Vec::new(),
         ..settings
     };
-    let mut plan = generate(hunt, &settings, seed, &Talk::default());
+    let mut plan = generate_plan(hunt, &settings, seed, &TrafficSummary::default());
     let dist = pick(random, &[Shape::Constant, Shape::Constant, Shape::Constant, Shape::Uniform]);
     plan.network = NetworkPlan { latency_us: REACTIVE_LATENCY_US, dist };
     plan.knobs.insert(ASKS.to_owned(), json!([]));
@@ -188,41 +188,46 @@ pub(super) fn reactive(hunt: &Hunt, seed: u64, random: &mut Random) -> Plan {
 }
 
 /// Returns a plan with a light load and no faults, in which every request must be answered.
-pub(super) fn baseline(hunt: &Hunt, seed: u64) -> Plan {
-    let mut settings = resized(hunt, SIZES[0], 1);
+pub(super) fn baseline_plan(hunt: &Hunt, seed: u64) -> Plan {
+    let mut settings = settings_for_size(hunt, SIZES[0], 1);
     if !hunt.fixed.rate {
         settings.rate_millionths = BASELINE_RATE * 1_000_000;
     }
     if !hunt.fixed.time_limit {
-        settings.time_limit_ms = BASELINE_MS.max(profile_of(&settings).seconds[0] * 1_000);
+        settings.time_limit_ms = BASELINE_MS.max(node_profile(&settings).seconds[0] * 1_000);
     }
-    generate(hunt, &settings, seed, &Talk::default())
+    generate_plan(hunt, &settings, seed, &TrafficSummary::default())
 }
 
-pub(super) fn stress(hunt: &Hunt) -> Plan {
-    let mut settings = resized(hunt, SIZES[0], STRESS_CLIENTS_FACTOR);
-    let rates = profile_of(&settings).rates;
+pub(super) fn stress_plan(hunt: &Hunt) -> Plan {
+    let mut settings = settings_for_size(hunt, SIZES[0], STRESS_CLIENTS_FACTOR);
+    let rates = node_profile(&settings).rates;
     if !hunt.fixed.rate {
         settings.rate_millionths = rates.iter().max().map_or(0, |it| *it.min(&STRESS_RATE_MAX));
         settings.rate_millionths *= 1_000_000;
     }
     (settings.time_limit_ms, settings.asserts) = (STRESS_MS, Vec::new());
     settings.options.retain(|(name, _)| *name != shim::KNOB);
-    let mut plan = plan_aimed(&settings, hunt.seed, Clock::Wall, &Talk::default());
+    let mut plan = plan_with_traffic(&settings, hunt.seed, Clock::Wall, &TrafficSummary::default());
     plan.knobs.insert(HUNT.to_owned(), true.into());
     // Handlers overlap only if their messages arrive together, as they do after a pause.
-    for (id, node) in (1..).zip(&plan.nodes).filter(|_| hunt.allows("pause")) {
+    for (id, node) in (1..).zip(&plan.nodes).filter(|_| hunt.allows_fault("pause")) {
         let period_us = STRESS_MS * 1_000 / (plan.nodes.len() as u64 + 1);
         let times = EventPlan::at(id * period_us, period_us / 2);
-        plan.events.push(fault(id, "pause", json!({ "kind": "one", "nodes": [node] }), times));
+        plan.events.push(fault_event(
+            id,
+            "pause",
+            json!({ "kind": "one", "nodes": [node] }),
+            times,
+        ));
     }
     plan
 }
 
 /// Returns a plan whose requests and faults are scheduled in advance, as in `squall test`.
-pub(super) fn ordinary(hunt: &Hunt, seed: u64, random: &mut Random) -> Plan {
-    let mut settings = resized(hunt, pick(random, SIZES), pick(random, &[1, 1, 2, 4]));
-    let profile = profile_of(&settings);
+pub(super) fn ordinary_plan(hunt: &Hunt, seed: u64, random: &mut Random) -> Plan {
+    let mut settings = settings_for_size(hunt, pick(random, SIZES), pick(random, &[1, 1, 2, 4]));
+    let profile = node_profile(&settings);
     let calm_share = if profile.measures_throughput { 2 } else { 8 };
     let is_calm = hunt.faults.is_empty() || random.below(calm_share) == 0;
     let rates =
@@ -245,7 +250,7 @@ pub(super) fn ordinary(hunt: &Hunt, seed: u64, random: &mut Random) -> Plan {
     if !hunt.fixed.fault_interval && random.below(2) == 0 {
         settings.fault_interval_ms = pick(random, profile.fault_intervals_ms);
     }
-    let mut plan = generate(hunt, &settings, seed, &hunt.talk);
+    let mut plan = generate_plan(hunt, &settings, seed, &hunt.traffic);
     if !is_calm {
         add_unreliable_network(hunt, &mut plan, random);
     }
@@ -256,7 +261,7 @@ pub(super) fn ordinary(hunt: &Hunt, seed: u64, random: &mut Random) -> Plan {
 }
 
 fn vary_load(hunt: &Hunt, settings: &mut Settings, rates: &[u64], random: &mut Random) {
-    let profile = profile_of(settings);
+    let profile = node_profile(settings);
     let has_program = settings.has_program();
     if !hunt.fixed.time_limit {
         let longest = if has_program { PROGRAM_SECONDS_MAX.max(profile.seconds[0]) } else { !0 };
@@ -285,7 +290,7 @@ fn add_unreliable_network(hunt: &Hunt, plan: &mut Plan, random: &mut Random) {
     let (is_slow, is_lossy) = (random.below(4) == 0, random.below(2) == 0);
     for kind in ["delay", "drop", "dup", "reorder"] {
         let is_used = if kind == "delay" { is_slow } else { is_lossy && random.below(4) > 0 };
-        if !is_used || !hunt.allows(kind) {
+        if !is_used || !hunt.allows_fault(kind) {
             continue;
         }
         let ppm = if kind == "delay" { 1_000_000 } else { pick(random, &[100_000, 300_000]) };
@@ -294,12 +299,17 @@ fn add_unreliable_network(hunt: &Hunt, plan: &mut Plan, random: &mut Random) {
             words["by_us"] = json!([0, 2_000 * pick(random, EXTRA_DELAYS_MS)]);
         }
         let id = plan.events.iter().map(|event| event.id).max().unwrap_or(0) + 1;
-        plan.events.push(fault(id, kind, words, EventPlan::at(0, plan.phases.main_ms * 1_000)));
+        plan.events.push(fault_event(
+            id,
+            kind,
+            words,
+            EventPlan::at(0, plan.phases.main_ms * 1_000),
+        ));
     }
 }
 
 /// Completes an event that has only its times.
-pub(super) fn fault(id: u64, what: &str, words: Value, times: EventPlan) -> EventPlan {
+pub(super) fn fault_event(id: u64, what: &str, words: Value, times: EventPlan) -> EventPlan {
     let Value::Object(words) = words else { unreachable!("a fault's parameters are an object") };
     EventPlan { id, what: what.to_owned(), words, ..times }
 }

@@ -13,7 +13,7 @@ use squall_workload::Machine;
 use squall_world::Stage;
 
 use super::Hunt;
-use super::director::{Class, Director, MessageState, Turn, Until};
+use super::director::{Director, MessageState, Turn, TurnClass, WaitLimit};
 use super::plans::pick;
 use crate::clients::NEXT;
 use crate::workloads::descriptor;
@@ -29,7 +29,7 @@ const FIRST_KEY: u64 = 100;
 
 /// A reaction to a class of turns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reflex {
+enum Reaction {
     Write,
     Read,
     Release,
@@ -39,67 +39,67 @@ enum Reflex {
 
 /// The parameters of one run. Unless noted, each is a probability in percent.
 #[derive(Clone, Debug)]
-struct Swarm {
+struct SwarmConfig {
     /// The number of requests after which the faults end.
-    requests: u64,
+    requests_max: u64,
     /// The number of flips after which the faults end. Findings in short runs shrink better.
-    flips: u64,
+    flips_max: u64,
     /// The number of keys, or 0 to write each key once.
     keys: u64,
     /// The share of all turns above which a class triggers its reflexes less often.
-    rare: u64,
+    rarity_threshold: u64,
     /// For each reflex, the share of classes that trigger it.
-    reflexes: [(Reflex, u64); 5],
+    reactions: [(Reaction, u64); 5],
     flip_on_acknowledgment: u64,
     flip_when_idle: u64,
     heal_when_idle: u64,
     /// A node receives writes just before it is cut off.
-    parting_writes: u64,
+    write_before_isolation: u64,
     restart_pivot: u64,
     release_to_pivot: u64,
     /// After a flip, clients prefer a node that was cut off to the pivot.
     focus_on_newcomer: u64,
     read_after_flip: u64,
     /// A request goes to the node in focus.
-    aim: u64,
+    request_to_focus: u64,
     writes: u64,
     compare_and_set: u64,
     /// A node that sends a message receives old responses to messages of that name.
-    echo: u64,
+    replay_old_responses: u64,
     /// A delivered message can be delivered again.
-    copy: u64,
+    duplicate_delivery: u64,
 }
 
-impl Swarm {
+impl SwarmConfig {
     fn draw(random: &mut Random, is_keyed: bool, has_program: bool) -> Self {
         let mut one = |choices: &[u64]| pick(random, choices);
         // The turns of built-in nodes cost so little that long runs can still be shrunk.
         let scale = if has_program { 1 } else { one(&[1, 3, 8]) };
         Self {
-            requests: scale * one(&[20, 20, 40]),
-            flips: scale * one(&[4, 6, 8, 12]),
+            requests_max: scale * one(&[20, 20, 40]),
+            flips_max: scale * one(&[4, 6, 8, 12]),
             keys: one(&[1, 2, 0, 0, 0, 0, 0, 0]),
-            rare: one(&[2, 10]),
-            reflexes: [
-                (Reflex::Write, one(&[0, 0, 30])),
-                (Reflex::Read, one(&[0, 30])),
-                (Reflex::Release, one(&[0, 0, 0, 30])),
-                (Reflex::Restart, one(&[0, 0, 0, 0, 15])),
-                (Reflex::Flip, one(&[20, 40])),
+            rarity_threshold: one(&[2, 10]),
+            reactions: [
+                (Reaction::Write, one(&[0, 0, 30])),
+                (Reaction::Read, one(&[0, 30])),
+                (Reaction::Release, one(&[0, 0, 0, 30])),
+                (Reaction::Restart, one(&[0, 0, 0, 0, 15])),
+                (Reaction::Flip, one(&[20, 40])),
             ],
             flip_on_acknowledgment: one(&[10, 50, 80]),
             flip_when_idle: one(&[2, 10]),
             heal_when_idle: one(if is_keyed { &[0, 0, 0, 0, 0, 20] } else { &[0, 20, 70] }),
-            parting_writes: one(&[0, 50, 50, 100]),
+            write_before_isolation: one(&[0, 50, 50, 100]),
             restart_pivot: one(&[0, 0, 50]),
             release_to_pivot: one(&[0, 50]),
             focus_on_newcomer: one(&[50, 90]),
             read_after_flip: one(&[50, 90]),
-            aim: one(if is_keyed { &[80, 95] } else { &[30, 80, 95] }),
+            request_to_focus: one(if is_keyed { &[80, 95] } else { &[30, 80, 95] }),
             writes: one(&[50, 80]),
             compare_and_set: one(&[0, 0, 0, 30]),
-            echo: one(&[0, 60, 60]),
-            copy: one(&[0, 50]),
+            replay_old_responses: one(&[0, 60, 60]),
+            duplicate_delivery: one(&[0, 50]),
         }
     }
 }
@@ -109,12 +109,12 @@ struct Scheduler<'d, 's> {
     hunt: &'d Hunt,
     machine: Box<dyn Machine>,
     random: Random,
-    swarm: Swarm,
+    swarm: SwarmConfig,
     /// Whether the workload reads and writes registers, so that the scheduler can choose the keys.
     /// Otherwise each request is the next one of the workload's own clients.
     is_keyed: bool,
     /// The connected majority.
-    group: Vec<usize>,
+    majority: Vec<usize>,
     /// The node that is most likely to serve clients.
     focus: usize,
     flips: u64,
@@ -124,12 +124,12 @@ struct Scheduler<'d, 's> {
     /// The keys and values of the acknowledged writes.
     written: Vec<(u64, u64)>,
     /// For each class of turn, how often it has occurred and which reflexes it triggers.
-    classes: BTreeMap<Class, (u64, Vec<Reflex>)>,
+    classes: BTreeMap<TurnClass, (u64, Vec<Reaction>)>,
     has_faults: bool,
 }
 
 /// Chooses the requests and faults of one run.
-pub(super) fn play(director: &mut Director<'_>, hunt: &Hunt, mut random: Random) {
+pub(super) fn schedule_run(director: &mut Director<'_>, hunt: &Hunt, mut random: Random) {
     let workload = hunt.settings.workload;
     let manual = descriptor(workload.name).map_or(&[][..], |it| it.manual.functions);
     let is_keyed = manual.contains(&("read", &["key"]))
@@ -137,10 +137,10 @@ pub(super) fn play(director: &mut Director<'_>, hunt: &Hunt, mut random: Random)
         && random.below(8) > 0;
     let mut scheduler = Scheduler {
         machine: (workload.machine)(director.plan()),
-        group: (0..director.size()).collect(),
+        majority: (0..director.cluster_size()).collect(),
         director,
         hunt,
-        swarm: Swarm::draw(&mut random, is_keyed, hunt.settings.has_program()),
+        swarm: SwarmConfig::draw(&mut random, is_keyed, hunt.settings.has_program()),
         random,
         is_keyed,
         focus: 0,
@@ -158,32 +158,36 @@ pub(super) fn play(director: &mut Director<'_>, hunt: &Hunt, mut random: Random)
 
 impl Scheduler<'_, '_> {
     fn inject_faults(&mut self) {
-        self.connect((0..=self.half()).collect());
+        self.set_majority((0..=self.half_cluster_size()).collect());
         let mut failures = 0;
         while self.has_budget(1) {
             let flips = self.flips;
             if !self.is_served {
-                self.let_time_pass(failures);
+                self.wait_for_majority(failures);
             }
             if self.flips == flips {
                 self.is_served = false;
-                let node = if self.chance(self.swarm.aim) { self.focus } else { self.any_node() };
+                let node = if self.chance(self.swarm.request_to_focus) {
+                    self.focus
+                } else {
+                    self.random_node()
+                };
                 if self.written.is_empty() || self.chance(self.swarm.writes) {
                     self.write(node);
                 } else {
                     self.read(node);
                 }
-                self.settle();
+                self.run_until_idle();
             }
             if self.chance(self.swarm.flip_when_idle) {
-                let node = pick(&mut self.random, &self.group);
-                self.flip(node);
+                let node = pick(&mut self.random, &self.majority);
+                self.flip_majority(node);
             } else if self.chance(self.swarm.heal_when_idle) {
-                self.connect((0..self.director.size()).collect());
+                self.set_majority((0..self.director.cluster_size()).collect());
             }
             // Periodic exchanges, such as gossip, need time even while every request succeeds.
             if !self.is_keyed && self.random.below(2) == 0 {
-                self.let_time_pass(0);
+                self.wait_for_majority(0);
             }
             failures = if self.flips == flips && !self.is_served { failures + 1 } else { 0 };
         }
@@ -198,13 +202,13 @@ impl Scheduler<'_, '_> {
         }
         while let Some(&key) = keys.last().filter(|_| self.has_budget(2)) {
             self.is_served = false;
-            self.request(self.focus, "read", vec![key]);
-            self.settle();
+            self.send_request(self.focus, "read", vec![key]);
+            self.run_until_idle();
             if self.is_served {
                 keys.pop();
                 failures = 0;
             } else {
-                self.let_time_pass(failures);
+                self.wait_for_majority(failures);
                 failures += 1;
             }
         }
@@ -212,19 +216,19 @@ impl Scheduler<'_, '_> {
 
     /// Returns whether the run is shorter than `factor` times its length.
     fn has_budget(&self, factor: u64) -> bool {
-        let requests = factor * self.swarm.requests;
+        let requests = factor * self.swarm.requests_max;
         self.requests < requests
-            && self.flips < factor * self.swarm.flips
+            && self.flips < factor * self.swarm.flips_max
             && self.director.inputs_count < requests * INPUTS_PER_REQUEST_MAX
             && !self.director.is_over()
     }
 
-    fn half(&self) -> usize {
-        self.director.size() / 2
+    fn half_cluster_size(&self) -> usize {
+        self.director.cluster_size() / 2
     }
 
-    fn any_node(&mut self) -> usize {
-        usize::try_from(self.random.below(self.director.size() as u64)).unwrap_or(0)
+    fn random_node(&mut self) -> usize {
+        usize::try_from(self.random.below(self.director.cluster_size() as u64)).unwrap_or(0)
     }
 
     fn chance(&mut self, percent: u64) -> bool {
@@ -232,48 +236,48 @@ impl Scheduler<'_, '_> {
     }
 
     /// Handles turns until no message is in flight.
-    fn settle(&mut self) {
+    fn run_until_idle(&mut self) {
         let until = self.director.until_idle();
         while self.next_turn(until).is_some() {}
     }
 
     /// Waits until the majority sends something, and longer after repeated failures.
-    fn let_time_pass(&mut self, failures: u32) {
+    fn wait_for_majority(&mut self, failures: u32) {
         let (begun_ns, flips) = (self.director.now_ns(), self.flips);
         let least_ns = failures.checked_sub(2).map_or(0, |it| BACKOFF_NS << it.min(6));
-        while let Some(turn) = self.next_turn(Until::Time(begun_ns + SILENCE_NS_MAX)) {
+        while let Some(turn) = self.next_turn(WaitLimit::Time(begun_ns + SILENCE_NS_MAX)) {
             let is_due = self.director.now_ns() >= begun_ns + least_ns;
-            if self.flips != flips || (is_due && self.group.contains(&turn.node)) {
+            if self.flips != flips || (is_due && self.majority.contains(&turn.node)) {
                 break;
             }
         }
-        self.settle();
+        self.run_until_idle();
     }
 
     /// Waits for the next turn, and reacts to it.
-    fn next_turn(&mut self, until: Until) -> Option<Turn> {
+    fn next_turn(&mut self, until: WaitLimit) -> Option<Turn> {
         let turn = self.director.next_turn(until);
-        self.note_completions();
+        self.record_completions();
         let turn = turn?;
-        if !self.group.contains(&turn.node) {
+        if !self.majority.contains(&turn.node) {
             return Some(turn);
         }
-        if turn.fan_out > self.half().min(self.director.size() - 2) {
+        if turn.fan_out > self.half_cluster_size().min(self.director.cluster_size() - 2) {
             self.focus = turn.node;
         }
         // A chain of reactions must not outlast the run.
         if self.has_faults && self.has_budget(1) {
             if turn.acknowledges && self.chance(self.swarm.flip_on_acknowledgment) {
-                self.flip(turn.node);
-            } else if !turn.is_requested || !self.is_keyed {
+                self.flip_majority(turn.node);
+            } else if !turn.is_client_request || !self.is_keyed {
                 self.react(&turn);
             }
         }
         Some(turn)
     }
 
-    fn note_completions(&mut self) {
-        for op in self.director.completions() {
+    fn record_completions(&mut self) {
+        for op in self.director.take_completions() {
             let error = op.error.as_deref().and_then(|error| error.split('"').nth(1));
             let is_result = error.is_some_and(|error| self.machine.is_result(&op.f, error));
             self.is_served |= op.stage == Stage::Ok || is_result;
@@ -290,46 +294,48 @@ impl Scheduler<'_, '_> {
     fn react(&mut self, turn: &Turn) {
         let (random, swarm) = (&mut self.random, &self.swarm);
         let (count, reflexes) = self.classes.entry(turn.class.clone()).or_insert_with(|| {
-            let chosen = swarm.reflexes.iter().filter(|(_, share)| random.below(100) < *share);
+            let chosen = swarm.reactions.iter().filter(|(_, share)| random.below(100) < *share);
             (0, chosen.map(|(reflex, _)| *reflex).collect())
         });
         *count += 1;
-        let rarity = (swarm.rare * (self.director.inputs_count + 50) / *count).min(100);
+        let rarity = (swarm.rarity_threshold * (self.director.inputs_count + 50) / *count).min(100);
         let reflexes = reflexes.clone();
-        if self.chance(self.swarm.echo * rarity / 100) {
-            self.release(turn.node, Some(&turn.class.output));
+        if self.chance(self.swarm.replay_old_responses * rarity / 100) {
+            self.deliver_late(turn.node, Some(&turn.class.output));
         }
         for reflex in reflexes {
             match reflex {
                 _ if !self.chance(60 * rarity / 100) => {}
-                Reflex::Write => self.write(turn.node),
-                Reflex::Read => self.read(turn.node),
-                Reflex::Release => self.release(turn.node, None),
-                Reflex::Restart => self.restart(turn.node),
-                Reflex::Flip => self.flip(turn.node),
+                Reaction::Write => self.write(turn.node),
+                Reaction::Read => self.read(turn.node),
+                Reaction::Release => self.deliver_late(turn.node, None),
+                Reaction::Restart => self.restart(turn.node),
+                Reaction::Flip => self.flip_majority(turn.node),
             }
         }
     }
 
     /// Cuts a node off. The new majority shares as few nodes as possible with the old one.
-    fn flip(&mut self, node: usize) {
-        if self.chance(self.swarm.parting_writes) {
+    fn flip_majority(&mut self, node: usize) {
+        if self.chance(self.swarm.write_before_isolation) {
             (0..pick(&mut self.random, &[1, 1, 2, 3])).for_each(|_| self.write(node));
         }
-        let mut others: Vec<usize> = (0..self.director.size()).filter(|it| *it != node).collect();
+        let mut others: Vec<usize> =
+            (0..self.director.cluster_size()).filter(|it| *it != node).collect();
         self.random.shuffle(&mut others);
-        others.sort_by_key(|other| self.group.contains(other));
-        others.truncate(self.half() + 1);
+        others.sort_by_key(|other| self.majority.contains(other));
+        others.truncate(self.half_cluster_size() + 1);
         let (newcomer, pivot) = (others[0], others[others.len() - 1]);
-        self.connect(others);
+        self.set_majority(others);
         self.focus = if self.chance(self.swarm.focus_on_newcomer) { newcomer } else { pivot };
         (self.is_served, self.flips) = (false, self.flips + 1);
         if self.chance(self.swarm.release_to_pivot) {
-            self.release(pivot, None);
+            self.deliver_late(pivot, None);
         }
         if self.chance(self.swarm.restart_pivot) {
             // Without a quorum to fall back on, a node's own last step matters as much.
-            let is_own = !self.hunt.allows("partition") || (!self.is_keyed && self.chance(50));
+            let is_own =
+                !self.hunt.allows_fault("partition") || (!self.is_keyed && self.chance(50));
             self.restart(if is_own { node } else { pivot });
         }
         if self.chance(self.swarm.read_after_flip) {
@@ -337,15 +343,15 @@ impl Scheduler<'_, '_> {
         }
     }
 
-    fn connect(&mut self, group: Vec<usize>) {
-        if self.hunt.allows("partition") {
+    fn set_majority(&mut self, group: Vec<usize>) {
+        if self.hunt.allows_fault("partition") {
             self.director.partition(&group);
-            self.group = group;
+            self.majority = group;
         }
     }
 
     fn restart(&mut self, node: usize) {
-        if self.hunt.allows("kill") {
+        if self.hunt.allows_fault("kill") {
             let loses_power = !self.hunt.settings.has_program() && self.random.below(4) > 0;
             self.director.restart(node, loses_power);
         }
@@ -353,10 +359,10 @@ impl Scheduler<'_, '_> {
 
     /// Delivers some recent messages that `node` has missed or already received. If there is a
     /// `cause`, only responses to messages of that name.
-    fn release(&mut self, node: usize, cause: Option<&str>) {
-        let [may_delay, may_repeat] = self.hunt.may_release();
+    fn deliver_late(&mut self, node: usize, cause: Option<&str>) {
+        let [may_delay, may_repeat] = self.hunt.allowed_late_deliveries();
         let window = pick(&mut self.random, &[2, 8, 64]);
-        let (random, copy) = (&mut self.random, self.swarm.copy);
+        let (random, copy) = (&mut self.random, self.swarm.duplicate_delivery);
         let messages = self.director.messages.iter().enumerate().rev();
         let chosen = messages
             .filter(|(_, it)| it.to == node && it.from != node)
@@ -368,7 +374,10 @@ impl Scheduler<'_, '_> {
             });
         let mut chosen: Vec<usize> = chosen.map(|(index, _)| index).take(window).collect();
         self.random.shuffle(&mut chosen);
-        chosen.into_iter().take(self.half()).for_each(|index| self.director.release(index));
+        chosen
+            .into_iter()
+            .take(self.half_cluster_size())
+            .for_each(|index| self.director.deliver_late(index));
     }
 
     /// Writes a unique value, so that every read identifies its write.
@@ -379,12 +388,12 @@ impl Scheduler<'_, '_> {
                 && self.hunt.settings.workload.functions.iter().any(|it| it.name == "cas");
         match self.written.last().copied() {
             Some((key, old)) if has_cas && self.chance(self.swarm.compare_and_set) => {
-                self.request(node, "cas", vec![key, old, value]);
+                self.send_request(node, "cas", vec![key, old, value]);
             }
             _ => {
                 let keys = self.swarm.keys;
                 let key = FIRST_KEY + if keys == 0 { value } else { self.random.below(keys) };
-                self.request(node, "write", vec![key, value]);
+                self.send_request(node, "write", vec![key, value]);
             }
         }
     }
@@ -393,15 +402,15 @@ impl Scheduler<'_, '_> {
     fn read(&mut self, node: usize) {
         let recent = self.written.len().saturating_sub(pick(&mut self.random, &[1, 1, 4]));
         match self.random.pick(&self.written[recent..]) {
-            Some((key, _)) => self.request(node, "read", vec![*key]),
+            Some((key, _)) => self.send_request(node, "read", vec![*key]),
             None if self.is_keyed => {}
-            None => self.request(node, NEXT, Vec::new()),
+            None => self.send_request(node, NEXT, Vec::new()),
         }
     }
 
-    fn request(&mut self, node: usize, f: &'static str, args: Vec<u64>) {
+    fn send_request(&mut self, node: usize, f: &'static str, args: Vec<u64>) {
         let (f, args) = if self.is_keyed { (f, args) } else { (NEXT, vec![self.requests]) };
-        self.director.request(node, f, args);
+        self.director.send_request(node, f, args);
         self.requests += 1;
     }
 }
@@ -409,7 +418,7 @@ impl Scheduler<'_, '_> {
 impl Hunt {
     /// Returns whether lost messages may be delivered late, and whether delivered ones may be
     /// repeated.
-    pub(super) fn may_release(&self) -> [bool; 2] {
-        [self.allows("delay"), self.allows("dup")]
+    pub(super) fn allowed_late_deliveries(&self) -> [bool; 2] {
+        [self.allows_fault("delay"), self.allows_fault("dup")]
     }
 }

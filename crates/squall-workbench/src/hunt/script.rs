@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use squall_world::Plan;
 
-use super::director::{Class, Director, Message, MessageState, Turn, Until};
+use super::director::{Director, Message, MessageState, Turn, TurnClass, WaitLimit};
 
 /// How much longer than recorded a wait may take: a factor, and a margin in ns for one more
 /// timeout.
@@ -19,7 +19,7 @@ const WAIT_MARGIN_NS: u64 = 1_200_000_000;
 #[derive(Clone, Debug)]
 pub(super) struct Script {
     /// The plan without any actions.
-    pub(super) start: Arc<Plan>,
+    pub(super) base_plan: Arc<Plan>,
     pub(super) steps: Vec<Step>,
 }
 
@@ -43,7 +43,7 @@ pub(super) enum Wait {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct AwaitedTurn {
     node: usize,
-    class: Class,
+    class: TurnClass,
     /// The number of such turns to wait for.
     pub(super) count: usize,
     /// The recorded length of the wait in ns, or `None` if the cluster was never idle during it.
@@ -87,12 +87,12 @@ pub(super) struct MessageRef {
 pub(super) struct Recorder {
     pub(super) steps: Vec<Step>,
     /// The number of messages that had been sent at each step.
-    sent: Vec<usize>,
+    sent_counts: Vec<usize>,
     /// The number of turns of each class in the whole run.
-    frequency: BTreeMap<Class, u64>,
+    frequency: BTreeMap<TurnClass, u64>,
     /// The time of the previous step.
-    begun_ns: u64,
-    turns: Vec<SeenTurn>,
+    last_step_ns: u64,
+    turns: Vec<ObservedTurn>,
     /// Whether the cluster has been idle since the last turn or step.
     was_idle: bool,
     /// If the last wait ended without a turn, whether the cluster had just become idle.
@@ -100,40 +100,40 @@ pub(super) struct Recorder {
 }
 
 #[derive(Debug)]
-struct SeenTurn {
+struct ObservedTurn {
     node: usize,
-    class: Class,
+    class: TurnClass,
     at_ns: u64,
-    follows_silence: bool,
+    follows_idle: bool,
 }
 
 impl Recorder {
-    pub(super) fn starting_at(begun_ns: u64) -> Self {
-        Self { begun_ns, ..Self::default() }
+    pub(super) fn starting_at(last_step_ns: u64) -> Self {
+        Self { last_step_ns, ..Self::default() }
     }
 
-    pub(super) fn saw_turn(&mut self, turn: &Turn, at_ns: u64) {
+    pub(super) fn record_turn(&mut self, turn: &Turn, at_ns: u64) {
         *self.frequency.entry(turn.class.clone()).or_default() += 1;
         let (node, class) = (turn.node, turn.class.clone());
-        let follows_silence = std::mem::take(&mut self.was_idle);
-        self.turns.push(SeenTurn { node, class, at_ns, follows_silence });
+        let follows_idle = std::mem::take(&mut self.was_idle);
+        self.turns.push(ObservedTurn { node, class, at_ns, follows_idle });
         self.deadline = None;
     }
 
-    pub(super) const fn saw_silence(&mut self) {
+    pub(super) const fn record_idle(&mut self) {
         self.was_idle = true;
     }
 
-    pub(super) const fn saw_deadline(&mut self, has_become_idle: bool) {
+    pub(super) const fn record_deadline(&mut self, has_become_idle: bool) {
         self.deadline = Some(has_become_idle);
     }
 
-    pub(super) fn record(&mut self, action: Action, now_ns: u64, sent: usize) {
+    pub(super) fn record_step(&mut self, action: Action, now_ns: u64, sent: usize) {
         let (mut waits, mut first) = (Vec::new(), 0);
-        let last_silence = self.turns.iter().rposition(|turn| turn.follows_silence);
+        let last_silence = self.turns.iter().rposition(|turn| turn.follows_idle);
         let mut await_turn = |last: usize| {
             if last >= first {
-                waits.push(Wait::Turn(self.awaited(first, last)));
+                waits.push(Wait::Turn(self.awaited_turn(first, last)));
                 first = last + 1;
             }
         };
@@ -148,22 +148,23 @@ impl Recorder {
         if is_idle {
             waits.push(Wait::Idle);
         } else if self.deadline.is_some() {
-            waits
-                .push(Wait::Sleep(now_ns - self.turns.last().map_or(self.begun_ns, |it| it.at_ns)));
+            waits.push(Wait::Sleep(
+                now_ns - self.turns.last().map_or(self.last_step_ns, |it| it.at_ns),
+            ));
         }
         self.steps.push(Step { id: self.steps.len(), waits, action });
-        self.sent.push(sent);
+        self.sent_counts.push(sent);
         self.turns.clear();
-        (self.begun_ns, self.was_idle, self.deadline) = (now_ns, false, None);
+        (self.last_step_ns, self.was_idle, self.deadline) = (now_ns, false, None);
     }
 
     /// Describes a wait that sees the turns from `first` to `last`.
-    fn awaited(&self, first: usize, last: usize) -> AwaitedTurn {
-        let (turns, SeenTurn { node, class, at_ns, .. }) =
+    fn awaited_turn(&self, first: usize, last: usize) -> AwaitedTurn {
+        let (turns, ObservedTurn { node, class, at_ns, .. }) =
             (&self.turns[first..=last], &self.turns[last]);
         let similar = || turns.iter().filter(|turn| turn.class == *class);
-        let begun_ns = first.checked_sub(1).map_or(self.begun_ns, |it| self.turns[it].at_ns);
-        let took_ns = turns.iter().any(|turn| turn.follows_silence).then_some(at_ns - begun_ns);
+        let begun_ns = first.checked_sub(1).map_or(self.last_step_ns, |it| self.turns[it].at_ns);
+        let took_ns = turns.iter().any(|turn| turn.follows_idle).then_some(at_ns - begun_ns);
         AwaitedTurn {
             node: *node,
             class: class.clone(),
@@ -175,10 +176,10 @@ impl Recorder {
         }
     }
 
-    pub(super) fn reference(&self, messages: &[Message], index: usize) -> MessageRef {
+    pub(super) fn message_ref(&self, messages: &[Message], index: usize) -> MessageRef {
         let Message { from, to, name, state, .. } = messages[index].clone();
-        let before_step = self.sent.partition_point(|sent| *sent <= index);
-        let end = self.sent.get(before_step).copied().unwrap_or(messages.len());
+        let before_step = self.sent_counts.partition_point(|sent| *sent <= index);
+        let end = self.sent_counts.get(before_step).copied().unwrap_or(messages.len());
         let is_similar = |it: &&Message| (it.from, it.to, &it.name) == (from, to, &name);
         let later_messages = messages[index + 1..end].iter().filter(is_similar).count();
         let is_copy = state != MessageState::Lost;
@@ -190,19 +191,25 @@ impl Recorder {
 pub(super) struct Player<'d, 's> {
     director: &'d mut Director<'s>,
     /// The node that plays each node of the script.
-    cast: Vec<usize>,
+    node_mapping: Vec<usize>,
     /// One side of the current partition.
     group: Vec<usize>,
     /// The id of each step so far, and the number of messages that had been sent by then.
-    sent: Vec<(usize, usize)>,
+    sent_counts: Vec<(usize, usize)>,
     /// Whether lost messages may be delivered late, and whether delivered ones may be repeated.
-    may_release: [bool; 2],
+    allowed_late_deliveries: [bool; 2],
 }
 
 impl<'d, 's> Player<'d, 's> {
-    pub(super) fn new(director: &'d mut Director<'s>, may_release: [bool; 2]) -> Self {
-        let cast = (0..director.size()).collect();
-        Self { director, cast, group: Vec::new(), sent: Vec::new(), may_release }
+    pub(super) fn new(director: &'d mut Director<'s>, allowed_late_deliveries: [bool; 2]) -> Self {
+        let node_mapping = (0..director.cluster_size()).collect();
+        Self {
+            director,
+            node_mapping,
+            group: Vec::new(),
+            sent_counts: Vec::new(),
+            allowed_late_deliveries,
+        }
     }
 
     /// Performs the steps, and returns them without the waits that timed out.
@@ -210,8 +217,8 @@ impl<'d, 's> Player<'d, 's> {
         let mut steps = steps.to_vec();
         for Step { id, waits, action } in &mut steps {
             waits.retain(|wait| self.wait(wait));
-            self.sent.push((*id, self.director.messages.len()));
-            self.act(action);
+            self.sent_counts.push((*id, self.director.messages.len()));
+            self.perform_action(action);
         }
         steps
     }
@@ -221,22 +228,22 @@ impl<'d, 's> Player<'d, 's> {
         let (now_ns, idle) = (self.director.now_ns(), self.director.until_idle());
         let (until, awaited) = match wait {
             Wait::Idle => (idle, None),
-            Wait::Sleep(ns) => (Until::Time(now_ns + ns), None),
+            Wait::Sleep(ns) => (WaitLimit::Time(now_ns + ns), None),
             Wait::Turn(turn) => {
-                let timeout = |ns| Until::Time(now_ns + WAIT_FACTOR * ns + WAIT_MARGIN_NS);
+                let timeout = |ns| WaitLimit::Time(now_ns + WAIT_FACTOR * ns + WAIT_MARGIN_NS);
                 (turn.took_ns.map_or(idle, timeout), Some(turn))
             }
         };
         let mut count = 0;
         while let Some(turn) = self.director.next_turn(until) {
             let Some(awaited) = awaited.filter(|it| it.class == turn.class) else { continue };
-            let node = self.cast[awaited.node];
+            let node = self.node_mapping[awaited.node];
             let is_on_same_side = self.group.contains(&node) == self.group.contains(&turn.node);
             if awaited.is_exclusive && count == 0 && is_on_same_side {
-                let other = self.cast.iter().position(|it| *it == turn.node);
-                self.cast.swap(awaited.node, other.unwrap_or(awaited.node));
+                let other = self.node_mapping.iter().position(|it| *it == turn.node);
+                self.node_mapping.swap(awaited.node, other.unwrap_or(awaited.node));
             }
-            count += usize::from(self.cast[awaited.node] == turn.node);
+            count += usize::from(self.node_mapping[awaited.node] == turn.node);
             if count == awaited.count {
                 return true;
             }
@@ -244,35 +251,39 @@ impl<'d, 's> Player<'d, 's> {
         awaited.is_none_or(|turn| turn.took_ns.is_none())
     }
 
-    fn act(&mut self, action: &Action) {
+    fn perform_action(&mut self, action: &Action) {
         match action {
             Action::Request { node, f, args } => {
-                self.director.request(self.cast[*node], f, args.clone());
+                self.director.send_request(self.node_mapping[*node], f, args.clone());
             }
             Action::Partition(group) => {
-                self.group = group.iter().map(|node| self.cast[*node]).collect();
+                self.group = group.iter().map(|node| self.node_mapping[*node]).collect();
                 self.director.partition(&self.group);
             }
             Action::Restart { node, loses_power } => {
-                self.director.restart(self.cast[*node], *loses_power);
+                self.director.restart(self.node_mapping[*node], *loses_power);
             }
             Action::Release(reference) => {
-                self.find(reference).into_iter().for_each(|index| self.director.release(index));
+                self.find_message(reference)
+                    .into_iter()
+                    .for_each(|index| self.director.deliver_late(index));
             }
             Action::Skip | Action::Finish => {}
         }
     }
 
     /// Returns the message that best matches a reference.
-    fn find(&self, reference: &MessageRef) -> Option<usize> {
-        let (_, end) = self.sent.iter().find(|(id, _)| *id >= reference.before_step)?;
-        let wanted = (self.cast[reference.from], self.cast[reference.to], &reference.name);
+    fn find_message(&self, reference: &MessageRef) -> Option<usize> {
+        let (_, end) = self.sent_counts.iter().find(|(id, _)| *id >= reference.before_step)?;
+        let wanted =
+            (self.node_mapping[reference.from], self.node_mapping[reference.to], &reference.name);
         let messages = self.director.messages[..*end].iter().enumerate().rev();
         let similar = messages.filter(|(_, it)| (it.from, it.to, &it.name) == wanted);
         let (index, message) = similar.take(reference.later_messages + 1).last()?;
         let is_copy = message.state != MessageState::Lost;
         // A finding must not come to need duplicates only because it was shrunk.
-        let is_allowed = self.may_release[usize::from(is_copy)] && (reference.is_copy || !is_copy);
+        let is_allowed =
+            self.allowed_late_deliveries[usize::from(is_copy)] && (reference.is_copy || !is_copy);
         (is_allowed && message.state != MessageState::InFlight).then_some(index)
     }
 }

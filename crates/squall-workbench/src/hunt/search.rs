@@ -7,7 +7,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::thread;
 use std::time::Instant;
 
-use super::{Doubt, Hunt, HuntRun};
+use super::{DismissalReason, Hunt, HuntRun};
 use crate::run::RunError;
 use crate::runner::Runner;
 
@@ -50,7 +50,7 @@ impl Hunt {
                 let should_stop = || {
                     number >= end.load(Ordering::Relaxed)
                         || stop.load(Ordering::Relaxed)
-                        || (number > limits.runs.start && limits.deadline.is_some_and(is_past))
+                        || (number > limits.runs.start && limits.deadline.is_some_and(has_expired))
                 };
                 let result = (!should_stop()).then(|| self.run(runner, number, &should_stop));
                 let Some(result) = result.and_then(Result::transpose) else { return };
@@ -85,9 +85,9 @@ impl Hunt {
 }
 
 fn ends_search(run: &HuntRun) -> bool {
-    run.finding.is_some() || matches!(run.doubt, Some(Doubt::OwnTime(_)))
+    run.finding.is_some() || matches!(run.doubt, Some(DismissalReason::OwnTime(_)))
 }
 
-fn is_past(deadline: Instant) -> bool {
+fn has_expired(deadline: Instant) -> bool {
     Instant::now() >= deadline
 }

@@ -10,12 +10,12 @@ use squall_workload::CRASH;
 use squall_world::{Bounds, End, Plan, World};
 
 use super::{Hunt, HuntRun};
-use crate::judge::{Judged, judge_briefly};
+use crate::check::{CheckedRun, check_run_without_minimizing};
 use crate::progress::GENEROUS_RECOVERY_MS;
-use crate::results::Word;
+use crate::results::RunVerdict;
 use crate::run::RunError;
 use crate::runner::Runner;
-use crate::sweep::exceptions;
+use crate::sweep::distinct_exceptions;
 use crate::{progress, workloads};
 
 /// Maximum number of attempts to reproduce a violation in a nondeterministic program.
@@ -24,7 +24,7 @@ const ATTEMPTS_MAX: usize = 5;
 /// The reason why an apparent violation was not reported.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Doubt {
+pub enum DismissalReason {
     /// The violation disappeared when the nodes had more time to recover.
     SlowRecovery,
     /// The plan passed when it was run again.
@@ -54,7 +54,7 @@ impl Outcomes {
     }
 }
 
-fn outcomes(plan: &Plan, judged: &Judged) -> BTreeMap<String, Outcomes> {
+fn outcomes_by_function(plan: &Plan, judged: &CheckedRun) -> BTreeMap<String, Outcomes> {
     let machine = workloads::find(&plan.workload).map(|workload| (workload.machine)(plan));
     let mut all: BTreeMap<String, Outcomes> = BTreeMap::new();
     let events = judged.history.events.iter();
@@ -79,39 +79,39 @@ fn outcomes(plan: &Plan, judged: &Judged) -> BTreeMap<String, Outcomes> {
     all
 }
 
-pub(super) fn is_failure(word: Word) -> bool {
-    matches!(word, Word::Broken | Word::NodeError)
+pub(super) fn is_failure(word: RunVerdict) -> bool {
+    matches!(word, RunVerdict::Broken | RunVerdict::NodeError)
 }
 
 impl HuntRun {
     /// Summarizes a judged run, without a finding.
     #[must_use]
-    pub fn of(number: u64, plan: &Arc<Plan>, judged: &Judged) -> Self {
+    pub fn from_checked(number: u64, plan: &Arc<Plan>, judged: &CheckedRun) -> Self {
         let events = judged.history.events.iter();
         let operations = events.filter(|it| it.kind == Kind::Invoke && it.process.is_client());
         // A run that stops after its last request has still tested the workload's guarantee.
         let own = judged.promises.first().map(|(_, outcome)| outcome.verdict);
-        let is_cut = judged.word == Word::Unknown && judged.end == End::Interrupted;
+        let is_cut = judged.word == RunVerdict::Unknown && judged.end == End::Interrupted;
         let mut faults = judged.faults.clone();
         faults.remove("edit");
-        for kind in super::plans::late_kinds(plan) {
+        for kind in super::plans::late_delivery_kinds(plan) {
             *faults.entry(kind.to_owned()).or_default() += 1;
         }
         Self {
             number,
             plan: Arc::clone(plan),
             word: match own.filter(|_| is_cut) {
-                Some(Verdict::Held) => Word::Held,
-                Some(Verdict::NotExercised) => Word::NotExercised,
+                Some(Verdict::Held) => RunVerdict::Held,
+                Some(Verdict::NotExercised) => RunVerdict::NotExercised,
                 _ => judged.word,
             },
             is_reactive: false,
             nodes: plan.nodes.len(),
             operations: operations.count() as u64,
             faults,
-            functions: outcomes(plan, judged),
+            functions: outcomes_by_function(plan, judged),
             goals: judged.goals.clone(),
-            exceptions: exceptions(judged.findings.iter().map(|(finding, _)| finding)),
+            exceptions: distinct_exceptions(judged.findings.iter().map(|(finding, _)| finding)),
             finding: None,
             doubt: None,
         }
@@ -121,19 +121,19 @@ impl HuntRun {
 impl Hunt {
     /// Runs a failing plan as `squall replay` would, and then with more time to recover. Returns
     /// the verdict if it fails both times.
-    pub(super) fn confirm(
+    pub(super) fn confirm_violation(
         &self,
         runner: &Runner,
         plan: &Arc<Plan>,
-    ) -> Result<Result<Word, Doubt>, RunError> {
-        for _ in 0..self.attempts() {
-            let word = judge_briefly(plan, crate::run::run(plan, None)?).word;
+    ) -> Result<Result<RunVerdict, DismissalReason>, RunError> {
+        for _ in 0..self.attempts_max() {
+            let word = check_run_without_minimizing(plan, crate::run::run(plan, None)?).word;
             if is_failure(word) {
                 let is_lasting = self.fails_despite_recovery(runner, plan)?;
-                return Ok(if is_lasting { Ok(word) } else { Err(Doubt::SlowRecovery) });
+                return Ok(if is_lasting { Ok(word) } else { Err(DismissalReason::SlowRecovery) });
             }
         }
-        Ok(Err(Doubt::NotReproduced))
+        Ok(Err(DismissalReason::NotReproduced))
     }
 
     /// Returns whether a failing plan also fails with a generous recovery time.
@@ -148,21 +148,22 @@ impl Hunt {
         let mut generous = plan.clone();
         generous.phases.recovery_ms = GENEROUS_RECOVERY_MS;
         let generous = Arc::new(generous);
-        for _ in 0..self.attempts() {
+        for _ in 0..self.attempts_max() {
             let report = runner.run(&generous, Bounds::WORKBENCH, World::run)?;
-            if is_failure(judge_briefly(&generous, report).word) {
+            if is_failure(check_run_without_minimizing(&generous, report).word) {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    const fn attempts(&self) -> usize {
+    const fn attempts_max(&self) -> usize {
         if self.is_deterministic { 1 } else { ATTEMPTS_MAX }
     }
 }
 
 /// Returns whether a plan's nodes recover and receive final requests.
 pub(super) fn has_final_phase(plan: &Plan) -> bool {
-    progress::shows_progress(plan) || workloads::find(&plan.workload).is_some_and(|it| it.has_final)
+    progress::has_progress_check(plan)
+        || workloads::find(&plan.workload).is_some_and(|it| it.has_final)
 }

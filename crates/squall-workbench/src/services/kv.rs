@@ -19,11 +19,11 @@ pub(super) struct Datum {
 #[derive(Clone, Debug)]
 pub(super) struct Request {
     pub(super) key: Value,
-    what: What,
+    operation: KvOperation,
 }
 
 #[derive(Clone, Debug)]
-enum What {
+enum KvOperation {
     Read,
     Write(Datum),
     Cas { from: Datum, to: Datum, creates: bool },
@@ -33,7 +33,7 @@ enum What {
 pub(super) type Effect = (Result<Message, Refusal>, Option<Datum>);
 
 impl Datum {
-    fn read(text: String, what: &str) -> Result<Self, Refusal> {
+    fn parse(text: String, what: &str) -> Result<Self, Refusal> {
         match Value::from_json(&text) {
             Ok(value) => Ok(Self { value, text }),
             Err(_) => Err(refusal(code::MALFORMED_REQUEST, format!("{what} must be JSON"))),
@@ -43,35 +43,43 @@ impl Datum {
 
 impl Request {
     /// Parses a request. Returns `None` for a response, since services never send requests.
-    pub(super) fn of(message: Message) -> Option<Result<Self, Refusal>> {
+    pub(super) fn from_message(message: Message) -> Option<Result<Self, Refusal>> {
         let (key, what) = match message {
-            Message::Read { key } => (key, Ok(What::Read)),
+            Message::Read { key } => (key, Ok(KvOperation::Read)),
             Message::Write { key, value } => {
-                (key, Datum::read(value, "the value").map(What::Write))
+                (key, Datum::parse(value, "the value").map(KvOperation::Write))
             }
             Message::Cas { key, from, to, create: creates } => {
-                let data = Datum::read(from, "from")
-                    .and_then(|from| Ok(What::Cas { from, to: Datum::read(to, "to")?, creates }));
+                let data = Datum::parse(from, "from").and_then(|from| {
+                    Ok(KvOperation::Cas { from, to: Datum::parse(to, "to")?, creates })
+                });
                 (key, data)
             }
             Message::ReadOk { .. } | Message::WriteOk | Message::CasOk => return None,
         };
-        Some(Datum::read(key, "the key").and_then(|key| Ok(Self { key: key.value, what: what? })))
+        Some(
+            Datum::parse(key, "the key")
+                .and_then(|key| Ok(Self { key: key.value, operation: what? })),
+        )
     }
 
     /// Evaluates the request against the key's current value.
-    pub(super) fn run(&self, current: Option<&Datum>) -> Effect {
+    pub(super) fn evaluate(&self, current: Option<&Datum>) -> Effect {
         let changes = |to: &Datum| (current != Some(to)).then(|| to.clone());
         let missing = || refusal(code::KEY_DOES_NOT_EXIST, "key does not exist".to_owned());
-        match (&self.what, current) {
-            (What::Read, Some(datum)) => (Ok(Message::ReadOk { value: datum.text.clone() }), None),
-            (What::Read, None) | (What::Cas { creates: false, .. }, None) => (Err(missing()), None),
-            (What::Write(datum), _) => (Ok(Message::WriteOk), changes(datum)),
-            (What::Cas { from, .. }, Some(datum)) if datum.value != from.value => {
+        match (&self.operation, current) {
+            (KvOperation::Read, Some(datum)) => {
+                (Ok(Message::ReadOk { value: datum.text.clone() }), None)
+            }
+            (KvOperation::Read, None) | (KvOperation::Cas { creates: false, .. }, None) => {
+                (Err(missing()), None)
+            }
+            (KvOperation::Write(datum), _) => (Ok(Message::WriteOk), changes(datum)),
+            (KvOperation::Cas { from, .. }, Some(datum)) if datum.value != from.value => {
                 let text = format!("current value {} is not {}", datum.text, from.text);
                 (Err(refusal(code::PRECONDITION_FAILED, text)), None)
             }
-            (What::Cas { to, .. }, _) => (Ok(Message::CasOk), changes(to)),
+            (KvOperation::Cas { to, .. }, _) => (Ok(Message::CasOk), changes(to)),
         }
     }
 }

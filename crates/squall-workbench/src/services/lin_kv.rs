@@ -6,7 +6,7 @@ use squall_history::Value;
 use squall_node::{Ctx, Input, Never, Node, View};
 
 use super::kv::{Datum, Request};
-use super::tell;
+use super::send_response;
 use crate::nodes::kv::Message;
 
 /// An unreplicated map, which is trivially linearizable.
@@ -22,15 +22,15 @@ impl Node for LinKv {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         let Input::Message { from: client, body } = input else { return };
-        let Some(request) = Request::of(body) else { return };
+        let Some(request) = Request::from_message(body) else { return };
         let answer = request.and_then(|request| {
-            let (answer, changed) = request.run(self.map.get(&request.key));
+            let (answer, changed) = request.evaluate(self.map.get(&request.key));
             if let Some(datum) = changed {
                 self.map.insert(request.key, datum);
             }
             answer
         });
-        tell(ctx, client, answer);
+        send_response(ctx, client, answer);
     }
 
     fn view(&self, out: &mut View) {

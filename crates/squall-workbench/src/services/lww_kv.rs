@@ -10,7 +10,7 @@ use squall_history::Value;
 use squall_node::{Ctx, Duration, Input, Never, Node, View};
 
 use super::kv::{Datum, Request};
-use super::tell;
+use super::send_response;
 use crate::nodes::kv::Message;
 
 /// The default number of replicas.
@@ -37,7 +37,7 @@ impl LwwKv {
         Self { replicas: vec![BTreeMap::new(); replicas], is_gossiping: false }
     }
 
-    fn gossip_soon(&mut self, ctx: &mut Ctx<'_, Self>) {
+    fn schedule_gossip(&mut self, ctx: &mut Ctx<'_, Self>) {
         let differ = self.replicas.iter().any(|replica| *replica != self.replicas[0]);
         if differ && !self.is_gossiping {
             self.is_gossiping = true;
@@ -75,13 +75,13 @@ impl Node for LwwKv {
                 self.gossip(ctx);
             }
             Input::Message { from: client, body } => {
-                let Some(request) = Request::of(body) else { return };
+                let Some(request) = Request::from_message(body) else { return };
                 let place = ctx.random().below(self.replicas.len() as u64);
                 let place = usize::try_from(place).expect("a replica index fits in usize");
                 let replica = &mut self.replicas[place];
                 let answer = request.and_then(|request| {
                     let current = replica.get(&request.key);
-                    let (answer, changed) = request.run(current.map(|(_, datum)| datum));
+                    let (answer, changed) = request.evaluate(current.map(|(_, datum)| datum));
                     if let Some(datum) = changed {
                         // Clocks are roughly synchronized, but a new write must be later than the
                         // value it replaces.
@@ -91,11 +91,11 @@ impl Node for LwwKv {
                     }
                     answer
                 });
-                tell(ctx, client, answer);
+                send_response(ctx, client, answer);
             }
             _ => return,
         }
-        self.gossip_soon(ctx);
+        self.schedule_gossip(ctx);
     }
 
     fn view(&self, out: &mut View) {

@@ -11,32 +11,32 @@ mod timer;
 use squall_node::{Ctx, Launcher, Node, Refusal, Sender};
 use squall_world::{ClockKind, Host, Plan};
 
-use crate::nodes::{Seat, kv::Message};
+use crate::nodes::{NodeSetup, kv::Message};
 
 /// All services. Add new ones at the end, because a run's random draws depend on actor ids.
 pub static SERVICES: &[Service] = &[
     Service {
         name: "lin-kv",
         help: "a linearizable map: read, write, cas",
-        host: host::<lin_kv::LinKv>,
+        host: default_host::<lin_kv::LinKv>,
         is_local: false,
     },
     Service {
         name: "seq-kv",
         help: "a sequentially consistent map with stale reads: read, write, cas",
-        host: host::<seq_kv::SeqKv>,
+        host: default_host::<seq_kv::SeqKv>,
         is_local: false,
     },
     Service {
         name: "lww-kv",
         help: "an eventually consistent, last-write-wins map: read, write, cas",
-        host: lww_kv,
+        host: lww_kv_host,
         is_local: false,
     },
     Service {
         name: "lin-tso",
         help: "unique, increasing timestamps: ts",
-        host: host::<lin_tso::LinTso>,
+        host: default_host::<lin_tso::LinTso>,
         is_local: false,
     },
     Service {
@@ -49,14 +49,14 @@ pub static SERVICES: &[Service] = &[
 
 /// The services that `squall run --bin` offers, each with a function that runs it on standard input
 /// and output.
-pub static STANDALONE: &[(&str, Serve)] = &[
+pub static STANDALONE: &[(&str, ServeFn)] = &[
     ("lin-kv", || serve(lin_kv::LinKv::default)),
     ("seq-kv", || serve(seq_kv::SeqKv::default)),
     ("lww-kv", || serve(|| lww_kv::LwwKv::new(1))),
     ("lin-tso", || serve(lin_tso::LinTso::default)),
 ];
 
-type Serve = fn() -> Result<(), squall_stdio::ServeError>;
+type ServeFn = fn() -> Result<(), squall_stdio::ServeError>;
 
 fn serve<N: Node>(make: fn() -> N) -> Result<(), squall_stdio::ServeError> {
     squall_stdio::serve(make, &squall_stdio::Options::from_environment()?)
@@ -70,41 +70,44 @@ pub struct Service {
     /// A one-line description for `--help`.
     pub help: &'static str,
     /// Creates a host that runs the service inside a plan's World.
-    pub host: fn(Seat, &Plan) -> Box<dyn Host>,
+    pub host: fn(NodeSetup, &Plan) -> Box<dyn Host>,
     /// Whether the service is local to each node's machine. Local services exist only in runs with
     /// external programs, since built-in nodes get the same features from their runtime.
     pub is_local: bool,
 }
 
-fn host<N>(seat: Seat, _: &Plan) -> Box<dyn Host>
+fn default_host<N>(seat: NodeSetup, _: &Plan) -> Box<dyn Host>
 where
     N: Node + Clone + Default + Send + Sync + 'static,
     N::Message: Clone,
 {
-    in_process(seat, N::default)
+    in_process_host(seat, N::default)
 }
 
-fn timer_host(seat: Seat, plan: &Plan) -> Box<dyn Host> {
+fn timer_host(seat: NodeSetup, plan: &Plan) -> Box<dyn Host> {
     let is_virtual = plan.clock == ClockKind::Virtual;
-    in_process(seat, move || timer::Timer::new(is_virtual))
+    in_process_host(seat, move || timer::Timer::new(is_virtual))
 }
 
-fn lww_kv(seat: Seat, plan: &Plan) -> Box<dyn Host> {
+fn lww_kv_host(seat: NodeSetup, plan: &Plan) -> Box<dyn Host> {
     let replicas = plan.number_knob("lww_replicas").unwrap_or(lww_kv::REPLICAS);
     let replicas = usize::try_from(replicas).unwrap_or(usize::MAX);
-    in_process(seat, move || lww_kv::LwwKv::new(replicas))
+    in_process_host(seat, move || lww_kv::LwwKv::new(replicas))
 }
 
-fn in_process<N>(seat: Seat, make: impl Fn() -> N + Send + Sync + 'static) -> Box<dyn Host>
+fn in_process_host<N>(
+    seat: NodeSetup,
+    make: impl Fn() -> N + Send + Sync + 'static,
+) -> Box<dyn Host>
 where
     N: Node + Clone + Send + Sync + 'static,
     N::Message: Clone,
 {
-    seat.host(Launcher::cloneable(make))
+    seat.into_host(Launcher::cloneable(make))
 }
 
 /// Sends a key-value service's response or error to a client.
-fn tell<N: Node<Message = Message>>(
+fn send_response<N: Node<Message = Message>>(
     ctx: &mut Ctx<'_, N>,
     client: Sender,
     answer: Result<Message, Refusal>,

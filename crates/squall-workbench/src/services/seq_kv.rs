@@ -10,7 +10,7 @@ use squall_history::Value;
 use squall_node::{ActorId, Ctx, Input, Never, Node, View};
 
 use super::kv::{Datum, Request};
-use super::tell;
+use super::send_response;
 use crate::nodes::kv::Message;
 
 /// Maximum number of updates by which a client can lag.
@@ -24,26 +24,26 @@ const BEHIND_MAX: u64 = 32;
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeqKv {
     versions: BTreeMap<Value, Vec<(u64, Datum)>>,
-    changes: u64,
+    latest_version: u64,
     /// The latest state that each client has seen.
-    seen: BTreeMap<ActorId, u64>,
+    client_versions: BTreeMap<ActorId, u64>,
 }
 
 impl SeqKv {
     /// Returns the value of `key` after `state` updates.
-    fn at(&self, key: &Value, state: u64) -> Option<&Datum> {
+    fn get_at_version(&self, key: &Value, state: u64) -> Option<&Datum> {
         let versions = self.versions.get(key)?;
         let upto = versions.partition_point(|(change, _)| *change <= state);
         upto.checked_sub(1).map(|last| &versions[last].1)
     }
 
-    fn change(&mut self, key: Value, datum: Datum) {
-        self.changes += 1;
-        let oldest = self.changes.saturating_sub(BEHIND_MAX);
+    fn put(&mut self, key: Value, datum: Datum) {
+        self.latest_version += 1;
+        let oldest = self.latest_version.saturating_sub(BEHIND_MAX);
         let versions = self.versions.entry(key).or_default();
         let unseen = versions.partition_point(|(change, _)| *change <= oldest).saturating_sub(1);
         versions.drain(..unseen);
-        versions.push((self.changes, datum));
+        versions.push((self.latest_version, datum));
     }
 }
 
@@ -54,33 +54,34 @@ impl Node for SeqKv {
 
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         let Input::Message { from: client, body } = input else { return };
-        let Some(request) = Request::of(body) else { return };
+        let Some(request) = Request::from_message(body) else { return };
         let answer = request.and_then(|request| {
-            let last = self.seen.get(&client.actor).copied().unwrap_or(0);
-            let oldest = last.max(self.changes.saturating_sub(BEHIND_MAX));
-            let mut state = ctx.random().range(oldest..self.changes + 1);
-            let (mut answer, mut changed) = request.run(self.at(&request.key, state));
+            let last = self.client_versions.get(&client.actor).copied().unwrap_or(0);
+            let oldest = last.max(self.latest_version.saturating_sub(BEHIND_MAX));
+            let mut state = ctx.random().range(oldest..self.latest_version + 1);
+            let (mut answer, mut changed) =
+                request.evaluate(self.get_at_version(&request.key, state));
             if changed.is_some() {
                 // Updates always run on the latest state.
-                state = self.changes;
-                (answer, changed) = request.run(self.at(&request.key, state));
+                state = self.latest_version;
+                (answer, changed) = request.evaluate(self.get_at_version(&request.key, state));
             }
             if let Some(datum) = changed {
-                self.change(request.key, datum);
-                state = self.changes;
+                self.put(request.key, datum);
+                state = self.latest_version;
             }
-            self.seen.insert(client.actor, state);
+            self.client_versions.insert(client.actor, state);
             ctx.note("served", |note| {
                 note.set("client", u64::from(client.actor.0));
                 note.set("state", state);
-                note.set("newest", self.changes);
+                note.set("newest", self.latest_version);
             });
             answer
         });
-        tell(ctx, client, answer);
+        send_response(ctx, client, answer);
     }
 
     fn view(&self, out: &mut View) {
-        out.set("changes", self.changes);
+        out.set("changes", self.latest_version);
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct Timer {
 #[derive(Clone, Debug)]
 pub(super) enum Message {
     Asked(Request),
-    Told(Answer),
+    Told(Response),
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -63,7 +63,7 @@ pub(super) enum Request {
 
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub(super) enum Answer {
+pub(super) enum Response {
     HelloOk {
         v: u64,
         clock: &'static str,
@@ -102,13 +102,13 @@ impl Node for Timer {
     fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
         match input {
             Input::Message { from, body: Message::Asked(request) } => {
-                if let Some(answer) = self.answer(ctx, from, request) {
+                if let Some(answer) = self.handle_request(ctx, from, request) {
                     ctx.reply(from, &Message::Told(answer));
                 }
             }
             // A sleep has elapsed, and was not canceled by a request or a kill.
             Input::Timer(sleeper) if self.sleeping.remove(&sleeper) => {
-                ctx.reply(sleeper, &Message::Told(Answer::SleepOk { now: now_ms(ctx) }));
+                ctx.reply(sleeper, &Message::Told(Response::SleepOk { now: now_ms(ctx) }));
             }
             // A node has stopped, so discard its seed and timers.
             Input::PeerGone { peer, hint: _ } => {
@@ -126,15 +126,15 @@ impl Timer {
     }
 
     /// Handles a request, and returns the response if it is due immediately.
-    fn answer(
+    fn handle_request(
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         from: Sender,
         request: Request,
-    ) -> Option<Answer> {
+    ) -> Option<Response> {
         Some(match request {
             Request::Hello { v } => {
-                Answer::HelloOk { v, clock: if self.is_virtual { "virtual" } else { "wall" } }
+                Response::HelloOk { v, clock: if self.is_virtual { "virtual" } else { "wall" } }
             }
             Request::Sleep { .. } if from.msg_id.is_none() => {
                 ctx.refuse(from, code::MALFORMED_REQUEST, "sleep: a msg_id is needed");
@@ -147,20 +147,20 @@ impl Timer {
             }
             Request::Cancel { timer } => {
                 let sleeper = Sender { msg_id: Some(timer), ..from };
-                Answer::CancelOk { cancelled: self.sleeping.remove(&sleeper) }
+                Response::CancelOk { cancelled: self.sleeping.remove(&sleeper) }
             }
-            Request::Now => Answer::NowOk { ms: now_ms(ctx), wall_ms: ctx.wall() / 1_000_000 },
+            Request::Now => Response::NowOk { ms: now_ms(ctx), wall_ms: ctx.wall() / 1_000_000 },
             Request::Random { bytes: None } => {
-                Answer::Number { value: ctx.random().below(SAFE_END) }
+                Response::Number { value: ctx.random().below(SAFE_END) }
             }
             Request::Random { bytes: Some(count) } => {
                 let mut random = ctx.random();
                 let hex = (0..count).map(|_| format!("{:02x}", random.below(256))).collect();
-                Answer::Bytes { hex }
+                Response::Bytes { hex }
             }
             Request::Seed => {
                 let seed = self.seeds.entry(from.actor).or_insert_with(|| ctx.random().next_u64());
-                Answer::SeedOk { seed: seed.to_string() }
+                Response::SeedOk { seed: seed.to_string() }
             }
         })
     }
@@ -172,7 +172,7 @@ fn now_ms(ctx: &Ctx<'_, Timer>) -> u64 {
 }
 
 impl Request {
-    fn check(self) -> Result<Self, &'static str> {
+    fn validate(self) -> Result<Self, &'static str> {
         match self {
             Self::Hello { v } if v != 1 => Err("v must be 1"),
             Self::Sleep { ms } if ms > SAFE_END => Err("ms must be at most 2^53"),
@@ -188,12 +188,12 @@ impl Wire for Message {
     fn name(&self) -> Cow<'static, str> {
         Cow::Borrowed(match self {
             Self::Asked(_) => "asked",
-            Self::Told(Answer::HelloOk { .. }) => "hello_ok",
-            Self::Told(Answer::SleepOk { .. }) => "sleep_ok",
-            Self::Told(Answer::CancelOk { .. }) => "cancel_ok",
-            Self::Told(Answer::NowOk { .. }) => "now_ok",
-            Self::Told(Answer::Number { .. } | Answer::Bytes { .. }) => "random_ok",
-            Self::Told(Answer::SeedOk { .. }) => "seed_ok",
+            Self::Told(Response::HelloOk { .. }) => "hello_ok",
+            Self::Told(Response::SleepOk { .. }) => "sleep_ok",
+            Self::Told(Response::CancelOk { .. }) => "cancel_ok",
+            Self::Told(Response::NowOk { .. }) => "now_ok",
+            Self::Told(Response::Number { .. } | Response::Bytes { .. }) => "random_ok",
+            Self::Told(Response::SeedOk { .. }) => "seed_ok",
         })
     }
 
@@ -206,7 +206,7 @@ impl Wire for Message {
         if !NAMES.contains(&name) {
             return Err(WireError::UnknownName);
         }
-        let request = decode::<Request>(body)?.check();
+        let request = decode::<Request>(body)?.validate();
         request.map(Self::Asked).map_err(|why| WireError::Malformed(why.to_owned()))
     }
 }

@@ -57,7 +57,7 @@ pub enum ProgramError {
 }
 
 impl Mode {
-    pub(crate) fn of(plan: &Plan) -> Self {
+    pub(crate) fn from_plan(plan: &Plan) -> Self {
         let is_set = |knob| plan.knobs.get(knob) == Some(&true.into());
         match plan.clock {
             ClockKind::Virtual if is_set(KNOB) => Self::Shim,
@@ -75,7 +75,7 @@ impl Mode {
 /// If the program cannot be built, or its toolchain does not support `mode`.
 pub fn prepare(mut spec: ProcessSpec, mode: Mode) -> Result<ProcessSpec, ProgramError> {
     if go::is_source(&spec.program) {
-        spec.program = go::binary(&spec.program, mode)?;
+        spec.program = go::get_or_build_binary(&spec.program, mode)?;
     } else if mode == Mode::Shim && scripts::is_script(&spec.program) {
         scripts::add_shims(&mut spec)?;
     } else {
@@ -83,7 +83,7 @@ pub fn prepare(mut spec: ProcessSpec, mode: Mode) -> Result<ProcessSpec, Program
     }
     if mode == Mode::Shim {
         // A node library must act as it does under Maelstrom, and use the runtime's own timers.
-        spec.env.retain(|(name, _)| *name != crate::timer_is_here().0);
+        spec.env.retain(|(name, _)| *name != crate::timer_service_env_var().0);
         spec.env.push((SHIM_VARIABLE.into(), "".into()));
     }
     Ok(spec)
@@ -94,7 +94,11 @@ pub fn prepare(mut spec: ProcessSpec, mode: Mode) -> Result<ProcessSpec, Program
 /// # Errors
 /// If the program cannot be built in `mode`.
 pub fn executable(program: &Path, mode: Mode) -> Result<PathBuf, ProgramError> {
-    if go::is_source(program) { go::binary(program, mode) } else { Ok(program.to_owned()) }
+    if go::is_source(program) {
+        go::get_or_build_binary(program, mode)
+    } else {
+        Ok(program.to_owned())
+    }
 }
 
 /// Returns whether `path` is a Go source file or package directory.
@@ -122,13 +126,13 @@ pub fn is_python_or_node(path: &Path) -> bool {
 }
 
 /// Makes the next run of Go source check whether it has changed.
-pub fn forget_builds(source: &Path) {
-    go::forget_builds(source);
+pub fn invalidate_builds(source: &Path) {
+    go::invalidate_builds(source);
 }
 
 /// Returns the plan that the World runs.
 pub(crate) fn with_latency(plan: &Arc<Plan>) -> Arc<Plan> {
-    if Mode::of(plan) != Mode::Shim || plan.network.latency_us > 0 {
+    if Mode::from_plan(plan) != Mode::Shim || plan.network.latency_us > 0 {
         return Arc::clone(plan);
     }
     let network = NetworkPlan { latency_us: LATENCY_US_MIN, ..plan.network };

@@ -40,41 +40,42 @@ const WRAPPERS: &[&str] = &["sh", "bash", "dash", "zsh", "tsx", "npx"];
 
 /// Returns whether a program is an interpreter that loads a shim, or a script for one.
 pub(super) fn is_interpreted(program: &Path) -> bool {
-    runs_on(program, INTERPRETERS)
+    uses_interpreter(program, INTERPRETERS)
 }
 
 /// Like [`is_interpreted`], but also accepts wrappers.
 pub(super) fn is_script(program: &Path) -> bool {
-    is_interpreted(program) || runs_on(program, WRAPPERS)
+    is_interpreted(program) || uses_interpreter(program, WRAPPERS)
 }
 
-fn runs_on(program: &Path, names: &[&str]) -> bool {
-    let is_named = |path: &str| names.contains(&unversioned(path));
+fn uses_interpreter(program: &Path, names: &[&str]) -> bool {
+    let is_named = |path: &str| names.contains(&unversioned_name(path));
     match first_line(program).strip_prefix("#!") {
         Some(line) if line.split_whitespace().any(is_named) => true,
         // `squall new` calls its compiled programs `node`, too.
         _ => {
-            is_named(&program.to_string_lossy()) && (!program.ends_with("node") || is_node(program))
+            is_named(&program.to_string_lossy())
+                && (!program.ends_with("node") || is_nodejs(program))
         }
     }
 }
 
 /// Tells Node.js from other programs called `node` by its place.
-fn is_node(program: &Path) -> bool {
-    program.parent().is_some_and(|folder| folder.ends_with("bin") || folder.ends_with("shims"))
+fn is_nodejs(program: &Path) -> bool {
+    program.parent().is_some_and(|dir| dir.ends_with("bin") || dir.ends_with("shims"))
 }
 
 /// Makes Python and Node.js load their shims, whichever the program turns out to use.
 pub(super) fn add_shims(spec: &mut ProcessSpec) -> io::Result<()> {
     static FOLDER: OnceLock<PathBuf> = OnceLock::new();
-    let folder = match FOLDER.get() {
-        Some(folder) => folder.clone(),
+    let dir = match FOLDER.get() {
+        Some(dir) => dir.clone(),
         None => cache::unpack("shims", FILES).map(|it| FOLDER.get_or_init(|| it).clone())?,
     };
-    let preload = format!("--require {}", serde_json::json!(folder.join("node/index.cjs")));
+    let preload = format!("--require {}", serde_json::json!(dir.join("node/index.cjs")));
     spec.env.extend([
-        prepended("PYTHONPATH", folder.join("python").as_os_str(), ":"),
-        prepended("NODE_OPTIONS", preload.as_ref(), " "),
+        prepend_to_env_var("PYTHONPATH", dir.join("python").as_os_str(), ":"),
+        prepend_to_env_var("NODE_OPTIONS", preload.as_ref(), " "),
         // File operations then finish in the order in which they began.
         ("UV_THREADPOOL_SIZE".into(), "1".into()),
     ]);
@@ -82,7 +83,7 @@ pub(super) fn add_shims(spec: &mut ProcessSpec) -> io::Result<()> {
     Ok(())
 }
 
-fn prepended(name: &str, first: &OsStr, separator: &str) -> (OsString, OsString) {
+fn prepend_to_env_var(name: &str, first: &OsStr, separator: &str) -> (OsString, OsString) {
     let mut value = first.to_owned();
     if let Some(rest) = std::env::var_os(name).filter(|rest| !rest.is_empty()) {
         value.extend([separator.as_ref(), rest.as_os_str()]);
@@ -95,11 +96,11 @@ fn enable_site_module(spec: &mut ProcessSpec) {
     let line = first_line(&spec.program);
     let words: Vec<_> = line.strip_prefix("#!").unwrap_or_default().split_whitespace().collect();
     if let [interpreter, "-S"] = words[..]
-        && unversioned(interpreter) == "python"
+        && unversioned_name(interpreter) == "python"
     {
         let script = std::mem::replace(&mut spec.program, interpreter.into());
         spec.args.insert(0, script.into());
-    } else if unversioned(&spec.program.to_string_lossy()) == "python"
+    } else if unversioned_name(&spec.program.to_string_lossy()) == "python"
         && spec.args.first().is_some_and(|flag| flag == "-S")
     {
         spec.args.remove(0);
@@ -107,7 +108,7 @@ fn enable_site_module(spec: &mut ProcessSpec) {
 }
 
 /// Returns `python` for `/usr/bin/python3.12`.
-fn unversioned(path: &str) -> &str {
+fn unversioned_name(path: &str) -> &str {
     let name = path.rsplit('/').next().unwrap_or(path);
     name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.')
 }

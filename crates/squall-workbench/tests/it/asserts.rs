@@ -3,7 +3,7 @@
 use squall_history::Value;
 use squall_workbench::Assertion;
 
-fn results() -> Value {
+fn sample_results() -> Value {
     let quantiles = Value::map([
         (Value::number("0.5").unwrap(), Value::Int(250)),
         (Value::Int(1), Value::Int(300)),
@@ -19,7 +19,7 @@ fn results() -> Value {
 
 #[test]
 fn metrics_are_compared_in_their_units() {
-    let check = |text: &str| Assertion::parse(text).unwrap().check(&results()).unwrap();
+    let check = |text: &str| Assertion::parse(text).unwrap().check(&sample_results()).unwrap();
     assert_eq!(check("msgs-per-op<30"), (true, "5.81".to_owned()));
     assert_eq!(check("msgs-per-op >= 5.82"), (false, "5.81".to_owned()));
     assert_eq!(check("stable-p50<0.4s"), (true, "250".to_owned()));
@@ -35,5 +35,5 @@ fn invalid_assertions_are_rejected_with_the_reason() {
     assert!(error("msgs-per-op").contains("is not a comparison"));
     assert!(error("msgs-per-op<30ms").contains("not measured in ms"));
     assert!(error("stable-p50<fast").contains("not a number"));
-    assert_eq!(Assertion::parse("stable-p99<1s").unwrap().check(&results()), None);
+    assert_eq!(Assertion::parse("stable-p99<1s").unwrap().check(&sample_results()), None);
 }

@@ -2,9 +2,9 @@
 
 use std::sync::atomic::AtomicBool;
 
-use squall_workbench::{Assertion, Settings, Word, sweep};
+use squall_workbench::{Assertion, RunVerdict, Settings, sweep};
 
-use crate::bench::{settings, with_nodes};
+use crate::fixture::{settings, with_nodes};
 
 #[test]
 fn broadcast_meets_the_targets_of_both_challenges() {
@@ -18,8 +18,8 @@ fn broadcast_meets_the_targets_of_both_challenges() {
         ..with_nodes(25, settings("broadcast"))
     };
     let mut worst = [0_f64; 3];
-    let each = |row: squall_workbench::Row| {
-        assert_eq!(row.word, Word::Held, "seed {}: {:?}", row.seed, row.why);
+    let each = |row: squall_workbench::SeedResult| {
+        assert_eq!(row.word, RunVerdict::Held, "seed {}: {:?}", row.seed, row.why);
         assert_eq!(row.asserted.len(), worst.len());
         for (asserted, worst) in row.asserted.iter().zip(&mut worst) {
             let figure = asserted.figure.as_ref().expect("the figure is there");

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_workbench::Settings;
 
-use crate::bench::{settings, with_nodes};
-use crate::scripted_node::lie;
+use crate::fixture::{settings, with_nodes};
+use crate::scripted_node::run_scripted;
 
-fn one(node: &str) -> Settings {
+fn single_node_settings(node: &str) -> Settings {
     let settings = with_nodes(1, settings(node));
     Settings { time_limit_ms: 6_000, rpc_timeout_ms: Some(500), recovery_ms: 100, ..settings }
 }
@@ -20,7 +20,7 @@ fn timed_out_operations_are_unknown_unless_they_have_no_effect() {
         ("broadcast", vec![("broadcast", "info"), ("read", "fail")]),
         ("lin-kv", vec![("cas", "info"), ("read", "fail"), ("write", "info")]),
     ] {
-        let lied = lie(&one(node), |_, _, _, _| Vec::new());
+        let lied = run_scripted(&single_node_settings(node), |_, _, _, _| Vec::new());
         let mut stages: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         let mut begins: BTreeMap<u64, u64> = BTreeMap::new();
         for op in lied.ops() {
@@ -42,7 +42,7 @@ fn timed_out_operations_are_unknown_unless_they_have_no_effect() {
             .map(|(f, s): (&str, Vec<&String>)| (f, s.into_iter().cloned().collect()))
             .collect();
         assert_eq!(stages, expected, "{node}");
-        assert_eq!(lied.judged.word.as_str(), "broken", "{node}: nobody answered anything");
+        assert_eq!(lied.checked.word.as_str(), "broken", "{node}: nobody answered anything");
     }
 }
 
@@ -51,9 +51,9 @@ fn unknown_outcome_replaces_the_process_and_sometimes_the_client() {
     for (node, keeps_client) in
         [("echo", false), ("broadcast", false), ("unique-ids", true), ("lin-kv", true)]
     {
-        let mut settings = one(node);
+        let mut settings = single_node_settings(node);
         settings.concurrency = 2;
-        let lied = lie(&settings, |_, _, _, _| Vec::new());
+        let lied = run_scripted(&settings, |_, _, _, _| Vec::new());
         // The processes and clients of each worker, in order.
         let mut rows: BTreeMap<u64, Vec<(u64, String, String)>> = BTreeMap::new();
         for op in lied.ops().into_iter().filter(|op| op["do"] != "invoke") {
@@ -90,23 +90,23 @@ fn unknown_outcome_replaces_the_process_and_sometimes_the_client() {
 fn late_responses_are_ignored() {
     // Each response is withheld until the next request, by which time its client has timed out.
     let kept = std::cell::RefCell::new(Vec::<String>::new());
-    let lied = lie(&one("unique-ids"), move |_, id, _, _| {
+    let lied = run_scripted(&single_node_settings("unique-ids"), move |_, id, _, _| {
         let late = std::mem::take(&mut *kept.borrow_mut());
         kept.borrow_mut().push(format!(r#"{{"type":"generate_ok","in_reply_to":{id},"id":{id}}}"#));
         late
     });
-    let ends = lied.ends();
+    let ends = lied.completions();
     assert!(ends.len() > 5 && ends.iter().all(|end| end == "info \"net-timeout\""), "{ends:?}");
     // The timeout is reported, but the late response is not an error.
-    assert_eq!(lied.codes(), [("SQ07", ends.len() as u64)]);
+    assert_eq!(lied.finding_codes(), [("SQ07", ends.len() as u64)]);
 }
 
 #[test]
 fn each_worker_uses_its_own_node() {
     let settings = Settings { concurrency: 10, ..settings("unique-ids") };
-    let plan = crate::bench::plan_of(&settings, 1);
+    let plan = crate::fixture::generate_plan(&settings, 1);
     let mut seen = BTreeSet::new();
-    for op in crate::bench::trace(&plan).iter().filter(|line| line["k"] == "op") {
+    for op in crate::fixture::run_and_trace(&plan).iter().filter(|line| line["k"] == "op") {
         let worker = op["process"].as_u64().unwrap() % 10;
         assert_eq!(op["to"], format!("n{}", worker % 5));
         seen.insert(worker);

@@ -1,12 +1,12 @@
 //! Backward compatibility for library users and saved plans.
 
-use squall_workbench::Judged;
+use squall_workbench::CheckedRun;
 
-use crate::bench::{judged, plan_of, settings, under};
+use crate::fixture::{generate_plan, run_and_check, settings, with_faults};
 
 #[test]
 fn promises_are_found_by_their_former_names() {
-    let run = judged(&plan_of(&under(&["partition"], settings("abd")), 1));
+    let run = run_and_check(&generate_plan(&with_faults(&["partition"], settings("abd")), 1));
     for (former, current) in [
         ("every function answers", "every request type is answered"),
         (
@@ -23,9 +23,9 @@ fn promises_are_found_by_their_former_names() {
 
 #[test]
 fn judged_can_be_constructed_from_its_fields() {
-    let run = judged(&plan_of(&settings("echo"), 1));
+    let run = run_and_check(&generate_plan(&settings("echo"), 1));
     // Library users may destructure the struct exhaustively, so no field may be added.
-    let Judged {
+    let CheckedRun {
         word,
         results,
         history,
@@ -41,7 +41,7 @@ fn judged_can_be_constructed_from_its_fields() {
         faults,
         struck,
     } = run;
-    let rebuilt = Judged {
+    let rebuilt = CheckedRun {
         word,
         results,
         history,

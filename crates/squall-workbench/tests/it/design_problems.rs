@@ -2,16 +2,16 @@
 
 use serde_json::{Value, json};
 use squall_check::Verdict;
-use squall_workbench::workloads::{Evidence, find};
+use squall_workbench::workloads::{CheckerInput, find};
 use squall_workloads::crawl::web::{PAGES, Web};
 use squall_workloads::logs::line::Line;
 use squall_workloads::search::dictionary::{Dictionary, WORDS};
 
-use crate::bench::{plan_of, settings};
+use crate::fixture::{generate_plan, settings};
 
 /// Checks sequential operations on the node `h1`, each given as its outcome, function and value.
 /// Returns the name of the anomaly, or `held`.
-fn judge(workload: &str, ops: &[(&str, &str, Value)]) -> &'static str {
+fn check_operations(workload: &str, ops: &[(&str, &str, Value)]) -> &'static str {
     let lines = ops.iter().zip(0..).flat_map(|((outcome, f, value), process)| {
         ["invoke", outcome].map(|kind| {
             json!({ "type": kind, "process": process, "f": f, "value": value, "node": "h1" })
@@ -19,8 +19,8 @@ fn judge(workload: &str, ops: &[(&str, &str, Value)]) -> &'static str {
     });
     let text: String = lines.map(|line| format!("{line}\n")).collect();
     let history = squall_history::jsonl::read(text.as_bytes()).expect("valid events").history;
-    let plan = plan_of(&settings("echo"), 0);
-    let seen = Evidence { plan: &plan, history: &history, faults: &[], wants_cores: false };
+    let plan = generate_plan(&settings("echo"), 0);
+    let seen = CheckerInput { plan: &plan, history: &history, faults: &[], wants_cores: false };
     let outcome = (find(workload).expect("a workload").check)(&seen);
     assert_eq!(outcome.verdict == Verdict::Held, outcome.anomalies.is_empty());
     outcome.anomalies.first().map_or("held", |anomaly| anomaly.class.name)
@@ -33,7 +33,7 @@ fn a_search_must_equal_brute_force() {
     let all: Vec<_> = entries.iter().filter(|(word, _)| word.starts_with("ba")).collect();
     let search = |query: &str, mode: &str, results: Value| {
         let value = json!({ "query": query, "mode": mode, "limit": 2, "results": results });
-        judge("search", &[("ok", "search", value)])
+        check_operations("search", &[("ok", "search", value)])
     };
     for (results, expected) in [
         (json!([all[0], all[1]]), "held"),
@@ -62,7 +62,7 @@ fn a_crawl_must_be_polite_and_complete() {
     let crawl = |edit: &dyn Fn(&mut Vec<Value>, &mut Vec<Value>)| {
         let (mut visits, mut graph) = ((0..PAGES).map(visit).collect(), graph.clone());
         edit(&mut visits, &mut graph);
-        judge("crawl", &[("ok", "result", json!({ "graph": graph, "visits": visits }))])
+        check_operations("crawl", &[("ok", "result", json!({ "graph": graph, "visits": visits }))])
     };
     let later = |url: &str| json!([100_000_000, url, 200]);
     assert_eq!(crawl(&|_, _| {}), "held");
@@ -102,7 +102,7 @@ fn log_lines_must_be_kept_once_and_in_order() {
         (vec![first(json!([10, 11]))], "wrong-match"),
         (vec![first(json!([10])), first(json!([]))], "vanished-line"),
     ] {
-        assert_eq!(judge("logs", &[&writes[..], &searches].concat()), expected);
+        assert_eq!(check_operations("logs", &[&writes[..], &searches].concat()), expected);
     }
 }
 

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use squall_node::{ActorId, Moment, Rules};
-use squall_workbench::nodes::{NODES, Seat};
-use squall_workbench::{Build, build, compare, double_run, header};
-use squall_world::{Bounds, Host, HostInput, Life, Outputs, Progress};
+use squall_workbench::nodes::{NODES, NodeSetup};
+use squall_workbench::{WorldBuilder, build, compare, double_run, trace_header};
+use squall_world::{Bounds, Host, HostInput, LifecycleChange, Outputs, Progress};
 
-use crate::bench::{plan_of, settings, trace, under};
+use crate::fixture::{generate_plan, run_and_trace, settings, with_faults};
 
 #[test]
 fn double_runs_do_not_differ() {
@@ -25,10 +25,10 @@ fn double_runs_do_not_differ_with_more_seeds() {
 
 fn assert_deterministic(seeds: Range<u64>) {
     for node in NODES {
-        let settings = under(&["partition", "kill"], settings(node.name));
+        let settings = with_faults(&["partition", "kill"], settings(node.name));
         let mut divergences = 0;
         for seed in seeds.clone() {
-            if let Err(divergence) = double_run(&plan_of(&settings, seed)).unwrap() {
+            if let Err(divergence) = double_run(&generate_plan(&settings, seed)).unwrap() {
                 divergences += 1;
                 println!("{} seed {seed}: {divergence}", node.name);
             }
@@ -37,26 +37,32 @@ fn assert_deterministic(seeds: Range<u64>) {
     }
 }
 
-/// A host wrapper that ignores one message if `deaf_at` is set, so that two runs diverge.
-struct Fickle {
+/// A host wrapper that ignores one message if `drop_at` is set, so that two runs diverge.
+struct DivergingHost {
     inner: Box<dyn Host>,
-    deaf_at: Option<u64>,
-    heard: u64,
+    drop_at: Option<u64>,
+    received_count: u64,
 }
 
-impl Host for Fickle {
+impl Host for DivergingHost {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         if matches!(input, HostInput::Message { .. }) {
-            self.heard += 1;
-            if Some(self.heard) == self.deaf_at {
+            self.received_count += 1;
+            if Some(self.received_count) == self.drop_at {
                 return Progress::Quiescent;
             }
         }
         self.inner.step(at, input, out)
     }
 
-    fn life(&mut self, at: Moment, actor: ActorId, life: Life, out: &mut Outputs) -> Progress {
-        self.inner.life(at, actor, life, out)
+    fn life(
+        &mut self,
+        at: Moment,
+        actor: ActorId,
+        incarnation: LifecycleChange,
+        out: &mut Outputs,
+    ) -> Progress {
+        self.inner.life(at, actor, incarnation, out)
     }
 
     fn fork(&self) -> Option<Box<dyn Host>> {
@@ -66,13 +72,13 @@ impl Host for Fickle {
 
 #[test]
 fn divergence_is_reported_with_its_event() {
-    let plan = plan_of(&settings("broadcast"), 5);
+    let plan = generate_plan(&settings("broadcast"), 5);
     let made = Cell::new(0);
     let make = || {
-        let mut build = Build::new(&plan, Bounds::WORKBENCH)?;
+        let mut build = WorldBuilder::new(&plan, Bounds::WORKBENCH)?;
         let node = NODES.iter().find(|node| node.name == "broadcast").unwrap();
         for at in 0..5 {
-            let seat = Seat {
+            let seat = NodeSetup {
                 me: ActorId(at),
                 roster: Arc::new(build.world.roster()),
                 members: (0..5).map(ActorId).collect(),
@@ -80,14 +86,17 @@ fn divergence_is_reported_with_its_event() {
                 args: Vec::new(),
             };
             // The first and third Worlds get a correct node; the second and fourth do not.
-            let deaf_at = Some(20).filter(|_| at == 2 && made.get() % 2 == 1);
+            let drop_at = Some(20).filter(|_| at == 2 && made.get() % 2 == 1);
             let inner = (node.host)(seat).unwrap();
-            build.world.settle(ActorId(at), Box::new(Fickle { inner, deaf_at, heard: 0 }));
+            build.world.assign_host(
+                ActorId(at),
+                Box::new(DivergingHost { inner, drop_at, received_count: 0 }),
+            );
         }
         made.set(made.get() + 1);
         Ok(build.world)
     };
-    let divergence = compare(&make, &header(&plan)).unwrap().unwrap_err();
+    let divergence = compare(&make, &trace_header(&plan)).unwrap().unwrap_err();
     let text = divergence.to_string();
     println!("{text}");
     assert!(0 < divergence.event && divergence.event < divergence.events);
@@ -102,17 +111,17 @@ fn divergence_is_reported_with_its_event() {
         made.set(0);
         make()
     };
-    compare(&plain, &header(&plan)).unwrap().unwrap();
+    compare(&plain, &trace_header(&plan)).unwrap().unwrap();
 }
 
 /// Returns the full trace lines of all messages that nodes and clients send, receive or lose.
-fn messages(node: &str, seed: u64) -> Vec<Value> {
-    let mut settings = under(&["partition", "kill"], settings(node));
+fn message_lines(node: &str, seed: u64) -> Vec<Value> {
+    let mut settings = with_faults(&["partition", "kill"], settings(node));
     settings.latency_ms = 20;
     settings.dist = squall_world::Shape::Exponential;
-    let plan = plan_of(&settings, seed);
+    let plan = generate_plan(&settings, seed);
     let kept = |line: &Value| ["send", "recv", "lost"].contains(&line["k"].as_str().unwrap());
-    let lines = trace(&plan);
+    let lines = run_and_trace(&plan);
     let sends = lines.iter().map(|line| line["id"].clone()).collect::<Vec<_>>();
     let mut kept: Vec<Value> = lines.into_iter().filter(kept).collect();
     // Line numbers may differ if other events are traced in between, so refer to each received
@@ -133,7 +142,7 @@ fn messages(node: &str, seed: u64) -> Vec<Value> {
 fn handler_and_async_styles_send_the_same_messages() {
     let mut count = 0;
     for seed in 0..50 {
-        let (handler, futures) = (messages("abd", seed), messages("abd-async", seed));
+        let (handler, futures) = (message_lines("abd", seed), message_lines("abd-async", seed));
         let differ = handler.iter().zip(&futures).find(|(a, b)| a != b);
         assert_eq!(differ, None, "seed {seed}");
         assert_eq!(handler.len(), futures.len(), "seed {seed}");
@@ -157,20 +166,20 @@ const ASYNC: [&str; 7] = [
 #[test]
 fn whole_workbench_can_be_forked() {
     for node in NODES.iter().filter(|node| !ASYNC.contains(&node.name)) {
-        let settings = under(&["partition", "kill"], settings(node.name));
-        let plan = plan_of(&settings, 3);
+        let settings = with_faults(&["partition", "kill"], settings(node.name));
+        let plan = generate_plan(&settings, 3);
         let mut world = build(&plan).unwrap();
         world.boot();
         world.run_until(5_000_000_000);
         let copy = world.fork().expect("a node in handler style can be cloned");
         let [first, second] = [world, copy].map(|mut world| {
             while world.end().is_none() {
-                world.turn();
+                world.handle_next_event();
             }
             (world.hash(), world.events())
         });
         assert_eq!(first, second, "{}", node.name);
     }
-    let plan = plan_of(&settings("abd-async"), 3);
+    let plan = generate_plan(&settings("abd-async"), 3);
     assert!(build(&plan).unwrap().fork().is_none(), "futures cannot be cloned");
 }

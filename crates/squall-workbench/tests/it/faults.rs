@@ -6,28 +6,32 @@ use serde_json::{Value, json};
 use squall_workbench::Settings;
 use squall_world::EventPlan;
 
-use crate::bench::{judged, plan_of, settings, under, with_nodes};
-use crate::scripted_node::lie;
+use crate::fixture::{generate_plan, run_and_check, settings, with_faults, with_nodes};
+use crate::scripted_node::run_scripted;
 
-fn alone(node: &str) -> Settings {
+fn single_node_settings(node: &str) -> Settings {
     let settings = with_nodes(1, settings(node));
     let settings = Settings { fault_interval_ms: 60_000, rpc_timeout_ms: Some(500), ..settings };
-    under(&["partition"], settings)
+    with_faults(&["partition"], settings)
 }
 
 #[test]
 fn partitioning_a_single_node_cluster_excuses_no_failures() {
     for node in ["echo", "unique-ids", "broadcast", "lin-kv"] {
-        let lied = lie(&alone(node), |_, _, _, _| Vec::new());
-        assert_eq!(lied.judged.word.as_str(), "broken", "{node}: nobody answered");
-        assert!(lied.codes().iter().any(|(code, _)| *code == "SQ07"), "{node}: {:?}", lied.codes());
-        assert_eq!(lied.judged.faults, BTreeMap::new(), "{node}");
+        let lied = run_scripted(&single_node_settings(node), |_, _, _, _| Vec::new());
+        assert_eq!(lied.checked.word.as_str(), "broken", "{node}: nobody answered");
+        assert!(
+            lied.finding_codes().iter().any(|(code, _)| *code == "SQ07"),
+            "{node}: {:?}",
+            lied.finding_codes()
+        );
+        assert_eq!(lied.checked.faults, BTreeMap::new(), "{node}");
     }
 }
 
 #[test]
 fn run_is_not_exercised_if_no_fault_took_effect() {
-    let judged = judged(&plan_of(&alone("echo"), 1));
+    let judged = run_and_check(&generate_plan(&single_node_settings("echo"), 1));
     assert_eq!(judged.word.as_str(), "not exercised");
     let (_, outcome) = judged.promises.last().unwrap();
     let reason = outcome.reason.as_ref().unwrap();
@@ -36,7 +40,7 @@ fn run_is_not_exercised_if_no_fault_took_effect() {
 }
 
 /// Returns a fault event that starts at `at_s` and lasts `for_s` seconds.
-fn event(id: u64, (at_s, for_s): (u64, u64), what: &str, words: Value) -> EventPlan {
+fn fault_event(id: u64, (at_s, for_s): (u64, u64), what: &str, words: Value) -> EventPlan {
     let Value::Object(words) = words else { unreachable!() };
     EventPlan { id, what: what.into(), words, ..EventPlan::at(at_s * 1_000_000, for_s * 1_000_000) }
 }
@@ -47,10 +51,10 @@ fn event(id: u64, (at_s, for_s): (u64, u64), what: &str, words: Value) -> EventP
 fn requests_fail_instead_of_hanging_when_disks_stall() {
     let settings = with_nodes(3, settings("raft"));
     let settings = Settings { time_limit_ms: 15_000, rpc_timeout_ms: Some(60_000), ..settings };
-    let mut plan = (*plan_of(&settings, 1)).clone();
+    let mut plan = (*generate_plan(&settings, 1)).clone();
     let stall = json!({ "kind": "stall", "nodes": ["n0", "n1", "n2"] });
-    plan.events = vec![event(1, (2, 60), "disk", stall)];
-    let judged = judged(&plan.into());
+    plan.events = vec![fault_event(1, (2, 60), "disk", stall)];
+    let judged = run_and_check(&plan.into());
     let given_up = judged.goals.get("replica: a leader gives up on a command");
     assert!(given_up.is_some_and(|&count| count > 0), "{:?}", judged.goals);
     let ends = judged.history.events.iter().filter(|event| event.error.is_some());
@@ -60,17 +64,17 @@ fn requests_fail_instead_of_hanging_when_disks_stall() {
 
 #[test]
 fn only_faults_that_take_effect_are_counted() {
-    let mut plan = (*plan_of(&with_nodes(3, settings("echo")), 1)).clone();
+    let mut plan = (*generate_plan(&with_nodes(3, settings("echo")), 1)).clone();
     let third = json!({ "kind": "minority-third", "groups": [[], ["n0", "n1", "n2"]] });
     let one = json!({ "kind": "one", "groups": [["n0"], ["n1", "n2"]] });
     let kill = |nodes: &[&str]| json!({ "kind": "minority-third", "nodes": nodes, "power": true });
     plan.events = vec![
-        event(1, (1, 1), "partition", third),
-        event(2, (3, 1), "partition", one),
-        event(3, (5, 1), "kill", kill(&[])),
-        event(4, (7, 1), "kill", kill(&["n1"])),
+        fault_event(1, (1, 1), "partition", third),
+        fault_event(2, (3, 1), "partition", one),
+        fault_event(3, (5, 1), "kill", kill(&[])),
+        fault_event(4, (7, 1), "kill", kill(&["n1"])),
     ];
-    let judged = judged(&plan.into());
+    let judged = run_and_check(&plan.into());
     assert_eq!(judged.word.as_str(), "held");
     let counts = [("partition".to_owned(), 1), ("kill".to_owned(), 1)];
     assert_eq!(judged.faults, BTreeMap::from(counts));
@@ -81,10 +85,10 @@ fn faults_take_effect_in_small_clusters() {
     for (fault, count) in
         [("partition", 2), ("partition", 3), ("partition-one-way", 2), ("kill", 1), ("kill", 3)]
     {
-        let settings = with_nodes(count, under(&[fault], settings("echo")));
+        let settings = with_nodes(count, with_faults(&[fault], settings("echo")));
         for seed in 0..20 {
-            let plan = plan_of(&settings, seed);
-            let struck = judged(&plan).faults[fault];
+            let plan = generate_plan(&settings, seed);
+            let struck = run_and_check(&plan).faults[fault];
             assert_eq!(struck, plan.events.len() as u64, "{fault} of {count}, seed {seed}");
         }
     }
@@ -92,7 +96,7 @@ fn faults_take_effect_in_small_clusters() {
 
 #[test]
 fn effects_of_an_edit_are_not_blamed_on_the_node() {
-    let mut plan = (*plan_of(&with_nodes(3, settings("echo")), 1)).clone();
+    let mut plan = (*generate_plan(&with_nodes(3, settings("echo")), 1)).clone();
     // Any of the first clients may be the one that sends to n0.
     let edit = |client: u64| {
         let from = format!("c{client}");
@@ -100,7 +104,7 @@ fn effects_of_an_edit_are_not_blamed_on_the_node() {
         serde_json::from_value(json!({ "drop": which })).unwrap()
     };
     plan.edits = (0..10).map(edit).collect();
-    let judged = judged(&plan.into());
+    let judged = run_and_check(&plan.into());
     let lost = judged.faults["edit"];
     assert!(lost >= 1 && judged.unmet.len() as u64 == 10 - lost, "{:?}", judged.unmet);
     let timeouts = judged.history.events.iter().filter(|event| event.error.is_some()).count();

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Event, Kind, Process};
 
-use crate::bench::{judged, plan_of, settings, under, with_nodes};
+use crate::fixture::{generate_plan, run_and_check, settings, with_faults, with_nodes};
 
-fn process(event: &Event) -> u64 {
+fn process_number(event: &Event) -> u64 {
     match event.process {
         Process::Client(process) => u64::try_from(process).unwrap(),
         _ => panic!("no client"),
@@ -16,20 +16,20 @@ fn process(event: &Event) -> u64 {
 #[test]
 fn groups_move_to_a_new_key_at_the_process_limit() {
     for (nodes, groups) in [(5, 2), (11, 1), (3, 3)] {
-        let mut settings = under(&["kill"], with_nodes(nodes, settings("lin-kv")));
+        let mut settings = with_faults(&["kill"], with_nodes(nodes, settings("lin-kv")));
         settings.concurrency = 2 * nodes * groups;
         settings.time_limit_ms = 30_000;
         settings.rate_millionths = 60_000_000;
-        let judged = judged(&plan_of(&settings, 7));
+        let judged = run_and_check(&generate_plan(&settings, 7));
         let mut processes: BTreeMap<i64, BTreeSet<u64>> = BTreeMap::new();
         let mut keys_of_group: BTreeMap<u64, Vec<i64>> = BTreeMap::new();
         let mut functions: BTreeMap<(u64, &str), u64> = BTreeMap::new();
         let invoked = |event: &&Event| event.process.is_client() && event.kind == Kind::Invoke;
         for event in judged.history.events.iter().filter(invoked) {
-            let worker = process(event) % settings.concurrency;
+            let worker = process_number(event) % settings.concurrency;
             let group = worker / (2 * nodes);
             let key = event.value.as_list().unwrap()[0].as_int().unwrap();
-            processes.entry(key).or_default().insert(process(event));
+            processes.entry(key).or_default().insert(process_number(event));
             let keys = keys_of_group.entry(group).or_default();
             if keys.last() != Some(&key) {
                 keys.push(key);
@@ -57,8 +57,8 @@ fn groups_move_to_a_new_key_at_the_process_limit() {
 #[test]
 fn every_value_is_broadcast_once() {
     for seed in 0..20 {
-        let settings = under(&["partition", "kill"], settings("broadcast"));
-        let judged = judged(&plan_of(&settings, seed));
+        let settings = with_faults(&["partition", "kill"], settings("broadcast"));
+        let judged = run_and_check(&generate_plan(&settings, seed));
         let told = judged
             .history
             .events
@@ -73,7 +73,7 @@ fn every_value_is_broadcast_once() {
 #[test]
 fn register_without_cas_receives_no_cas_requests() {
     let count = |node: &str, f: &str| {
-        let judged = judged(&plan_of(&settings(node), 3));
+        let judged = run_and_check(&generate_plan(&settings(node), 3));
         judged.history.events.iter().filter(|event| event.f == f).count()
     };
     assert_eq!(count("abd", "cas"), 0);

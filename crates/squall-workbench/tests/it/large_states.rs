@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
-use squall_workbench::{Settings, Summary, Word, sweep};
+use squall_workbench::{RunVerdict, Settings, Summary, sweep};
 
-use crate::bench::{settings, under, with_nodes};
+use crate::fixture::{settings, with_faults, with_nodes};
 
 #[test]
 fn chunked_snapshots_lose_no_data() {
@@ -20,14 +20,14 @@ fn chunked_snapshots_lose_no_data() {
     let mut goals = BTreeMap::new();
     for faults in [&["kill", "partition"][..], &["kill", "disk"]] {
         let mut summary = Summary::default();
-        sweep(&under(faults, settings.clone()), 0..30, 2, &AtomicBool::new(false), |row| {
+        sweep(&with_faults(faults, settings.clone()), 0..30, 2, &AtomicBool::new(false), |row| {
             summary.add(&row);
             for (name, count) in row.goals {
                 *goals.entry(name).or_insert(0) += count;
             }
         })
         .unwrap();
-        assert_eq!(summary.word(), Word::Held, "{faults:?}: {:?}", summary.words);
+        assert_eq!(summary.verdict(), RunVerdict::Held, "{faults:?}: {:?}", summary.words);
     }
     for goal in [
         "replica: a snapshot takes several chunks",

@@ -4,45 +4,50 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use squall_workbench::{Clock, LeaderSign, Settings, Talk, Word, listen, plan, plan_aimed};
+use squall_workbench::{
+    Clock, LeaderMessage, RunVerdict, Settings, TrafficSummary, observe_traffic, plan,
+    plan_with_traffic,
+};
 use squall_world::{EventPlan, Plan};
 
-use crate::bench::{judged, plan_of, settings, trace, under, with_nodes};
+use crate::fixture::{
+    generate_plan, run_and_check, run_and_trace, settings, with_faults, with_nodes,
+};
 
-fn aimed(faults: &[&str], nodes: u64) -> Settings {
-    let settings = with_nodes(nodes, under(faults, settings("raft")));
+fn leader_fault_settings(faults: &[&str], nodes: u64) -> Settings {
+    let settings = with_nodes(nodes, with_faults(faults, settings("raft")));
     Settings { fault_interval_ms: Settings::NO_FAULT_INTERVAL, ..settings }
 }
 
-fn heard(node: &str) -> Talk {
-    listen(&plan_of(&settings(node), 0)).unwrap().1
+fn observed_traffic(node: &str) -> TrafficSummary {
+    observe_traffic(&generate_plan(&settings(node), 0)).unwrap().1
 }
 
 /// Generates plans for `seeds` seeds, and returns those whose first half targets leaders.
-fn storms(settings: &Settings, seeds: u64) -> Vec<Plan> {
-    let talk = Talk { words: Vec::new(), ..heard("raft") };
-    let plans = (0..seeds).map(|seed| plan_aimed(settings, seed, Clock::Virtual, &talk));
+fn leader_fault_plans(settings: &Settings, seeds: u64) -> Vec<Plan> {
+    let talk = TrafficSummary { words: Vec::new(), ..observed_traffic("raft") };
+    let plans = (0..seeds).map(|seed| plan_with_traffic(settings, seed, Clock::Virtual, &talk));
     plans.filter(|plan| plan.events.iter().any(|event| event.at_us.is_none())).collect()
 }
 
 #[test]
 fn leaders_are_detected_only_if_nodes_elect_them() {
-    let sign = heard("raft").leader.unwrap();
+    let sign = observed_traffic("raft").leader.unwrap();
     assert_eq!(sign.word, "beat");
     assert!((100_000..2_000_000).contains(&sign.elected_us), "{sign:?}");
     for node in ["echo", "broadcast", "lin-kv"] {
-        assert_eq!(heard(node).leader, None, "{node}");
+        assert_eq!(observed_traffic(node).leader, None, "{node}");
     }
 }
 
 #[test]
 fn half_of_the_seeds_target_leaders_and_the_rest_keep_their_plans() {
-    let settings = aimed(&["partition"], 3);
-    let talk = Talk { words: Vec::new(), ..heard("raft") };
+    let settings = leader_fault_settings(&["partition"], 3);
+    let talk = TrafficSummary { words: Vec::new(), ..observed_traffic("raft") };
     let mut storms_count = 0;
     for seed in 0..100 {
         let (usual, aimed) =
-            (plan(&settings, seed), plan_aimed(&settings, seed, Clock::Virtual, &talk));
+            (plan(&settings, seed), plan_with_traffic(&settings, seed, Clock::Virtual, &talk));
         if usual == aimed {
             continue;
         }
@@ -61,16 +66,20 @@ fn half_of_the_seeds_target_leaders_and_the_rest_keep_their_plans() {
 /// If an election takes a third of the run, there is no time for a series of elections.
 #[test]
 fn short_runs_small_clusters_and_other_faults_do_not_target_leaders() {
-    let short = Settings { time_limit_ms: 2_000, ..aimed(&["partition"], 3) };
-    for settings in [short, aimed(&["partition"], 2), aimed(&["kill", "pause"], 3)] {
-        assert!(storms(&settings, 20).is_empty());
+    let short = Settings { time_limit_ms: 2_000, ..leader_fault_settings(&["partition"], 3) };
+    for settings in [
+        short,
+        leader_fault_settings(&["partition"], 2),
+        leader_fault_settings(&["kill", "pause"], 3),
+    ] {
+        assert!(leader_fault_plans(&settings, 20).is_empty());
     }
 }
 
 /// Returns, for each triggered partition in the trace, the isolated node and the sender of the
 /// triggering message.
-fn struck_and_heard(plan: &Plan, word: &str) -> Vec<(Value, Value)> {
-    let lines = trace(&Arc::new(plan.clone()));
+fn isolated_nodes_and_senders(plan: &Plan, word: &str) -> Vec<(Value, Value)> {
+    let lines = run_and_trace(&Arc::new(plan.clone()));
     let cause = |line: &Value| {
         let cause = lines.iter().find(|cause| cause["e"] == line["c"])?;
         let sent = lines.iter().find(|sent| sent["e"] == cause["of"])?;
@@ -83,20 +92,20 @@ fn struck_and_heard(plan: &Plan, word: &str) -> Vec<(Value, Value)> {
 
 #[test]
 fn leader_and_its_successor_are_isolated() {
-    let plans = storms(&aimed(&["partition"], 3), 12);
+    let plans = leader_fault_plans(&leader_fault_settings(&["partition"], 3), 12);
     assert!(!plans.is_empty());
     for plan in plans {
-        let struck = struck_and_heard(&plan, "beat");
+        let struck = isolated_nodes_and_senders(&plan, "beat");
         assert!(struck.iter().all(|(struck, heard)| struck == heard), "{struck:?}");
         let leaders: BTreeSet<_> = struck.iter().map(|(node, _)| node.as_str()).collect();
         assert!(leaders.len() > 1, "{struck:?}");
-        assert_eq!(judged(&plan.into()).word, Word::Held);
+        assert_eq!(run_and_check(&plan.into()).word, RunVerdict::Held);
     }
 }
 
 #[test]
 fn with_kills_enabled_other_nodes_restart_when_the_leader_is_isolated() {
-    let plans = storms(&aimed(&["partition", "kill"], 5), 12);
+    let plans = leader_fault_plans(&leader_fault_settings(&["partition", "kill"], 5), 12);
     assert!(!plans.is_empty());
     for plan in plans {
         let storm: Vec<_> = plan.events.iter().filter(|event| event.at_us.is_none()).collect();
@@ -114,10 +123,10 @@ fn with_kills_enabled_other_nodes_restart_when_the_leader_is_isolated() {
 /// Responses must reach the leader before the fault starts, or it cannot act on them.
 #[test]
 fn slow_network_delays_the_fault() {
-    let settings = Settings { latency_ms: 50, ..aimed(&["partition"], 3) };
-    let leader = Some(LeaderSign { word: "beat".to_owned(), elected_us: 400_000 });
-    let talk = Talk { words: Vec::new(), leader };
-    let plans = (0..20).map(|seed| plan_aimed(&settings, seed, Clock::Virtual, &talk));
+    let settings = Settings { latency_ms: 50, ..leader_fault_settings(&["partition"], 3) };
+    let leader = Some(LeaderMessage { word: "beat".to_owned(), elected_us: 400_000 });
+    let talk = TrafficSummary { words: Vec::new(), leader };
+    let plans = (0..20).map(|seed| plan_with_traffic(&settings, seed, Clock::Virtual, &talk));
     let events: Vec<_> = plans.flat_map(|plan| plan.events).collect();
     let delays: Vec<_> = events.iter().filter_map(|event| event.after_us).collect();
     assert!(!delays.is_empty() && delays.iter().all(|&us| us >= 100_000), "{delays:?}");

@@ -3,16 +3,18 @@
 use std::cell::RefCell;
 
 use serde_json::{Value, json};
-use squall_workbench::{Settings, TOPOLOGIES, Word};
+use squall_workbench::{RunVerdict, Settings, TOPOLOGIES};
 
-use crate::bench::{judged, plan_of, settings, trace, under, with_nodes};
-use crate::scripted_node::lie;
+use crate::fixture::{
+    generate_plan, run_and_check, run_and_trace, settings, with_faults, with_nodes,
+};
+use crate::scripted_node::run_scripted;
 
 #[test]
 fn single_node_in_a_line_topology_has_no_neighbors() {
     let line = TOPOLOGIES.iter().find(|shape| shape.name == "line").unwrap();
     let settings = Settings { topology: line, ..with_nodes(1, settings("broadcast")) };
-    let trace = trace(&plan_of(&settings, 1));
+    let trace = run_and_trace(&generate_plan(&settings, 1));
     let told = trace.iter().find(|line| line["k"] == "send" && line["name"] == "topology");
     assert_eq!(told.unwrap()["body"]["topology"], json!({ "n0": [] }));
 }
@@ -20,7 +22,7 @@ fn single_node_in_a_line_topology_has_no_neighbors() {
 #[test]
 fn an_element_whose_add_was_refused_must_not_be_read() {
     let elements = RefCell::new(Vec::new());
-    let lied = lie(&with_nodes(1, settings("g-set")), move |name, id, body, _| {
+    let lied = run_scripted(&with_nodes(1, settings("g-set")), move |name, id, body, _| {
         let body: Value = serde_json::from_str(body).unwrap();
         vec![if name == "add" {
             elements.borrow_mut().push(body["element"].clone());
@@ -30,15 +32,19 @@ fn an_element_whose_add_was_refused_must_not_be_read() {
             format!(r#"{{"type":"read_ok","in_reply_to":{id},"value":{all}}}"#)
         }]
     });
-    let outcome = &lied.judged.promises[0].1;
+    let outcome = &lied.checked.promises[0].1;
     let classes: Vec<_> = outcome.anomalies.iter().map(|it| it.class.name).collect();
-    assert_eq!((lied.judged.word, classes[0]), (Word::Broken, "aborted-read"), "{classes:?}");
+    assert_eq!(
+        (lied.checked.word, classes[0]),
+        (RunVerdict::Broken, "aborted-read"),
+        "{classes:?}"
+    );
 }
 
 #[test]
 fn consumers_start_at_the_committed_offset() {
     let settings = Settings { rate_millionths: 500_000_000, ..with_nodes(1, settings("kafka")) };
-    let lied = lie(&settings, |name, id, body, _| {
+    let lied = run_scripted(&settings, |name, id, body, _| {
         let body: Value = serde_json::from_str(body).unwrap();
         let keys = body["keys"].as_array().into_iter().flatten();
         let sevens: serde_json::Map<_, _> =
@@ -64,7 +70,7 @@ fn consumers_start_at_the_committed_offset() {
 fn seq_kv_is_monotonic_however_far_a_client_lags() {
     let settings = Settings { args: vec!["seq-kv".to_owned()], ..settings("lin-kv") };
     let settings = Settings { rate_millionths: 500_000_000, ..with_nodes(2, settings) };
-    let trace = trace(&plan_of(&under(&["pause"], settings), 1));
+    let trace = run_and_trace(&generate_plan(&with_faults(&["pause"], settings), 1));
     let notes = trace.iter().filter(|line| line["k"] == "note" && line["a"] == "seq-kv");
     let (mut seen, mut farthest) = (std::collections::BTreeMap::new(), 0);
     for note in notes {
@@ -80,8 +86,9 @@ fn seq_kv_is_monotonic_however_far_a_client_lags() {
 fn replicas_that_never_converge_are_reported() {
     // With a latency longer than the run, no message ever arrives.
     let note = |latency_ms: u64| {
-        let judged = judged(&plan_of(&Settings { latency_ms, ..settings("local-txn") }, 1));
-        assert_eq!(judged.word, Word::Held);
+        let judged =
+            run_and_check(&generate_plan(&Settings { latency_ms, ..settings("local-txn") }, 1));
+        assert_eq!(judged.word, RunVerdict::Held);
         judged.results.get("workload").unwrap().to_json()
     };
     assert!(!note(0).contains("never converged"));

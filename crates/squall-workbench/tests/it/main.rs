@@ -4,20 +4,20 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 #![allow(clippy::print_stdout, reason = "sweeps print their counts")]
 
-mod bench;
+mod fixture;
 mod scripted_node;
 
 mod advice;
 mod asserts;
 mod broadcast_targets;
-mod broken;
-mod careless;
+mod bug_detection;
 mod clients;
 mod compatibility;
 mod design_problems;
 mod determinism;
 mod diagrams;
 mod faults;
+mod faulty_nodes;
 mod interactive;
 mod interrupted;
 mod keys;

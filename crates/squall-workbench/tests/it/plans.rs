@@ -7,16 +7,17 @@ use squall_workbench::nodes::NODES;
 use squall_workbench::{NodeChoice, Settings, run};
 use squall_world::{ClockKind, Plan};
 
-use crate::bench::{judged, plan_of, settings, under};
+use crate::fixture::{generate_plan, run_and_check, settings, with_faults};
 
 #[test]
 fn a_plan_is_a_function_of_settings_and_seed() {
     for node in NODES {
-        let settings = under(&["partition", "partition-one-way", "kill"], settings(node.name));
+        let settings =
+            with_faults(&["partition", "partition-one-way", "kill"], settings(node.name));
         let mut digests = BTreeSet::new();
         for seed in 0..20 {
-            let plan = plan_of(&settings, seed);
-            assert_eq!(plan.text(), plan_of(&settings, seed).text());
+            let plan = generate_plan(&settings, seed);
+            assert_eq!(plan.to_json(), generate_plan(&settings, seed).to_json());
             assert_eq!(plan.seed, seed);
             digests.insert(plan.digest());
         }
@@ -27,18 +28,18 @@ fn a_plan_is_a_function_of_settings_and_seed() {
 #[test]
 fn run_depends_only_on_its_plan() {
     for node in NODES {
-        let settings = under(&["partition", "kill"], settings(node.name));
-        let plan = plan_of(&settings, 9);
-        let read = Arc::new(Plan::parse(&plan.text()).unwrap());
-        assert_eq!(judged(&plan).hash, judged(&read).hash, "{}", node.name);
+        let settings = with_faults(&["partition", "kill"], settings(node.name));
+        let plan = generate_plan(&settings, 9);
+        let read = Arc::new(Plan::parse(&plan.to_json()).unwrap());
+        assert_eq!(run_and_check(&plan).hash, run_and_check(&read).hash, "{}", node.name);
     }
 }
 
 #[test]
 fn faults_start_immediately_alternate_and_end_with_the_main_phase() {
-    let settings = under(&["partition", "partition-one-way", "kill"], settings("echo"));
+    let settings = with_faults(&["partition", "partition-one-way", "kill"], settings("echo"));
     for seed in 0..50 {
-        let plan = plan_of(&settings, seed);
+        let plan = generate_plan(&settings, seed);
         let begin = |event: &squall_world::EventPlan| event.at_us.expect("no trigger is drawn");
         // The first fault starts immediately, unless it is a kill, which gives the nodes some time
         // first.
@@ -62,7 +63,7 @@ fn faults_start_immediately_alternate_and_end_with_the_main_phase() {
 fn adding_a_fault_kind_does_not_change_the_draws_of_another() {
     for seed in 0..20 {
         let words = |faults: &[&str]| -> Vec<_> {
-            let plan = plan_of(&under(faults, settings("echo")), seed);
+            let plan = generate_plan(&with_faults(faults, settings("echo")), seed);
             let own = plan.events.iter().filter(|event| event.what == "partition");
             own.map(|event| event.words.clone()).collect()
         };
@@ -74,14 +75,14 @@ fn adding_a_fault_kind_does_not_change_the_draws_of_another() {
 
 #[test]
 fn only_built_in_nodes_lose_power() {
-    let embedded = under(&["kill"], settings("echo"));
+    let embedded = with_faults(&["kill"], settings("echo"));
     let foreign = Settings {
         node: NodeChoice::Program("/bin/node".into()),
-        ..under(&["kill"], settings("echo"))
+        ..with_faults(&["kill"], settings("echo"))
     };
     let one = Settings { mixed: vec![("n0".to_owned(), "/bin/node".into())], ..embedded.clone() };
     let kills = |settings: &Settings| -> Vec<_> {
-        let plans = (0..50).map(|seed| plan_of(settings, seed));
+        let plans = (0..50).map(|seed| generate_plan(settings, seed));
         plans.flat_map(|plan| plan.events.clone()).map(|event| event.words).collect()
     };
     let power = |words: &&serde_json::Map<_, _>| words["power"] == true;
@@ -97,29 +98,29 @@ fn only_built_in_nodes_lose_power() {
 
 #[test]
 fn slot_count_matches_the_rate() {
-    let counts = (0..20).map(|seed| plan_of(&settings("echo"), seed).ops.to);
+    let counts = (0..20).map(|seed| generate_plan(&settings("echo"), seed).ops.to);
     let total: u64 = counts.sum();
     assert!((3_800..4_200).contains(&total), "200 in ten seconds, twenty times: {total}");
     let none = Settings { rate_millionths: 0, ..settings("echo") };
-    assert_eq!(plan_of(&none, 1).ops.to, 0);
-    assert_eq!(judged(&plan_of(&none, 1)).word.as_str(), "not exercised");
+    assert_eq!(generate_plan(&none, 1).ops.to, 0);
+    assert_eq!(run_and_check(&generate_plan(&none, 1)).word.as_str(), "not exercised");
 }
 
 #[test]
 fn processes_run_in_wall_time() {
     let mut settings = settings("echo");
-    assert_eq!(plan_of(&settings, 1).clock, ClockKind::Virtual);
+    assert_eq!(generate_plan(&settings, 1).clock, ClockKind::Virtual);
     settings.mixed = vec![("n1".to_owned(), "own".into())];
-    assert_eq!(plan_of(&settings, 1).clock, ClockKind::Wall);
+    assert_eq!(generate_plan(&settings, 1).clock, ClockKind::Wall);
     settings.mixed.clear();
     settings.node = NodeChoice::Program("own".into());
-    assert_eq!(plan_of(&settings, 1).clock, ClockKind::Wall);
+    assert_eq!(generate_plan(&settings, 1).clock, ClockKind::Wall);
 }
 
 #[test]
 fn names_in_a_plan_must_exist() {
     let error = |change: fn(&mut Plan)| {
-        let mut plan = Plan::clone(&plan_of(&settings("echo"), 1));
+        let mut plan = Plan::clone(&generate_plan(&settings("echo"), 1));
         change(&mut plan);
         run(&Arc::new(plan), None).expect_err("the plan names what is not there").to_string()
     };
@@ -131,7 +132,7 @@ fn names_in_a_plan_must_exist() {
 
 #[test]
 fn triggers_cannot_observe_the_internals_of_a_program() {
-    let mut plan = (*plan_of(&settings("echo"), 1)).clone();
+    let mut plan = (*generate_plan(&settings("echo"), 1)).clone();
     plan.clock = ClockKind::Wall;
     let mut why = |knob: (&str, serde_json::Value), when: serde_json::Value| {
         plan.knobs.remove("bin");

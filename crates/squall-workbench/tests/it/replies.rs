@@ -4,18 +4,18 @@ use serde_json::json;
 use squall_check::statistics::Target;
 use squall_workbench::{Assertion, Settings};
 
-use crate::bench::{settings, under, with_nodes};
-use crate::scripted_node::{Lied, lie, lie_from_birth};
+use crate::fixture::{settings, with_faults, with_nodes};
+use crate::scripted_node::{ScriptedRun, run_scripted, run_scripted_with_setup};
 
-fn one(node: &str) -> Settings {
+fn single_node_settings(node: &str) -> Settings {
     Settings { time_limit_ms: 1_000, recovery_ms: 100, ..with_nodes(1, settings(node)) }
 }
 
 /// Runs nodes that respond to every request with `reply`, in which `ID` is replaced by the request
 /// id.
-fn answer(settings: &Settings, reply: &str) -> Lied {
+fn run_with_reply(settings: &Settings, reply: &str) -> ScriptedRun {
     let reply = reply.to_owned();
-    lie(settings, move |_, id, _, _| vec![reply.replace("ID", &id.to_string())])
+    run_scripted(settings, move |_, id, _, _| vec![reply.replace("ID", &id.to_string())])
 }
 
 #[test]
@@ -30,15 +30,15 @@ fn malformed_replies_are_reported_and_leave_the_outcome_unknown() {
         (r#"{"in_reply_to":ID,"echo":1}"#, "type\\\" is missing"),
         (r#"{"type":7,"in_reply_to":ID,"echo":1}"#, "echo_ok"),
     ] {
-        let lied = answer(&one("echo"), reply);
-        let ends = lied.ends();
+        let lied = run_with_reply(&single_node_settings("echo"), reply);
+        let ends = lied.completions();
         assert!(ends.len() > 5, "{reply}: {ends:?}");
         for end in &ends {
             assert!(end.starts_with("info [\"malformed-reply\""), "{reply}: {end}");
             assert!(end.contains(wrong), "{reply}: {end} does not name {wrong}");
         }
-        assert_eq!(lied.codes(), [("SQ04", ends.len() as u64)], "{reply}");
-        let exceptions = lied.judged.results.get("exceptions").unwrap().to_json();
+        assert_eq!(lied.finding_codes(), [("SQ04", ends.len() as u64)], "{reply}");
+        let exceptions = lied.checked.results.get("exceptions").unwrap().to_json();
         assert!(exceptions.contains("malformed-reply"), "{exceptions}");
     }
 }
@@ -56,17 +56,20 @@ fn integer_lists_are_type_checked() {
         ("{}", false),
         ("7", false),
     ] {
-        let lied = lie(&one("broadcast"), move |name, id, _, _| match name {
-            "read" => {
-                vec![format!(r#"{{"type":"read_ok","in_reply_to":{id},"messages":{messages}}}"#)]
-            }
-            _ => vec![format!(r#"{{"type":"broadcast_ok","in_reply_to":{id}}}"#)],
-        });
+        let lied =
+            run_scripted(&single_node_settings("broadcast"), move |name, id, _, _| match name {
+                "read" => {
+                    vec![format!(
+                        r#"{{"type":"read_ok","in_reply_to":{id},"messages":{messages}}}"#
+                    )]
+                }
+                _ => vec![format!(r#"{{"type":"broadcast_ok","in_reply_to":{id}}}"#)],
+            });
         let reads: Vec<_> = lied.ops().into_iter().filter(|op| op["f"] == "read").collect();
         let ends: Vec<_> = reads.iter().filter(|op| op["do"] != "invoke").collect();
         let expected = if is_right { "ok" } else { "info" };
         assert!(ends.len() > 3 && ends.iter().all(|op| op["do"] == expected), "{messages}");
-        assert_eq!(lied.codes().is_empty(), is_right, "{messages}");
+        assert_eq!(lied.finding_codes().is_empty(), is_right, "{messages}");
     }
 }
 
@@ -85,15 +88,16 @@ fn every_workload_explains_a_malformed_response() {
         ("kafka", "poll", r#""msgs":{"0":[[1]]}"#, "[1]"),
         ("lock", "lock", r#""ok":true"#, "ok"),
     ] {
-        let lied = lie(&one(workload), move |name, id, _, _| {
+        let lied = run_scripted(&single_node_settings(workload), move |name, id, _, _| {
             vec![if name == asked {
                 format!(r#"{{"type":"{name}_ok","in_reply_to":{id},{answer}}}"#)
             } else {
                 format!(r#"{{"type":"error","in_reply_to":{id},"code":11}}"#)
             }]
         });
-        let is_named = lied.judged.findings.iter().any(|(finding, _)| finding.what.contains(wrong));
-        assert!(is_named, "{workload} {asked} {answer}: {:?}", lied.judged.findings);
+        let is_named =
+            lied.checked.findings.iter().any(|(finding, _)| finding.what.contains(wrong));
+        assert!(is_named, "{workload} {asked} {answer}: {:?}", lied.checked.findings);
     }
 }
 
@@ -126,7 +130,7 @@ fn error_code_determines_whether_the_failure_is_definite() {
             code => format!(r#""code":{code},"#),
         };
         let reply = format!(r#"{{"type":"error","in_reply_to":ID,{code}"text":"why","more":1}}"#);
-        let lied = answer(&one("lin-kv"), &reply);
+        let lied = run_with_reply(&single_node_settings("lin-kv"), &reply);
         let mut functions = std::collections::BTreeSet::new();
         for op in lied.ops().into_iter().filter(|op| op["do"] != "invoke") {
             // A read has no side effects, so an unsuccessful read is a definite failure.
@@ -136,7 +140,7 @@ fn error_code_determines_whether_the_failure_is_definite() {
             functions.insert(op["f"].to_string());
         }
         assert_eq!(functions.len(), 3, "{reply}: read, write and cas");
-        let codes = lied.codes().into_iter().map(|(code, _)| code);
+        let codes = lied.finding_codes().into_iter().map(|(code, _)| code);
         // Ignore the separate finding that every response was an error.
         let codes: Vec<_> = codes.filter(|code| *code != "SQ11").collect();
         assert_eq!(codes, if is_told { vec!["SQ10"] } else { vec![] }, "{reply}");
@@ -147,27 +151,30 @@ fn error_code_determines_whether_the_failure_is_definite() {
 fn invalid_error_code_is_shown_verbatim() {
     for (code, shown) in [("16", "16"), ("\"20\"", "\"20\""), ("20.0", "20.0")] {
         let reply = format!(r#"{{"type":"error","in_reply_to":ID,"code":{code}}}"#);
-        let lied = answer(&one("echo"), &reply);
-        let what = &lied.judged.findings[0].0.what;
+        let lied = run_with_reply(&single_node_settings("echo"), &reply);
+        let what = &lied.checked.findings[0].0.what;
         assert!(what.contains(shown), "{code}: {what}");
     }
-    let lied = answer(&one("echo"), r#"{"type":"error","in_reply_to":ID,"text":"no"}"#);
-    let what = &lied.judged.findings[0].0.what;
+    let lied = run_with_reply(
+        &single_node_settings("echo"),
+        r#"{"type":"error","in_reply_to":ID,"text":"no"}"#,
+    );
+    let what = &lied.checked.findings[0].0.what;
     assert!(what.contains("no \"code\""), "{what}");
 }
 
 #[test]
 fn duplicate_response_is_reported_and_ignored() {
-    let lied = lie(&one("echo"), |_, id, body, _| {
+    let lied = run_scripted(&single_node_settings("echo"), |_, id, body, _| {
         let body: serde_json::Value = serde_json::from_str(body).unwrap();
         let first = format!(r#"{{"type":"echo_ok","in_reply_to":{id},"echo":{}}}"#, body["echo"]);
         let second = format!(r#"{{"type":"echo_ok","in_reply_to":{id},"echo":"other"}}"#);
         vec![first, second]
     });
-    let ends = lied.ends();
+    let ends = lied.completions();
     assert!(ends.iter().all(|end| end == "ok null"), "{ends:?}");
-    assert_eq!(lied.codes(), [("SQ05", ends.len() as u64)]);
-    let (finding, _) = &lied.judged.findings[0];
+    assert_eq!(lied.finding_codes(), [("SQ05", ends.len() as u64)]);
+    let (finding, _) = &lied.checked.findings[0];
     assert!(finding.what.contains("answered twice"), "{}", finding.what);
     assert_eq!(finding.node, "n0");
 }
@@ -175,8 +182,8 @@ fn duplicate_response_is_reported_and_ignored() {
 #[test]
 fn unsolicited_responses_are_reported() {
     let with = |extra: &'static str, is_open: bool| {
-        let settings = one("echo");
-        lie(&settings, move |_, id, body, _| {
+        let settings = single_node_settings("echo");
+        run_scripted(&settings, move |_, id, body, _| {
             let body: serde_json::Value = serde_json::from_str(body).unwrap();
             let right =
                 format!(r#"{{"type":"echo_ok","in_reply_to":{id},"echo":{}}}"#, body["echo"]);
@@ -196,18 +203,18 @@ fn unsolicited_responses_are_reported() {
     ] {
         for is_open in [true, false] {
             let lied = with(extra, is_open);
-            let ends = lied.ends();
+            let ends = lied.completions();
             assert!(ends.iter().all(|end| end == "ok null"), "{extra}: {ends:?}");
-            assert_eq!(lied.codes(), [("SQ04", ends.len() as u64)], "{extra}, {is_open}");
+            assert_eq!(lied.finding_codes(), [("SQ04", ends.len() as u64)], "{extra}, {is_open}");
         }
     }
 }
 
 #[test]
 fn failed_setup_ends_the_run() {
-    let settings = Settings { init_timeout_ms: 400, ..one("broadcast") };
+    let settings = Settings { init_timeout_ms: 400, ..single_node_settings("broadcast") };
     let setup = |init: &'static str, topology: &'static str| {
-        lie_from_birth(&settings, move |name, id, _, _| {
+        run_scripted_with_setup(&settings, move |name, id, _, _| {
             let reply = if name == "init" { init } else { topology };
             let replies = Some(reply.replace("ID", &id.to_string()));
             replies.filter(|reply| !reply.is_empty()).into_iter().collect()
@@ -220,10 +227,10 @@ fn failed_setup_ends_the_run() {
         (setup(init_ok, ""), "no answer to topology"),
         (setup(init_ok, r#"{"type":"ok","in_reply_to":ID}"#), "answered with \"ok\""),
     ] {
-        assert_eq!(lied.codes(), [("SQ03", 1)], "{part}");
-        let (finding, _) = &lied.judged.findings[0];
+        assert_eq!(lied.finding_codes(), [("SQ03", 1)], "{part}");
+        let (finding, _) = &lied.checked.findings[0];
         assert!(finding.what.contains(part), "{part}: {}", finding.what);
-        assert_eq!((lied.judged.word.as_str(), lied.judged.word.exit()), ("node error", 76));
+        assert_eq!((lied.checked.word.as_str(), lied.checked.word.exit_code()), ("node error", 76));
         assert!(lied.ops().is_empty(), "no operation began");
     }
 }
@@ -233,8 +240,11 @@ fn no_guarantee_is_violated_if_no_operation_started() {
     for node in ["echo", "unique-ids", "broadcast", "lin-kv"] {
         let availability = Target::Total;
         let asserts = vec![Assertion::parse("ok-count>0").unwrap()];
-        let settings = Settings { init_timeout_ms: 400, availability, asserts, ..one(node) };
-        let lied = lie_from_birth(&under(&["partition"], settings), |_, _, _, _| Vec::new());
-        assert_eq!(lied.judged.word.as_str(), "node error", "{node}");
+        let settings =
+            Settings { init_timeout_ms: 400, availability, asserts, ..single_node_settings(node) };
+        let lied = run_scripted_with_setup(&with_faults(&["partition"], settings), |_, _, _, _| {
+            Vec::new()
+        });
+        assert_eq!(lied.checked.word.as_str(), "node error", "{node}");
     }
 }

@@ -5,65 +5,65 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use squall_workbench::{Settings, Word};
+use squall_workbench::{RunVerdict, Settings};
 
-use crate::bench::{settings, with_nodes};
-use crate::scripted_node::{Lied, lie};
+use crate::fixture::{settings, with_nodes};
+use crate::scripted_node::{ScriptedRun, run_scripted};
 
-fn one(node: &str) -> Settings {
+fn single_node_settings(node: &str) -> Settings {
     let settings = with_nodes(1, settings(node));
     let settings = Settings { concurrency: 2 * settings.concurrency, ..settings };
     Settings { time_limit_ms: 5_000, recovery_ms: 100, ..settings }
 }
 
-fn reply(request: &str, id: u64, fields: Value) -> Vec<String> {
+fn ok_reply(request: &str, id: u64, fields: Value) -> Vec<String> {
     let mut body = json!({ "type": format!("{request}_ok"), "in_reply_to": id });
     body.as_object_mut().unwrap().extend(fields.as_object().cloned().unwrap());
     vec![body.to_string()]
 }
 
-fn refuse(id: u64, code: u64, text: &str) -> Vec<String> {
+fn error_reply(id: u64, code: u64, text: &str) -> Vec<String> {
     vec![json!({ "type": "error", "in_reply_to": id, "code": code, "text": text }).to_string()]
 }
 
 /// Runs a key-value store that is correct except for `function`, which always returns the given
 /// error.
-fn store_without(function: &'static str, code: u64, text: &'static str) -> Lied {
+fn run_store_without(function: &'static str, code: u64, text: &'static str) -> ScriptedRun {
     let values = RefCell::new(BTreeMap::<u64, Value>::new());
     // Enough requests that a correct store is unlikely to reject every compare-and-set by chance.
-    let settings = Settings { rate_millionths: 100_000_000, ..one("lin-kv") };
-    lie(&settings, move |name, id, body, _| {
+    let settings = Settings { rate_millionths: 100_000_000, ..single_node_settings("lin-kv") };
+    run_scripted(&settings, move |name, id, body, _| {
         if name == function {
-            return refuse(id, code, text);
+            return error_reply(id, code, text);
         }
         let body: Value = serde_json::from_str(body).unwrap();
         let (mut values, key) = (values.borrow_mut(), body["key"].as_u64().unwrap());
         match (name, values.get(&key)) {
             ("write", _) => {
                 values.insert(key, body["value"].clone());
-                reply(name, id, json!({}))
+                ok_reply(name, id, json!({}))
             }
-            (_, None) => refuse(id, 20, "no such key"),
-            ("read", Some(value)) => reply(name, id, json!({ "value": value })),
-            (_, Some(value)) if *value != body["from"] => refuse(id, 22, "another value"),
+            (_, None) => error_reply(id, 20, "no such key"),
+            ("read", Some(value)) => ok_reply(name, id, json!({ "value": value })),
+            (_, Some(value)) if *value != body["from"] => error_reply(id, 22, "another value"),
             _ => {
                 values.insert(key, body["to"].clone());
-                reply(name, id, json!({}))
+                ok_reply(name, id, json!({}))
             }
         }
     })
 }
 
-impl Lied {
+impl ScriptedRun {
     /// Returns why a guarantee is undecided, and the hint on how to get a verdict.
     fn reason(&self, promise: &str) -> (String, String) {
-        let (_, outcome) = self.judged.promises.iter().find(|(name, _)| *name == promise).unwrap();
+        let (_, outcome) = self.checked.promises.iter().find(|(name, _)| *name == promise).unwrap();
         let reason = outcome.reason.clone().unwrap();
         (reason.text, reason.how_to_decide)
     }
 
-    fn whats(&self) -> Vec<&str> {
-        self.judged.findings.iter().map(|(finding, _)| finding.what.as_str()).collect()
+    fn finding_messages(&self) -> Vec<&str> {
+        self.checked.findings.iter().map(|(finding, _)| finding.what.as_str()).collect()
     }
 }
 
@@ -75,9 +75,9 @@ fn function_that_always_fails_is_reported_as_not_exercised() {
         ("read", 13, "KeyError: 'k'", "every read was refused: KeyError: 'k' (error 13, crash)"),
         ("cas", 4_711, "no", "every cas was refused: no"),
     ] {
-        let lied = store_without(function, code, text);
-        assert_eq!(lied.judged.word, Word::NotExercised, "{function}");
-        assert_eq!(lied.whats(), [told]);
+        let lied = run_store_without(function, code, text);
+        assert_eq!(lied.checked.word, RunVerdict::NotExercised, "{function}");
+        assert_eq!(lied.finding_messages(), [told]);
         let (why, how) = lied.reason("every request type is answered");
         assert_eq!((&*why, how), (told, format!("fix {function} first")));
     }
@@ -85,26 +85,26 @@ fn function_that_always_fails_is_reported_as_not_exercised() {
 
 #[test]
 fn rejection_justified_by_the_state_is_not_a_violation() {
-    let lied = store_without("cas", 21, "it is there");
-    assert_eq!((lied.judged.word, lied.codes()), (Word::NotExercised, Vec::new()));
+    let lied = run_store_without("cas", 21, "it is there");
+    assert_eq!((lied.checked.word, lied.finding_codes()), (RunVerdict::NotExercised, Vec::new()));
     let (why, how) = lied.reason("every request type is answered");
     assert_eq!(why, "every cas was refused: it is there (error 21, key already exists)");
     assert!(how.starts_with("run longer"), "{how}");
-    assert_eq!(store_without("none", 0, "").judged.word, Word::Held);
+    assert_eq!(run_store_without("none", 0, "").checked.word, RunVerdict::Held);
 }
 
 #[test]
 fn rejection_contradicted_by_the_state_is_a_violation() {
-    assert_eq!(store_without("cas", 22, "another value").judged.word, Word::Broken);
+    assert_eq!(run_store_without("cas", 22, "another value").checked.word, RunVerdict::Broken);
 }
 
 /// Runs a single log node that responds only to `functions`, and only to the first `answers_max`
 /// requests.
-fn log_with(functions: &'static [&'static str], answers_max: u64) -> Lied {
+fn run_log_node(functions: &'static [&'static str], answers_max: u64) -> ScriptedRun {
     let (messages, committed) = (RefCell::new(BTreeMap::new()), RefCell::new(json!({})));
-    let settings = Settings { rpc_timeout_ms: Some(1_000), ..one("kafka") };
+    let settings = Settings { rpc_timeout_ms: Some(1_000), ..single_node_settings("kafka") };
     let settings = Settings { rate_millionths: 50_000_000, time_limit_ms: 15_000, ..settings };
-    lie(&settings, move |name, id, body, answered| {
+    run_scripted(&settings, move |name, id, body, answered| {
         if !functions.contains(&name) || answered >= answers_max {
             return Vec::new();
         }
@@ -115,7 +115,7 @@ fn log_with(functions: &'static [&'static str], answers_max: u64) -> Lied {
                 let log: &mut Vec<Value> =
                     messages.entry(body["key"].as_str().unwrap().to_owned()).or_default();
                 log.push(json!([log.len(), body["msg"]]));
-                reply(name, id, json!({ "offset": log.len() - 1 }))
+                ok_reply(name, id, json!({ "offset": log.len() - 1 }))
             }
             "poll" => {
                 let offsets = body["offsets"].as_object().unwrap().iter();
@@ -124,14 +124,14 @@ fn log_with(functions: &'static [&'static str], answers_max: u64) -> Lied {
                     Some((key.clone(), json!(messages.get(key)?.get(from..)?)))
                 });
                 let polled: serde_json::Map<_, _> = polled.collect();
-                reply(name, id, json!({ "msgs": polled }))
+                ok_reply(name, id, json!({ "msgs": polled }))
             }
             "commit_offsets" => {
                 let offsets = body["offsets"].as_object().unwrap().clone();
                 committed.borrow_mut().as_object_mut().unwrap().extend(offsets);
-                reply(name, id, json!({}))
+                ok_reply(name, id, json!({}))
             }
-            _ => reply(name, id, json!({ "offsets": *committed.borrow() })),
+            _ => ok_reply(name, id, json!({ "offsets": *committed.borrow() })),
         }
     })
 }
@@ -140,16 +140,16 @@ const LOG: [&str; 4] = ["send", "poll", "commit_offsets", "list_committed_offset
 
 #[test]
 fn unanswered_log_request_type_is_reported() {
-    assert_eq!(log_with(&LOG, u64::MAX).judged.word, Word::Held);
+    assert_eq!(run_log_node(&LOG, u64::MAX).checked.word, RunVerdict::Held);
     for (functions, missing) in [
         (&["send", "poll", "commit_offsets"], "list_committed_offsets"),
         (&["send", "poll", "list_committed_offsets"], "commit_offsets"),
     ] {
-        let lied = log_with(functions, u64::MAX);
-        assert_eq!(lied.judged.word, Word::Broken, "{missing}");
+        let lied = run_log_node(functions, u64::MAX);
+        assert_eq!(lied.checked.word, RunVerdict::Broken, "{missing}");
         let told = format!("{missing} got no reply, although no fault was in force");
-        assert_eq!(lied.whats(), [told]);
-        let help = &lied.judged.findings[0].0.help;
+        assert_eq!(lied.finding_messages(), [told]);
+        let help = &lied.checked.findings[0].0.help;
         assert_eq!(
             *help,
             format!(
@@ -157,7 +157,7 @@ fn unanswered_log_request_type_is_reported() {
                  the timeout (--rpc-timeout)"
             )
         );
-        let why = lied.judged.why().unwrap();
+        let why = lied.checked.explain_verdict().unwrap();
         assert!(why.contains(missing) && why.contains("requests got a response"), "{why}");
     }
 }
@@ -167,17 +167,21 @@ fn unresponsive_log_is_reported_and_the_run_ends() {
     // The main phase, the recovery period, a ten-second grace period and the request timeouts.
     let ends_by_ns = (15_000 + 100 + 10_000 + 4 * 1_000) * 1_000_000;
     for (answers, told) in [(1, "send got no reply"), (400, "the node stopped responding at")] {
-        let lied = log_with(&LOG, answers);
-        assert!(lied.judged.last.0 <= ends_by_ns, "{} ns", lied.judged.last.0);
-        assert!(lied.whats().iter().any(|what| what.starts_with(told)), "{:?}", lied.whats());
-        assert_ne!(lied.judged.word, Word::Held, "after {answers} answers");
+        let lied = run_log_node(&LOG, answers);
+        assert!(lied.checked.last.0 <= ends_by_ns, "{} ns", lied.checked.last.0);
+        assert!(
+            lied.finding_messages().iter().any(|what| what.starts_with(told)),
+            "{:?}",
+            lied.finding_messages()
+        );
+        assert_ne!(lied.checked.word, RunVerdict::Held, "after {answers} answers");
     }
 }
 
 /// Runs a node with one register per key. Reading an unwritten key returns `nothing`.
-fn registers(nothing: Value) -> Lied {
+fn run_register_node(nothing: Value) -> ScriptedRun {
     let values = RefCell::new(BTreeMap::<u64, Value>::new());
-    lie(&one("txn-rw-register"), move |name, id, body, _| {
+    run_scripted(&single_node_settings("txn-rw-register"), move |name, id, body, _| {
         let body: Value = serde_json::from_str(body).unwrap();
         let mut steps: Vec<Value> = body["txn"].as_array().unwrap().clone();
         for step in &mut steps {
@@ -188,18 +192,19 @@ fn registers(nothing: Value) -> Lied {
                 step[2] = values.borrow().get(&key).unwrap_or(&nothing).clone();
             }
         }
-        reply(name, id, json!({ "txn": steps }))
+        ok_reply(name, id, json!({ "txn": steps }))
     })
 }
 
 #[test]
 fn unwritten_register_may_read_as_zero() {
-    let is_told = |lied: &Lied| {
-        let note = lied.judged.promises[0].1.result.get("note").map(|it| it.to_json());
+    let is_told = |lied: &ScriptedRun| {
+        let note = lied.checked.promises[0].1.result.get("note").map(|it| it.to_json());
         note.is_some_and(|note| note.contains("read 0 from a key that was never written"))
     };
-    let (null, zero, other) = (registers(json!(null)), registers(json!(0)), registers(json!(-1)));
-    assert_eq!((null.judged.word, is_told(&null)), (Word::Held, false));
-    assert_eq!((zero.judged.word, is_told(&zero)), (Word::Held, true));
-    assert_eq!(other.judged.word, Word::Broken);
+    let (null, zero, other) =
+        (run_register_node(json!(null)), run_register_node(json!(0)), run_register_node(json!(-1)));
+    assert_eq!((null.checked.word, is_told(&null)), (RunVerdict::Held, false));
+    assert_eq!((zero.checked.word, is_told(&zero)), (RunVerdict::Held, true));
+    assert_eq!(other.checked.word, RunVerdict::Broken);
 }

@@ -4,29 +4,31 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use squall_node::{ActorId, Bytes, Duration, Form, Lineage, Moment, Outgoing, Token};
-use squall_workbench::{Build, Judged, Settings, judge};
-use squall_world::{Bounds, EventPlan, Host, HostInput, Life, Output, Outputs, Plan, Progress};
+use squall_workbench::{CheckedRun, Settings, WorldBuilder, check_run};
+use squall_world::{
+    Bounds, EventPlan, Host, HostInput, LifecycleChange, Output, Outputs, Plan, Progress,
+};
 
-use crate::bench::{plan_of, settings, with_nodes};
+use crate::fixture::{generate_plan, settings, with_nodes};
 
 /// A correct node for `echo` and `unique-ids` that is slow to start, and ignores requests until it
 /// has started.
 #[derive(Clone, Default)]
-struct Slow {
+struct SlowStartingNode {
     me: ActorId,
-    life: u32,
+    incarnation: u32,
     /// Incarnations in which the node never finishes starting.
-    silent: BTreeSet<u32>,
+    hanging_incarnations: BTreeSet<u32>,
     /// Whether the node returns the same id every time.
     is_constant: bool,
     init: Option<(ActorId, u64)>,
-    is_deaf: bool,
+    ignores_requests: bool,
 }
 
 const STARTS_IN: Duration = Duration::from_millis(300);
 
-impl Slow {
-    fn say(&self, at: Moment, to: ActorId, id: u64, name: &str, rest: &str) -> Output {
+impl SlowStartingNode {
+    fn reply(&self, at: Moment, to: ActorId, id: u64, name: &str, rest: &str) -> Output {
         let body = format!(r#"{{"type":"{name}","in_reply_to":{id}{rest}}}"#);
         Output::Send {
             from: self.me,
@@ -45,20 +47,21 @@ impl Slow {
     }
 }
 
-impl Host for Slow {
+impl Host for SlowStartingNode {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         match input {
             HostInput::Message { envelope, name: "init", .. } => {
-                (self.init, self.is_deaf) = (Some((envelope.src, envelope.msg_id.unwrap())), true);
+                (self.init, self.ignores_requests) =
+                    (Some((envelope.src, envelope.msg_id.unwrap())), true);
                 out.list.push(Output::Arm {
                     actor: self.me,
-                    token: Token(u64::from(self.life)),
+                    token: Token(u64::from(self.incarnation)),
                     after: STARTS_IN,
                     lineage: Lineage(1),
                     name: None,
                 });
             }
-            HostInput::Message { envelope, name, .. } if !self.is_deaf => {
+            HostInput::Message { envelope, name, .. } if !self.ignores_requests => {
                 let id = envelope.msg_id.unwrap();
                 let body: serde_json::Value = serde_json::from_slice(&envelope.body).unwrap();
                 let n = if self.is_constant { 7 } else { u64::from(envelope.src.0) << 32 | id };
@@ -66,14 +69,14 @@ impl Host for Slow {
                     "echo" => ("echo_ok", format!(r#","echo":{}"#, body["echo"])),
                     _ => ("generate_ok", format!(r#","id":{n}"#)),
                 };
-                out.list.push(self.say(at, envelope.src, id, reply, &rest));
+                out.list.push(self.reply(at, envelope.src, id, reply, &rest));
             }
             HostInput::Timer { .. } => {
                 if let Some((client, id)) = self.init.take()
-                    && !self.silent.contains(&self.life)
+                    && !self.hanging_incarnations.contains(&self.incarnation)
                 {
-                    self.is_deaf = false;
-                    out.list.push(self.say(at, client, id, "init_ok", ""));
+                    self.ignores_requests = false;
+                    out.list.push(self.reply(at, client, id, "init_ok", ""));
                 }
             }
             _ => {}
@@ -81,13 +84,19 @@ impl Host for Slow {
         Progress::Quiescent
     }
 
-    fn life(&mut self, _: Moment, _: ActorId, change: Life, _: &mut Outputs) -> Progress {
+    fn life(
+        &mut self,
+        _: Moment,
+        _: ActorId,
+        change: LifecycleChange,
+        _: &mut Outputs,
+    ) -> Progress {
         match change {
-            Life::Start { incarnation, .. } => {
-                (self.life, self.init) = (incarnation, None);
+            LifecycleChange::Start { incarnation, .. } => {
+                (self.incarnation, self.init) = (incarnation, None);
             }
             // A process receives nothing after the end of its input.
-            Life::CloseInput => self.is_deaf = true,
+            LifecycleChange::CloseInput => self.ignores_requests = true,
             _ => {}
         }
         Progress::Quiescent
@@ -98,79 +107,89 @@ impl Host for Slow {
     }
 }
 
-fn kill(id: u64, at_ms: u64, for_ms: u64) -> EventPlan {
+fn kill_event(id: u64, at_ms: u64, for_ms: u64) -> EventPlan {
     let words = serde_json::json!({ "kind": "one", "nodes": ["n0"], "power": false });
     let serde_json::Value::Object(words) = words else { unreachable!() };
     EventPlan { id, what: "kill".into(), words, ..EventPlan::at(at_ms * 1_000, for_ms * 1_000) }
 }
 
-fn play(plan: &Arc<Plan>, slow: &Slow) -> Judged {
-    let mut build = Build::new(plan, Bounds::SWARM).unwrap();
+fn run_and_check(plan: &Arc<Plan>, slow: &SlowStartingNode) -> CheckedRun {
+    let mut build = WorldBuilder::new(plan, Bounds::SWARM).unwrap();
     for at in 0..plan.nodes.len() {
         let me = ActorId(u32::try_from(at).unwrap());
-        build.world.settle(me, Box::new(Slow { me, ..slow.clone() }));
+        build.world.assign_host(me, Box::new(SlowStartingNode { me, ..slow.clone() }));
     }
-    judge(plan, build.world.run())
+    check_run(plan, build.world.run())
 }
 
-fn with_kills(node: &str, kills: Vec<EventPlan>) -> Arc<Plan> {
+fn plan_with_kills(node: &str, kills: Vec<EventPlan>) -> Arc<Plan> {
     let settings = Settings {
         time_limit_ms: 6_000,
         init_timeout_ms: 2_000,
         rpc_timeout_ms: Some(1_000),
         ..with_nodes(2, settings(node))
     };
-    let mut plan = (*plan_of(&settings, 1)).clone();
+    let mut plan = (*generate_plan(&settings, 1)).clone();
     plan.events = kills;
     Arc::new(plan)
 }
 
 /// Returns the verdict and the findings about the nodes.
-fn told(judged: &Judged) -> (&'static str, Vec<String>) {
+fn verdict_and_findings(judged: &CheckedRun) -> (&'static str, Vec<String>) {
     let findings = judged.findings.iter().map(|(finding, _)| finding.to_string());
     (judged.word.as_str(), findings.collect())
 }
 
 #[test]
 fn node_killed_during_startup_is_not_blamed() {
-    let plan = with_kills("echo", vec![kill(1, 500, 500), kill(2, 1_100, 500)]);
-    assert_eq!(told(&play(&plan, &Slow::default())), ("held", vec![]));
+    let plan = plan_with_kills("echo", vec![kill_event(1, 500, 500), kill_event(2, 1_100, 500)]);
+    assert_eq!(
+        verdict_and_findings(&run_and_check(&plan, &SlowStartingNode::default())),
+        ("held", vec![])
+    );
 }
 
 #[test]
 fn kill_cancels_the_pending_report_of_an_init_timeout() {
     // The init timeout expires at 3.0 s and the node's final output would come at 3.3 s. The kill
     // falls between the two.
-    let plan = with_kills("echo", vec![kill(1, 500, 500), kill(2, 3_100, 500)]);
-    let slow = Slow { silent: [1].into(), ..Slow::default() };
-    assert_eq!(told(&play(&plan, &slow)), ("held", vec![]));
+    let plan = plan_with_kills("echo", vec![kill_event(1, 500, 500), kill_event(2, 3_100, 500)]);
+    let slow = SlowStartingNode { hanging_incarnations: [1].into(), ..SlowStartingNode::default() };
+    assert_eq!(verdict_and_findings(&run_and_check(&plan, &slow)), ("held", vec![]));
 }
 
 #[test]
 fn restart_time_counts_as_part_of_the_kill() {
-    let mut plan = (*with_kills("echo", vec![kill(1, 500, 500)])).clone();
+    let mut plan = (*plan_with_kills("echo", vec![kill_event(1, 500, 500)])).clone();
     plan.knobs.insert("rpc_timeout_ms".to_owned(), 100.into());
-    assert_eq!(told(&play(&Arc::new(plan.clone()), &Slow::default())), ("held", vec![]));
+    assert_eq!(
+        verdict_and_findings(&run_and_check(&Arc::new(plan.clone()), &SlowStartingNode::default())),
+        ("held", vec![])
+    );
     // The kill excuses timeouts only until the init timeout expires.
     plan.knobs.insert("init_timeout_ms".to_owned(), 500.into());
-    let slow = Slow { silent: [1].into(), ..Slow::default() };
-    assert_eq!(play(&Arc::new(plan), &slow).word.as_str(), "broken");
+    let slow = SlowStartingNode { hanging_incarnations: [1].into(), ..SlowStartingNode::default() };
+    assert_eq!(run_and_check(&Arc::new(plan), &slow).word.as_str(), "broken");
 }
 
 /// The exit code for a node error is used only if no guarantee was violated.
 #[test]
 fn failed_restart_does_not_hide_a_violation() {
-    let plan = with_kills("unique-ids", vec![kill(1, 500, 500)]);
-    let silent: BTreeSet<_> = [1].into();
-    let constant = Slow { silent: silent.clone(), is_constant: true, ..Slow::default() };
-    let judged = play(&plan, &constant);
+    let plan = plan_with_kills("unique-ids", vec![kill_event(1, 500, 500)]);
+    let hanging_incarnations: BTreeSet<_> = [1].into();
+    let constant = SlowStartingNode {
+        hanging_incarnations: hanging_incarnations.clone(),
+        is_constant: true,
+        ..SlowStartingNode::default()
+    };
+    let judged = run_and_check(&plan, &constant);
     assert_eq!(judged.promises[0].1.verdict.as_str(), "broken", "an id was given twice");
     assert_eq!(judged.word.as_str(), "broken");
     assert_eq!(judged.findings[0].0.code, "SQ03", "and what is wrong with the node is told");
-    let right = Slow { silent, ..Slow::default() };
-    assert_eq!(play(&plan, &right).word.as_str(), "node error");
+    let right = SlowStartingNode { hanging_incarnations, ..SlowStartingNode::default() };
+    assert_eq!(run_and_check(&plan, &right).word.as_str(), "node error");
     // An assertion also counts as a guarantee.
     let mut plan = (*plan).clone();
     plan.knobs.insert("asserts".to_owned(), vec!["ok-fraction==100%"].into());
-    assert_eq!(play(&Arc::new(plan), &right).word.as_str(), "broken");
+    assert_eq!(run_and_check(&Arc::new(plan), &right).word.as_str(), "broken");
 }

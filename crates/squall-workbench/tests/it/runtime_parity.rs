@@ -12,13 +12,13 @@ use squall_node::task::Async;
 use squall_node::{
     ActorId, Bytes, Duration, Form, Instant, Lineage, Moment, Node, Outgoing, Rules, Token,
 };
-use squall_stdio::{Options, Outside, serve_in};
+use squall_stdio::{Options, ProcessIo, serve_with_io};
 use squall_workbench::nodes::{abd, abd_async, broadcast, echo, lin_kv, unique_ids};
 use squall_world::{
-    Bounds, Host, HostInput, InProcess, Life, Output, Outputs, Progress, Shape, World,
+    Bounds, Host, HostInput, InProcess, LifecycleChange, Output, Outputs, Progress, Shape, World,
 };
 
-use crate::bench::{plan_of, settings};
+use crate::fixture::{generate_plan, settings};
 
 /// All actors. The node under test, `n0`, comes first.
 const ACTORS: [&str; 5] = ["n0", "n1", "n2", "lin-kv", "c1"];
@@ -30,7 +30,7 @@ const END_MS: u64 = 5_000;
 type Script = Vec<(u64, &'static str, Value)>;
 
 /// Returns the immediate response of `who` to a message. `n2` never responds.
-fn answer(who: &str, body: &Value) -> Option<Value> {
+fn immediate_response(who: &str, body: &Value) -> Option<Value> {
     let kind = body["type"].as_str()?;
     let answer = match (who, kind) {
         ("n1", "query") => json!({ "type": "held", "tag": [3, 1, 0], "value": "\"7\"" }),
@@ -48,23 +48,23 @@ fn answer(who: &str, body: &Value) -> Option<Value> {
 }
 
 /// The messages that `n0` sent to each actor, in order.
-type Said = BTreeMap<String, Vec<String>>;
+type SentMessages = BTreeMap<String, Vec<String>>;
 
-fn line(said: &mut Said, to: &str, body: &Value) {
+fn record_message(said: &mut SentMessages, to: &str, body: &Value) {
     said.entry(to.to_owned()).or_default().push(body.to_string());
 }
 
 // ---- in a World ----
 
-struct Player {
+struct ScriptedActor {
     me: ActorId,
     name: &'static str,
     script: Script,
-    said: Arc<Mutex<Said>>,
+    sent: Arc<Mutex<SentMessages>>,
 }
 
-impl Player {
-    fn say(&self, at: Moment, body: &Value, out: &mut Outputs) {
+impl ScriptedActor {
+    fn send(&self, at: Moment, body: &Value, out: &mut Outputs) {
         let number = |key: &str| body.get(key).and_then(Value::as_u64);
         let message = Outgoing {
             to: ActorId(0),
@@ -81,27 +81,33 @@ impl Player {
     }
 }
 
-impl Host for Player {
+impl Host for ScriptedActor {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         match input {
             HostInput::Message { envelope, .. } => {
                 let body: Value = serde_json::from_slice(&envelope.body).unwrap();
-                line(&mut self.said.lock().unwrap(), self.name, &body);
-                if let Some(answer) = answer(self.name, &body) {
-                    self.say(at, &answer, out);
+                record_message(&mut self.sent.lock().unwrap(), self.name, &body);
+                if let Some(answer) = immediate_response(self.name, &body) {
+                    self.send(at, &answer, out);
                 }
             }
             HostInput::Timer { token, .. } => {
                 let body = self.script[usize::try_from(token.0).unwrap()].2.clone();
-                self.say(at, &body, out);
+                self.send(at, &body, out);
             }
             _ => {}
         }
         Progress::Quiescent
     }
 
-    fn life(&mut self, _at: Moment, actor: ActorId, life: Life, out: &mut Outputs) -> Progress {
-        if let Life::Start { .. } = life {
+    fn life(
+        &mut self,
+        _at: Moment,
+        actor: ActorId,
+        incarnation: LifecycleChange,
+        out: &mut Outputs,
+    ) -> Progress {
+        if let LifecycleChange::Start { .. } = incarnation {
             for (at, (ms, ..)) in (0..).zip(&self.script) {
                 let (token, after) = (Token(at), Duration::from_millis(*ms));
                 out.list.push(Output::Arm {
@@ -121,15 +127,15 @@ impl Host for Player {
     }
 }
 
-fn in_a_world<N: Node + 'static>(
+fn run_in_world<N: Node + 'static>(
     make: impl Fn() -> N + Send + Sync + 'static,
     script: &Script,
-) -> Said {
+) -> SentMessages {
     let mut settings = settings("lin-kv");
     settings.nodes = ACTORS[..3].iter().map(|&name| name.to_owned()).collect();
     settings.latency_ms = DELAY_MS;
     settings.dist = Shape::Constant;
-    let mut plan = Arc::unwrap_or_clone(plan_of(&settings, 1));
+    let mut plan = Arc::unwrap_or_clone(generate_plan(&settings, 1));
     // A process syncs before it waits for input, so a sync takes no simulated time.
     plan.disk.sync_us = [0, 0];
     let members: Vec<_> = ACTORS
@@ -139,14 +145,14 @@ fn in_a_world<N: Node + 'static>(
         .collect();
     let mut world = World::new(Arc::new(plan), &members, Bounds::SWARM).unwrap();
     let roster = Arc::new(world.roster());
-    let said = Arc::new(Mutex::new(Said::new()));
+    let said = Arc::new(Mutex::new(SentMessages::new()));
     let ids: Arc<[ActorId]> = (0..3).map(ActorId).collect();
     let host = InProcess::new(ActorId(0), roster, ids, Arc::new(make), Rules::default());
-    world.settle(ActorId(0), Box::new(host));
+    world.assign_host(ActorId(0), Box::new(host));
     for (at, &name) in (0..).zip(&ACTORS).skip(1) {
         let script = script.iter().filter(|(_, who, _)| *who == name).cloned().collect();
-        let player = Player { me: ActorId(at), name, script, said: Arc::clone(&said) };
-        world.settle(ActorId(at), Box::new(player));
+        let player = ScriptedActor { me: ActorId(at), name, script, sent: Arc::clone(&said) };
+        world.assign_host(ActorId(at), Box::new(player));
     }
     world.boot();
     world.run_until((END_MS + DELAY_MS) * 1_000_000);
@@ -160,19 +166,23 @@ fn in_a_world<N: Node + 'static>(
 struct Pipes {
     now: Cell<u64>,
     /// Pending input lines, ordered by time and then by insertion.
-    due: VecDeque<(u64, String)>,
-    said: Said,
+    pending_input: VecDeque<(u64, String)>,
+    sent: SentMessages,
 }
 
 impl Pipes {
     fn schedule(&mut self, at_ns: u64, src: &str, body: &Value) {
         let line = json!({ "src": src, "dest": "n0", "body": body });
-        let place = self.due.iter().position(|(due, _)| *due > at_ns).unwrap_or(self.due.len());
-        self.due.insert(place, (at_ns, format!("{line}\n")));
+        let place = self
+            .pending_input
+            .iter()
+            .position(|(due, _)| *due > at_ns)
+            .unwrap_or(self.pending_input.len());
+        self.pending_input.insert(place, (at_ns, format!("{line}\n")));
     }
 }
 
-impl Outside for Pipes {
+impl ProcessIo for Pipes {
     fn now(&self) -> Instant {
         Instant(self.now.get())
     }
@@ -182,7 +192,7 @@ impl Outside for Pipes {
     }
 
     fn wait(&mut self, until: Option<Instant>, into: &mut Vec<u8>) -> io::Result<bool> {
-        let line_ns = self.due.front().map_or(u64::MAX, |(due, _)| *due);
+        let line_ns = self.pending_input.front().map_or(u64::MAX, |(due, _)| *due);
         let timer_ns = until.map_or(u64::MAX, |until| until.0);
         let now = line_ns.min(timer_ns).max(self.now.get());
         if now > END_MS * 1_000_000 {
@@ -190,7 +200,7 @@ impl Outside for Pipes {
         }
         self.now.set(now);
         if line_ns <= now
-            && let Some((_, line)) = self.due.pop_front()
+            && let Some((_, line)) = self.pending_input.pop_front()
         {
             into.extend_from_slice(line.as_bytes());
         }
@@ -205,8 +215,8 @@ impl Outside for Pipes {
             if body["type"] == "init_ok" {
                 continue;
             }
-            line(&mut self.said, to, body);
-            if let Some(answer) = answer(to, body) {
+            record_message(&mut self.sent, to, body);
+            if let Some(answer) = immediate_response(to, body) {
                 self.schedule(self.now.get() + 2 * DELAY_MS * 1_000_000, to, &answer);
             }
         }
@@ -216,8 +226,9 @@ impl Outside for Pipes {
     fn remark(&mut self, _line: &str) {}
 }
 
-fn as_a_process<N: Node>(make: impl Fn() -> N, script: &Script) -> Said {
-    let mut pipes = Pipes { now: Cell::new(0), due: VecDeque::new(), said: Said::new() };
+fn run_as_process<N: Node>(make: impl Fn() -> N, script: &Script) -> SentMessages {
+    let mut pipes =
+        Pipes { now: Cell::new(0), pending_input: VecDeque::new(), sent: SentMessages::new() };
     let init = json!({
         "type": "init", "msg_id": 1, "node_id": "n0", "node_ids": ["n0", "n1", "n2"],
     });
@@ -226,22 +237,22 @@ fn as_a_process<N: Node>(make: impl Fn() -> N, script: &Script) -> Said {
         pipes.schedule((ms + DELAY_MS) * 1_000_000, who, body);
     }
     let options = Options { data: None, seed: 1, notes: false, timer: false };
-    serve_in(&mut pipes, make, &options).unwrap();
-    pipes.said
+    serve_with_io(&mut pipes, make, &options).unwrap();
+    pipes.sent
 }
 
-fn compare<N: Node + 'static>(
+fn assert_same_output<N: Node + 'static>(
     name: &str,
     make: impl Fn() -> N + Clone + Send + Sync + 'static,
     least: usize,
     script: &Script,
 ) {
-    let process = as_a_process(make.clone(), script);
-    let world = in_a_world(make, script);
+    let process = run_as_process(make.clone(), script);
+    let world = run_in_world(make, script);
     let count: usize = world.values().map(Vec::len).sum();
     println!("{name}: {count} lines");
     for actor in ACTORS {
-        let of = |said: &Said| said.get(actor).cloned().unwrap_or_default();
+        let of = |said: &SentMessages| said.get(actor).cloned().unwrap_or_default();
         for (at, (a, b)) in of(&world).iter().zip(&of(&process)).enumerate() {
             assert_eq!(a, b, "{name}: line {at} to {actor}, in a World and as a process");
         }
@@ -251,7 +262,7 @@ fn compare<N: Node + 'static>(
 }
 
 /// Returns `body` with its `msg_id` set to `id`.
-fn ask(id: u64, mut body: Value) -> Value {
+fn with_msg_id(id: u64, mut body: Value) -> Value {
     body["msg_id"] = id.into();
     body
 }
@@ -259,8 +270,8 @@ fn ask(id: u64, mut body: Value) -> Value {
 #[test]
 fn node_sends_the_same_messages_in_a_world_and_as_a_process() {
     let odd = [
-        (300, "c1", ask(30, json!({ "type": "nonsense" }))),
-        (310, "c1", ask(31, json!({ "type": "read", "key": { "a": 1 } }))),
+        (300, "c1", with_msg_id(30, json!({ "type": "nonsense" }))),
+        (310, "c1", with_msg_id(31, json!({ "type": "read", "key": { "a": 1 } }))),
         (320, "n1", json!({ "type": "echo_ok", "in_reply_to": 999 })),
         (330, "c1", json!({ "type": "echo", "echo": "nobody waits" })),
     ];
@@ -269,29 +280,38 @@ fn node_sends_the_same_messages_in_a_world_and_as_a_process() {
         script
     };
     let echo_script =
-        with_odd(vec![(10, "c1", ask(1, json!({ "type": "echo", "echo": [1, {}] })))]);
-    compare("echo", || echo::Echo::new(&[]).unwrap(), 3, &echo_script);
+        with_odd(vec![(10, "c1", with_msg_id(1, json!({ "type": "echo", "echo": [1, {}] })))]);
+    assert_same_output("echo", || echo::Echo::new(&[]).unwrap(), 3, &echo_script);
 
-    let ids = (0..5).map(|n| (10 + n, "c1", ask(n, json!({ "type": "generate" })))).collect();
-    compare("unique-ids", || unique_ids::UniqueIds::new(&[]).unwrap(), 7, &with_odd(ids));
+    let ids =
+        (0..5).map(|n| (10 + n, "c1", with_msg_id(n, json!({ "type": "generate" })))).collect();
+    assert_same_output(
+        "unique-ids",
+        || unique_ids::UniqueIds::new(&[]).unwrap(),
+        7,
+        &with_odd(ids),
+    );
 
     let mut said = vec![(
         1,
         "c1",
-        ask(
+        with_msg_id(
             1,
             json!({
                 "type": "topology", "topology": { "n0": ["n1"], "n1": ["n0", "n2"], "n2": ["n1"] },
             }),
         ),
     )];
-    said.extend(
-        (0..6).map(|n| {
-            (100 + 90 * n, "c1", ask(2 + n, json!({ "type": "broadcast", "message": n })))
-        }),
+    said.extend((0..6).map(|n| {
+        (100 + 90 * n, "c1", with_msg_id(2 + n, json!({ "type": "broadcast", "message": n })))
+    }));
+    said.push((2_000, "c1", with_msg_id(9, json!({ "type": "read" }))));
+    assert_same_output(
+        "broadcast",
+        || broadcast::Broadcast::new(&[]).unwrap(),
+        12,
+        &with_odd(said),
     );
-    said.push((2_000, "c1", ask(9, json!({ "type": "read" }))));
-    compare("broadcast", || broadcast::Broadcast::new(&[]).unwrap(), 12, &with_odd(said));
 
     let kv: Script = (0..12)
         .map(|n| {
@@ -301,12 +321,12 @@ fn node_sends_the_same_messages_in_a_world_and_as_a_process() {
                 2 => json!({ "type": "write", "key": key, "value": n }),
                 _ => json!({ "type": "cas", "key": key, "from": from, "to": 5 }),
             };
-            (10 + 40 * n, "c1", ask(1 + n, body))
+            (10 + 40 * n, "c1", with_msg_id(1 + n, body))
         })
         .collect();
     let kv = with_odd(kv);
-    compare("lin-kv", || lin_kv::Proxy::new(&[]).unwrap(), 24, &kv);
-    compare("abd", || abd::Abd::new(&[]).unwrap(), 40, &kv);
+    assert_same_output("lin-kv", || lin_kv::Proxy::new(&[]).unwrap(), 24, &kv);
+    assert_same_output("abd", || abd::Abd::new(&[]).unwrap(), 40, &kv);
     let futures = || Async::new(abd_async::Abd::new(&[]).unwrap());
-    compare("abd-async", futures, 40, &kv);
+    assert_same_output("abd-async", futures, 40, &kv);
 }

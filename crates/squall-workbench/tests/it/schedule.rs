@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use squall_node::ActorId;
 use squall_workbench::Settings;
-use squall_world::faults::{Act, FAULTS};
+use squall_world::faults::{FAULTS, FaultAction};
 use squall_world::{EventPlan, Plan, node_id};
 
-use crate::bench::{judged, plan_of, settings, under, with_nodes};
+use crate::fixture::{generate_plan, run_and_check, settings, with_faults, with_nodes};
 
 /// A plan made by the released generator 1.
 const GENERATOR_1: &str = include_str!("generator_1.json");
@@ -16,26 +16,29 @@ const GENERATOR_1: &str = include_str!("generator_1.json");
 #[test]
 fn generator_1_plan_still_replays() {
     let plan = Arc::new(Plan::parse(GENERATOR_1).unwrap());
-    assert_eq!(plan.text(), GENERATOR_1);
-    let run = judged(&plan);
-    assert_eq!((run.word, run.hash), (squall_workbench::Word::Held, judged(&plan).hash));
+    assert_eq!(plan.to_json(), GENERATOR_1);
+    let run = run_and_check(&plan);
+    assert_eq!(
+        (run.word, run.hash),
+        (squall_workbench::RunVerdict::Held, run_and_check(&plan).hash)
+    );
 }
 
 #[test]
 fn explicit_interval_yields_the_same_plan_as_generator_1() {
     let kept = Plan::parse(GENERATOR_1).unwrap();
-    let settings = with_nodes(3, under(&["partition", "kill"], settings("txn-list-append")));
-    let plan = plan_of(&Settings { latency_ms: 5, ..settings }, 1);
+    let settings = with_nodes(3, with_faults(&["partition", "kill"], settings("txn-list-append")));
+    let plan = generate_plan(&Settings { latency_ms: 5, ..settings }, 1);
     assert_eq!(Plan { generator: 1, ..(*plan).clone() }, kept);
 }
 
 fn without_interval(faults: &[&str], nodes: u64, time_limit_ms: u64) -> Settings {
-    let settings = with_nodes(nodes, under(faults, settings("raft")));
+    let settings = with_nodes(nodes, with_faults(faults, settings("raft")));
     Settings { fault_interval_ms: Settings::NO_FAULT_INTERVAL, time_limit_ms, ..settings }
 }
 
 /// Returns the number of periods with faults and without faults before the end of the run.
-fn phases(events: &[EventPlan], time_limit_ms: u64) -> (usize, usize) {
+fn count_periods(events: &[EventPlan], time_limit_ms: u64) -> (usize, usize) {
     let (mut storms, mut calm_phases, mut over_us) = (0, 0, 0);
     for event in events {
         let begin_us = event.at_us.unwrap();
@@ -55,8 +58,8 @@ fn every_run_has_several_faults_and_calm_phases() {
     {
         let settings = without_interval(mix, 3, time_limit_ms);
         for seed in 0..50 {
-            let plan = plan_of(&settings, seed);
-            let (storms, calm_phases) = phases(&plan.events, time_limit_ms);
+            let plan = generate_plan(&settings, seed);
+            let (storms, calm_phases) = count_periods(&plan.events, time_limit_ms);
             let told = format!("{mix:?} for {time_limit_ms} ms, seed {seed}: {:#?}", plan.events);
             assert!(storms >= 3 && calm_phases >= 3, "{storms} storms: {told}");
             assert!(
@@ -70,9 +73,9 @@ fn every_run_has_several_faults_and_calm_phases() {
 }
 
 /// Returns each event of a plan with its action.
-fn acts(plan: &Plan) -> impl Iterator<Item = (&EventPlan, Act)> {
+fn events_with_actions(plan: &Plan) -> impl Iterator<Item = (&EventPlan, FaultAction)> {
     let of = |name: &str| node_id(&plan.nodes, name);
-    plan.events.iter().map(move |event| (event, event.load(&of).unwrap()))
+    plan.events.iter().map(move |event| (event, event.to_action(&of).unwrap()))
 }
 
 #[test]
@@ -80,11 +83,11 @@ fn every_fault_takes_effect_and_leaves_a_node_available() {
     for (fault, nodes) in FAULTS.iter().flat_map(|fault| [(fault, 3), (fault, 4), (fault, 7)]) {
         let settings = without_interval(&[fault.name], nodes, 20_000);
         for seed in 0..20 {
-            let plan = plan_of(&settings, seed);
-            for (event, act) in acts(&plan) {
-                assert!(act.strikes(), "{event:?}");
+            let plan = generate_plan(&settings, seed);
+            for (event, act) in events_with_actions(&plan) {
+                assert!(act.affects_any_node(), "{event:?}");
                 let is_blackout = event.what == "kill" && event.words["kind"] == "all";
-                let is_fair = act.disabled(plan.nodes.len()).len() < plan.nodes.len();
+                let is_fair = act.disabled_nodes(plan.nodes.len()).len() < plan.nodes.len();
                 assert!(is_fair || is_blackout && event.for_us <= 400_000, "{event:?}");
             }
         }
@@ -96,8 +99,9 @@ fn every_fault_takes_effect_and_leaves_a_node_available() {
 fn partitions_isolate_each_node_in_turn() {
     let settings = without_interval(&["partition"], 3, 120_000);
     for seed in 0..20 {
-        let plan = plan_of(&settings, seed);
-        let isolated: Vec<ActorId> = acts(&plan).flat_map(|(_, act)| act.disabled(3)).collect();
+        let plan = generate_plan(&settings, seed);
+        let isolated: Vec<ActorId> =
+            events_with_actions(&plan).flat_map(|(_, act)| act.disabled_nodes(3)).collect();
         assert!(isolated.len() >= 3, "{:?}", plan.events);
         for three in isolated.windows(3) {
             assert_eq!(three.iter().collect::<BTreeSet<_>>().len(), 3, "{:?}", plan.events);

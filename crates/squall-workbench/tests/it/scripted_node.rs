@@ -3,36 +3,36 @@
 use std::sync::Arc;
 
 use squall_node::{ActorId, Bytes, Form, Moment, Outgoing};
-use squall_workbench::{Build, Judged, Settings, header, judge};
-use squall_world::{Bounds, Host, HostInput, Life, Output, Outputs, Plan, Progress};
+use squall_workbench::{CheckedRun, Settings, WorldBuilder, check_run, trace_header};
+use squall_world::{Bounds, Host, HostInput, LifecycleChange, Output, Outputs, Plan, Progress};
 
-use crate::bench::{Sink, plan_of};
+use crate::fixture::{Sink, generate_plan};
 
 /// Computes the responses to a request from its name, id and body, and the number of earlier
 /// requests.
-pub(crate) type Say = Arc<dyn Fn(&str, u64, &str, u64) -> Vec<String>>;
+pub(crate) type Responder = Arc<dyn Fn(&str, u64, &str, u64) -> Vec<String>>;
 
 #[derive(Clone)]
-struct Liar {
+struct ScriptedNode {
     me: ActorId,
-    say: Say,
-    asked: u64,
+    responder: Responder,
+    request_count: u64,
     /// Whether the test also scripts the responses to `init` and `topology`.
-    is_odd: bool,
+    scripts_setup: bool,
 }
 
-impl Host for Liar {
+impl Host for ScriptedNode {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         let HostInput::Message { envelope, name, .. } = input else { return Progress::Quiescent };
         let id = envelope.msg_id.unwrap_or(0);
         let replies = match name {
-            "init" | "topology" if !self.is_odd => {
+            "init" | "topology" if !self.scripts_setup => {
                 vec![format!(r#"{{"type":"{name}_ok","in_reply_to":{id}}}"#)]
             }
             _ => {
-                self.asked += 1;
+                self.request_count += 1;
                 let body = std::str::from_utf8(&envelope.body).unwrap();
-                (self.say)(name, id, body, self.asked - 1)
+                (self.responder)(name, id, body, self.request_count - 1)
             }
         };
         for (ordinal, body) in (0..).zip(replies) {
@@ -53,7 +53,7 @@ impl Host for Liar {
         Progress::Quiescent
     }
 
-    fn life(&mut self, _: Moment, _: ActorId, _: Life, _: &mut Outputs) -> Progress {
+    fn life(&mut self, _: Moment, _: ActorId, _: LifecycleChange, _: &mut Outputs) -> Progress {
         Progress::Quiescent
     }
 
@@ -63,40 +63,41 @@ impl Host for Liar {
 }
 
 /// The verdict and trace of a run with scripted nodes.
-pub(crate) struct Lied {
-    pub(crate) judged: Judged,
+pub(crate) struct ScriptedRun {
+    pub(crate) checked: CheckedRun,
     pub(crate) trace: Vec<serde_json::Value>,
 }
 
-pub(crate) fn lie(
+pub(crate) fn run_scripted(
     settings: &Settings,
     say: impl Fn(&str, u64, &str, u64) -> Vec<String> + 'static,
-) -> Lied {
-    play(&plan_of(settings, 1), Arc::new(say), false)
+) -> ScriptedRun {
+    run_plan(&generate_plan(settings, 1), Arc::new(say), false)
 }
 
-/// Like `lie`, but also scripts the responses to `init` and `topology`.
-pub(crate) fn lie_from_birth(
+/// Like `run_scripted`, but also scripts the responses to `init` and `topology`.
+pub(crate) fn run_scripted_with_setup(
     settings: &Settings,
     say: impl Fn(&str, u64, &str, u64) -> Vec<String> + 'static,
-) -> Lied {
-    play(&plan_of(settings, 1), Arc::new(say), true)
+) -> ScriptedRun {
+    run_plan(&generate_plan(settings, 1), Arc::new(say), true)
 }
 
-fn play(plan: &Arc<Plan>, say: Say, is_odd: bool) -> Lied {
-    let mut build = Build::new(plan, Bounds::SWARM).unwrap();
+fn run_plan(plan: &Arc<Plan>, say: Responder, scripts_setup: bool) -> ScriptedRun {
+    let mut build = WorldBuilder::new(plan, Bounds::SWARM).unwrap();
     for at in 0..plan.nodes.len() {
         let me = ActorId(u32::try_from(at).unwrap());
-        let liar = Liar { me, say: Arc::clone(&say), asked: 0, is_odd };
-        build.world.settle(me, Box::new(liar));
+        let liar =
+            ScriptedNode { me, responder: Arc::clone(&say), request_count: 0, scripts_setup };
+        build.world.assign_host(me, Box::new(liar));
     }
     let sink = Sink::default();
-    build.world.record(Box::new(sink.clone()), &header(plan));
-    let judged = judge(plan, build.world.run());
-    Lied { judged, trace: sink.lines() }
+    build.world.record(Box::new(sink.clone()), &trace_header(plan));
+    let checked = check_run(plan, build.world.run());
+    ScriptedRun { checked, trace: sink.lines() }
 }
 
-impl Lied {
+impl ScriptedRun {
     /// Returns the operations of the history: time in ns, process, stage, function, value and
     /// error.
     pub(crate) fn ops(&self) -> Vec<serde_json::Value> {
@@ -104,13 +105,13 @@ impl Lied {
     }
 
     /// Returns the completion of each operation, as a string with its stage and error.
-    pub(crate) fn ends(&self) -> Vec<String> {
+    pub(crate) fn completions(&self) -> Vec<String> {
         let ends = self.ops().into_iter().filter(|op| op["do"] != "invoke");
         ends.map(|op| format!("{} {}", op["do"].as_str().unwrap(), op["error"])).collect()
     }
 
     /// Returns the code of each finding with its count.
-    pub(crate) fn codes(&self) -> Vec<(&'static str, u64)> {
-        self.judged.findings.iter().map(|(finding, count)| (finding.code, *count)).collect()
+    pub(crate) fn finding_codes(&self) -> Vec<(&'static str, u64)> {
+        self.checked.findings.iter().map(|(finding, count)| (finding.code, *count)).collect()
     }
 }

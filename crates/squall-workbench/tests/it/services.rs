@@ -4,17 +4,21 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use squall_workbench::{Settings, Word};
+use squall_workbench::{RunVerdict, Settings};
 
-use crate::bench::{judged, plan_of, settings, trace, with_nodes};
+use crate::fixture::{generate_plan, run_and_check, run_and_trace, settings, with_nodes};
 
 /// Returns settings for the `lin-kv` node backed by `service`.
-fn on(service: &str) -> Settings {
+fn service_settings(service: &str) -> Settings {
     let settings = Settings { args: vec![service.to_owned()], ..settings("lin-kv") };
     Settings { time_limit_ms: 5_000, rate_millionths: 50_000_000, ..with_nodes(2, settings) }
 }
 
-fn of<'t>(trace: &'t [Value], kind: &str, service: &str) -> impl Iterator<Item = &'t Value> {
+fn service_events<'t>(
+    trace: &'t [Value],
+    kind: &str,
+    service: &str,
+) -> impl Iterator<Item = &'t Value> {
     trace.iter().filter(move |line| line["k"] == kind && line["a"] == service)
 }
 
@@ -22,10 +26,10 @@ fn of<'t>(trace: &'t [Value], kind: &str, service: &str) -> impl Iterator<Item =
 fn seq_kv_reads_are_stale_but_monotonic() {
     let mut stale_seeds = 0;
     for seed in 0..100 {
-        let trace = trace(&plan_of(&on("seq-kv"), seed));
+        let trace = run_and_trace(&generate_plan(&service_settings("seq-kv"), seed));
         let mut seen: BTreeMap<u64, u64> = BTreeMap::new();
         let mut stale = 0;
-        for note in of(&trace, "note", "seq-kv") {
+        for note in service_events(&trace, "note", "seq-kv") {
             let field = |name: &str| note["fields"][name].as_u64().unwrap();
             let state = field("state");
             let before = seen.insert(field("client"), state).unwrap_or(0);
@@ -41,8 +45,8 @@ fn seq_kv_reads_are_stale_but_monotonic() {
 #[test]
 fn only_lin_kv_is_linearizable() {
     let words = |service: &str| {
-        let judge = |seed| judged(&plan_of(&on(service), seed)).word;
-        (0..20).map(judge).filter(|word| *word == Word::Broken).count()
+        let judge = |seed| run_and_check(&generate_plan(&service_settings(service), seed)).word;
+        (0..20).map(judge).filter(|word| *word == RunVerdict::Broken).count()
     };
     assert_eq!(words("lin-kv"), 0);
     for service in ["seq-kv", "lww-kv"] {
@@ -55,8 +59,12 @@ fn only_lin_kv_is_linearizable() {
 #[test]
 fn lww_kv_with_one_replica_loses_no_writes() {
     for seed in 0..20 {
-        let settings = Settings { lww_replicas: Some(1), ..on("lww-kv") };
-        assert_eq!(judged(&plan_of(&settings, seed)).word, Word::Held, "seed {seed}");
+        let settings = Settings { lww_replicas: Some(1), ..service_settings("lww-kv") };
+        assert_eq!(
+            run_and_check(&generate_plan(&settings, seed)).word,
+            RunVerdict::Held,
+            "seed {seed}"
+        );
     }
 }
 
@@ -64,11 +72,14 @@ fn lww_kv_with_one_replica_loses_no_writes() {
 fn lww_kv_replicas_converge_quickly() {
     let (mut longest, mut most) = (0, 0);
     for seed in 0..50 {
-        let settings =
-            Settings { rate_millionths: 1_000_000, time_limit_ms: 20_000, ..on("lww-kv") };
-        let trace = trace(&plan_of(&settings, seed));
+        let settings = Settings {
+            rate_millionths: 1_000_000,
+            time_limit_ms: 20_000,
+            ..service_settings("lww-kv")
+        };
+        let trace = run_and_trace(&generate_plan(&settings, seed));
         let mut since = None;
-        for view in of(&trace, "view", "lww-kv") {
+        for view in service_events(&trace, "view", "lww-kv") {
             let now = view["t"].as_u64().unwrap();
             // While the replicas differ, every change in their lag is traced.
             longest = longest.max(since.map_or(0, |since| now - since));

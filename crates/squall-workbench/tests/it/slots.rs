@@ -8,8 +8,8 @@ use serde_json::Value;
 use squall_workbench::Settings;
 use squall_world::{Plan, Shape};
 
-use crate::bench::{plan_of, settings, trace, under, with_nodes};
-use crate::scripted_node::lie;
+use crate::fixture::{generate_plan, run_and_trace, settings, with_faults, with_nodes};
+use crate::scripted_node::run_scripted;
 
 #[test]
 fn slot_waits_for_a_worker_without_a_catch_up_burst() {
@@ -21,7 +21,7 @@ fn slot_waits_for_a_worker_without_a_catch_up_burst() {
         rpc_timeout_ms: Some(1_000),
         ..with_nodes(1, settings("unique-ids"))
     };
-    let lied = lie(&settings, |_, id, _, asked| match asked {
+    let lied = run_scripted(&settings, |_, id, _, asked| match asked {
         0 => Vec::new(),
         n => vec![format!(r#"{{"type":"generate_ok","in_reply_to":{id},"id":{n}}}"#)],
     });
@@ -44,8 +44,8 @@ fn slot_waits_for_a_worker_without_a_catch_up_burst() {
 type Ops = BTreeMap<u64, (u64, Value, Value)>;
 
 /// Runs a plan, and returns its operations by slot and the lines of its trace.
-fn observed(plan: &Arc<Plan>) -> (Ops, Vec<Value>) {
-    let lines = trace(plan);
+fn run_and_collect_ops(plan: &Arc<Plan>) -> (Ops, Vec<Value>) {
+    let lines = run_and_trace(plan);
     let mut ops = Ops::new();
     for line in &lines {
         if line["k"] != "op" || line["do"] != "invoke" {
@@ -88,16 +88,16 @@ fn omitting_a_slot_does_not_affect_the_others() {
         rate_millionths: 64_000_000,
         // Enough workers that no slot waits, since a waiting slot delays all later ones.
         concurrency: 100,
-        ..under(&["partition", "kill"], settings("abd"))
+        ..with_faults(&["partition", "kill"], settings("abd"))
     };
-    let whole = plan_of(&settings, 11);
-    let (all, lines) = observed(&whole);
+    let whole = generate_plan(&settings, 11);
+    let (all, lines) = run_and_collect_ops(&whole);
     let all_latencies = latencies(&lines);
     let mut counts = Vec::new();
     for removed in [3, 40, 200] {
         let mut plan = Plan::clone(&whole);
         plan.ops.without = vec![removed];
-        let (ops, lines) = observed(&Arc::new(plan));
+        let (ops, lines) = run_and_collect_ops(&Arc::new(plan));
         let latencies = latencies(&lines);
         assert!(all.contains_key(&removed) && !ops.contains_key(&removed));
         let later: Vec<u64> = all.keys().copied().filter(|&slot| slot > removed).collect();
@@ -127,16 +127,16 @@ fn omitting_a_slot_does_not_affect_the_others() {
 #[test]
 fn omitting_a_slot_does_not_change_values() {
     for node in ["broadcast", "txn-list-append"] {
-        leaves_values_alone(node);
+        assert_slot_values_independent(node);
     }
 }
 
-fn leaves_values_alone(node: &str) {
-    let whole = plan_of(&settings(node), 5);
-    let (all, _) = observed(&whole);
+fn assert_slot_values_independent(node: &str) {
+    let whole = generate_plan(&settings(node), 5);
+    let (all, _) = run_and_collect_ops(&whole);
     let mut plan = Plan::clone(&whole);
     plan.ops.without = vec![2, 3, 17];
-    let (some, _) = observed(&Arc::new(plan));
+    let (some, _) = run_and_collect_ops(&Arc::new(plan));
     let expected: Vec<_> = all
         .iter()
         .filter(|(slot, _)| ![2, 3, 17].contains(*slot))
@@ -145,7 +145,7 @@ fn leaves_values_alone(node: &str) {
     assert!(some.iter().map(|(slot, row)| (slot, &row.2)).eq(expected));
     let mut plan = Plan::clone(&whole);
     plan.ops.only = vec![2, 17, 40];
-    let (few, _) = observed(&Arc::new(plan));
+    let (few, _) = run_and_collect_ops(&Arc::new(plan));
     assert!(few.keys().copied().eq([2, 17, 40]));
     assert!(few.iter().all(|(slot, row)| row.2 == all[slot].2 && row.0 == all[slot].0));
 }
@@ -153,7 +153,7 @@ fn leaves_values_alone(node: &str) {
 #[test]
 fn values_appended_to_each_key_count_up_from_one() {
     let settings = Settings { rate_millionths: 500_000_000, ..settings("txn-list-append") };
-    let (all, _) = observed(&plan_of(&settings, 7));
+    let (all, _) = run_and_collect_ops(&generate_plan(&settings, 7));
     let mut counts: BTreeMap<u64, u64> = BTreeMap::new();
     for (_, _, txn) in all.values() {
         let steps: Vec<(String, u64, Value)> = serde_json::from_value(txn.clone()).unwrap();

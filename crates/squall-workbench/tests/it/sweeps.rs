@@ -2,14 +2,14 @@
 
 use std::sync::atomic::AtomicBool;
 
-use squall_workbench::{Settings, Summary, Word, sweep};
+use squall_workbench::{RunVerdict, Settings, Summary, sweep};
 use squall_world::Shape;
 
-use crate::bench::{judged, plan_of, settings, under};
+use crate::fixture::{generate_plan, run_and_check, settings, with_faults};
 
 const SEEDS: u64 = 60;
 
-fn held(node: &str) {
+fn assert_sweeps_hold(node: &str) {
     let mixes: &[&[&str]] = &[
         &[],
         &["partition"],
@@ -18,12 +18,12 @@ fn held(node: &str) {
         &["partition", "partition-one-way", "kill"],
     ];
     for mix in mixes {
-        let settings = under(mix, settings(node));
+        let settings = with_faults(mix, settings(node));
         let mut summary = Summary::default();
         let mut wrong = Vec::new();
-        let each = |row: squall_workbench::Row| {
+        let each = |row: squall_workbench::SeedResult| {
             summary.add(&row);
-            if !matches!(row.word, Word::Held | Word::NotExercised) {
+            if !matches!(row.word, RunVerdict::Held | RunVerdict::NotExercised) {
                 wrong.push((row.seed, row.word, row.why));
             }
         };
@@ -32,48 +32,48 @@ fn held(node: &str) {
         println!("{node} under {mix:?}: {words:?} of {SEEDS}, faults {faults:?}");
         assert!(wrong.is_empty(), "{node} under {mix:?}: {wrong:?}");
         assert_eq!(summary.total(), SEEDS);
-        assert_eq!(summary.word(), Word::Held, "{node} under {mix:?}: {words:?}");
+        assert_eq!(summary.verdict(), RunVerdict::Held, "{node} under {mix:?}: {words:?}");
         assert!(mix.iter().all(|kind| faults.contains_key(*kind)), "all kinds of faults came");
     }
 }
 
 #[test]
 fn echo_holds() {
-    held("echo");
+    assert_sweeps_hold("echo");
 }
 
 #[test]
 fn unique_ids_hold() {
-    held("unique-ids");
+    assert_sweeps_hold("unique-ids");
 }
 
 #[test]
 fn broadcast_holds() {
-    held("broadcast");
+    assert_sweeps_hold("broadcast");
 }
 
 #[test]
 fn the_proxy_holds() {
-    held("lin-kv");
+    assert_sweeps_hold("lin-kv");
 }
 
 #[test]
 fn the_quorum_register_holds() {
-    held("abd");
+    assert_sweeps_hold("abd");
 }
 
 #[test]
 fn the_quorum_register_in_async_style_holds() {
-    held("abd-async");
+    assert_sweeps_hold("abd-async");
 }
 
 #[test]
 fn rows_do_not_depend_on_the_number_of_threads() {
-    let settings = under(&["partition", "kill"], settings("broadcast"));
+    let settings = with_faults(&["partition", "kill"], settings("broadcast"));
     let rows = |jobs| {
         let mut rows = Vec::new();
         let stop = AtomicBool::new(false);
-        sweep(&settings, 5..25, jobs, &stop, |row| rows.push(row.line())).unwrap();
+        sweep(&settings, 5..25, jobs, &stop, |row| rows.push(row.to_json_line())).unwrap();
         rows
     };
     let one = rows(1);
@@ -97,7 +97,7 @@ fn slow_links_cause_no_violations() {
     ] {
         let settings = Settings { latency_ms, time_limit_ms: 60_000, ..settings(node) };
         for dist in [Shape::Constant, Shape::Exponential] {
-            let judged = judged(&plan_of(&Settings { dist, ..settings.clone() }, 1));
+            let judged = run_and_check(&generate_plan(&Settings { dist, ..settings.clone() }, 1));
             let word = judged.word.as_str();
             assert_eq!(word, "held", "{node} at {latency_ms} ms, {}", dist.name());
         }

@@ -2,23 +2,23 @@
 
 use squall_workbench::TOPOLOGIES;
 
-fn of(name: &str, node: usize, count: usize) -> Vec<usize> {
+fn neighbors(name: &str, node: usize, count: usize) -> Vec<usize> {
     let shape = TOPOLOGIES.iter().find(|shape| shape.name == name).unwrap();
     (shape.neighbours)(node, count)
 }
 
 #[test]
 fn topologies_match_maelstrom() {
-    assert_eq!(of("grid", 12, 25), [17, 7, 13, 11]);
-    assert_eq!(of("grid", 0, 5), [3, 1]);
-    assert_eq!(of("grid", 4, 5), [1, 3]);
-    assert_eq!(of("line", 0, 3), [1]);
-    assert_eq!(of("line", 1, 3), [0, 2]);
-    assert!(of("line", 0, 1).is_empty());
-    assert_eq!(of("total", 1, 3), [0, 2]);
-    assert_eq!(of("tree", 1, 6), [0, 3, 4]);
-    assert_eq!(of("tree4", 0, 25), [1, 2, 3, 4]);
-    assert_eq!(of("tree4", 24, 25), [5]);
+    assert_eq!(neighbors("grid", 12, 25), [17, 7, 13, 11]);
+    assert_eq!(neighbors("grid", 0, 5), [3, 1]);
+    assert_eq!(neighbors("grid", 4, 5), [1, 3]);
+    assert_eq!(neighbors("line", 0, 3), [1]);
+    assert_eq!(neighbors("line", 1, 3), [0, 2]);
+    assert!(neighbors("line", 0, 1).is_empty());
+    assert_eq!(neighbors("total", 1, 3), [0, 2]);
+    assert_eq!(neighbors("tree", 1, 6), [0, 3, 4]);
+    assert_eq!(neighbors("tree4", 0, 25), [1, 2, 3, 4]);
+    assert_eq!(neighbors("tree4", 24, 25), [5]);
 }
 
 #[test]

@@ -10,13 +10,13 @@ use squall_workbench::Trial;
 
 /// A node that keeps values in memory and does not replicate them.
 #[derive(Default)]
-struct Values {
+struct UnreplicatedNode {
     values: BTreeSet<i64>,
     /// Whether values are returned in hash table order, which differs from run to run.
     is_shuffled: bool,
 }
 
-impl Node for Values {
+impl Node for UnreplicatedNode {
     type Message = Json;
     type Timer = Never;
     type Pending = Never;
@@ -36,33 +36,34 @@ impl Node for Values {
 }
 
 /// Returns the panic message of a failing trial.
-fn failure(test: fn(Trial) -> Trial) -> String {
+fn failure_message(test: fn(Trial) -> Trial) -> String {
     let failed = catch_unwind(|| {
-        test(Trial::new("broadcast", Values::default)).assert_held(0..20);
+        test(Trial::new("broadcast", UnreplicatedNode::default)).assert_held(0..20);
     });
     *failed.unwrap_err().downcast::<String>().unwrap()
 }
 
 #[test]
 fn naive_node_passes_only_alone_and_without_faults() {
-    Trial::new("broadcast", Values::default).nodes(1).assert_held(0..20);
-    let kept_in_memory = failure(|trial| trial.nodes(1).nemesis("kill"));
+    Trial::new("broadcast", UnreplicatedNode::default).nodes(1).assert_held(0..20);
+    let kept_in_memory = failure_message(|trial| trial.nodes(1).nemesis("kill"));
     assert!(kept_in_memory.starts_with("broken with seed "), "{kept_in_memory}");
     assert!(kept_in_memory.contains("lost"), "{kept_in_memory}");
-    let told_nobody = failure(|trial| trial);
+    let told_nobody = failure_message(|trial| trial);
     assert!(told_nobody.starts_with("broken with seed 0: "), "{told_nobody}");
 }
 
 #[test]
 fn unknown_fault_or_idle_run_fails_the_trial() {
-    assert!(failure(|trial| trial.nemesis("storm")).contains("unknown fault \"storm\""));
-    let idle = failure(|trial| trial.nodes(1).with(|settings| settings.rate_millionths = 0));
+    assert!(failure_message(|trial| trial.nemesis("storm")).contains("unknown fault \"storm\""));
+    let idle =
+        failure_message(|trial| trial.nodes(1).with(|settings| settings.rate_millionths = 0));
     assert!(idle.contains("too little happened in 20 of 20 seeds"), "{idle}");
 }
 
 #[test]
 fn nondeterministic_node_is_reported() {
-    let shuffled = || Values { is_shuffled: true, ..Values::default() };
+    let shuffled = || UnreplicatedNode { is_shuffled: true, ..UnreplicatedNode::default() };
     let trial = Trial::new("broadcast", shuffled).nodes(1);
     let failed = catch_unwind(AssertUnwindSafe(|| trial.assert_held(0..1))).unwrap_err();
     let message = failed.downcast::<String>().unwrap();

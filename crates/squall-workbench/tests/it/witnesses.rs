@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use squall_workbench::{Word, judge, run};
+use squall_workbench::{RunVerdict, check_run, run};
 use squall_world::Plan;
 
 /// The disabled rule, its id in the list of seeded bugs, and the symptom: either an invariant that
@@ -36,9 +36,9 @@ const WITNESSES: &[(&str, &str, &str)] = &[
 /// A rule that belongs to the disk rather than the node.
 const NO_CHECKSUMS: &str = "no-checksums";
 
-fn plan(rule: &str, is_kept: bool) -> Arc<Plan> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/plans");
-    let text = std::fs::read_to_string(folder.join(format!("raft_{rule}.json"))).unwrap();
+fn load_witness_plan(rule: &str, is_kept: bool) -> Arc<Plan> {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/plans");
+    let text = std::fs::read_to_string(dir.join(format!("raft_{rule}.json"))).unwrap();
     let mut plan: Value = serde_json::from_str(&text).unwrap();
     if rule == NO_CHECKSUMS {
         assert_eq!(plan["law_breaker"], json!(NO_CHECKSUMS));
@@ -59,16 +59,16 @@ fn plan(rule: &str, is_kept: bool) -> Arc<Plan> {
 fn each_rule_is_needed() {
     for (rule, bug, shown) in WITNESSES {
         let seen = |is_kept: bool| {
-            let plan = plan(rule, is_kept);
-            judge(&plan, run(&plan, None).unwrap())
+            let plan = load_witness_plan(rule, is_kept);
+            check_run(&plan, run(&plan, None).unwrap())
         };
         let broken = seen(false);
         let classes = broken.promises.iter().flat_map(|(_, it)| &it.anomalies);
         let classes = classes.map(|anomaly| anomaly.class.name.to_owned());
         let findings = broken.findings.iter().map(|(finding, _)| finding.what.clone());
         let all: Vec<String> = classes.chain(findings).collect();
-        assert_eq!(broken.word, Word::Broken, "{bug} without {rule}: {all:?}");
+        assert_eq!(broken.word, RunVerdict::Broken, "{bug} without {rule}: {all:?}");
         assert!(all.iter().any(|it| it.contains(shown)), "{bug} without {rule}: {all:?}");
-        assert_eq!(seen(true).word, Word::Held, "{bug}: with {rule} the same plan holds");
+        assert_eq!(seen(true).word, RunVerdict::Held, "{bug}: with {rule} the same plan holds");
     }
 }

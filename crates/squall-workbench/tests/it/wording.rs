@@ -5,7 +5,7 @@ use squall_view::Scene;
 use squall_workbench::workloads::DESCRIPTORS;
 
 /// Returns the description of a request, in the wording of the first workload that has one for it.
-fn said(f: &str, asked: &Value, done: &str, answer: &Value) -> String {
+fn describe_request(f: &str, asked: &Value, done: &str, answer: &Value) -> String {
     let header = json!({
         "v": 1, "type": "trace", "squall": "0", "workload": "", "seed": "", "plan": "",
         "generator": 1, "clock": "virtual", "actors": [{"name": "n1", "role": "node"}],
@@ -73,6 +73,6 @@ fn responses_are_described_in_plain_words() {
             "read \"hi\" by ada, \"7\" by ben in r",
         ),
     ] {
-        assert_eq!(said(f, &asked, "ok", &answer), format!("Client 3 {text} at n1."));
+        assert_eq!(describe_request(f, &asked, "ok", &answer), format!("Client 3 {text} at n1."));
     }
 }

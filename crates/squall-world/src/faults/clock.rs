@@ -7,7 +7,7 @@
 use serde_json::{Value, json};
 use squall_node::Random;
 
-use super::{Act, Fault, Finder, actors, some};
+use super::{ActorLookup, Fault, FaultAction, draw_node_subset, resolve_actors};
 
 pub(super) const CLOCK_SKEW: Fault = Fault {
     name: "clock-skew",
@@ -16,8 +16,8 @@ pub(super) const CLOCK_SKEW: Fault = Fault {
     ended: "clocks-reset",
     begins_at_once: true,
     words: &["kind", "nodes", "offset_us", "rate_ppm"],
-    draw,
-    load,
+    draw: draw_params,
+    load: parse_action,
     kind: |words| words["kind"].as_str().unwrap_or("clock-skew").to_owned(),
 };
 
@@ -33,8 +33,8 @@ pub struct Skew {
 const OFFSET_MAX_US: i64 = 24 * 3_600 * 1_000_000;
 const RATE_MAX_PPM: i64 = 500_000;
 
-fn draw(random: &mut Random, nodes: &[String]) -> Value {
-    let (_, targets) = some(random, nodes);
+fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
+    let (_, targets) = draw_node_subset(random, nodes);
     let sign = |random: &mut Random| if random.below(2) == 0 { 1 } else { -1 };
     // Each order of magnitude is equally likely: 1 ms, 10 ms, … up to an hour.
     let size = 10_i64.pow(u32::try_from(random.below(7)).unwrap_or(0));
@@ -48,7 +48,7 @@ fn draw(random: &mut Random, nodes: &[String]) -> Value {
     json!({ "kind": kind, "nodes": targets, "offset_us": offset, "rate_ppm": rate })
 }
 
-fn load(words: &Value, of: Finder<'_>) -> Result<Act, String> {
+fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
     let number = |name: &str, max: i64| match &words[name] {
         Value::Null => Ok(0),
         value => value
@@ -58,5 +58,8 @@ fn load(words: &Value, of: Finder<'_>) -> Result<Act, String> {
     };
     let offset_us = number("offset_us", OFFSET_MAX_US)?;
     let rate_ppm = number("rate_ppm", RATE_MAX_PPM)?;
-    Ok(Act::Skew { nodes: actors(&words["nodes"], of)?, skew: Skew { offset_us, rate_ppm } })
+    Ok(FaultAction::Skew {
+        nodes: resolve_actors(&words["nodes"], of)?,
+        skew: Skew { offset_us, rate_ppm },
+    })
 }

@@ -7,45 +7,47 @@
 //! is then restarted. The effect of a power loss on a disk is part of `kill`.
 
 use serde_json::{Value, json};
-use squall_disk::Harm;
+use squall_disk::DiskFault;
 use squall_node::Random;
 
-use super::{Act, DiskTrouble, Fault, Finder, actors, shuffled, some};
+use super::{
+    ActorLookup, DiskFailureMode, Fault, FaultAction, draw_node_subset, resolve_actors, shuffled,
+};
 
 pub(super) const DISK: Fault = Fault {
     name: "disk",
     help: "makes disks slow, stalled, failing or full, or makes them return short reads",
     words: &["kind", "nodes", "by_us", "bytes"],
-    draw,
-    load,
+    draw: draw_params,
+    load: parse_action,
     ..DISK_DEFAULTS
 };
 
 pub(super) const LATENT: Fault = Fault {
     name: "disk-latent",
     help: "makes a disk sector unreadable on a minority of nodes",
-    load: |words, of| damage(words, of, Harm::Unreadable),
+    load: |words, of| parse_disk_fault(words, of, DiskFault::Unreadable),
     ..DISK_DEFAULTS
 };
 
 pub(super) const ROT: Fault = Fault {
     name: "disk-rot",
     help: "flips a bit on the disks of a minority of nodes",
-    load: |words, of| damage(words, of, Harm::Rotten),
+    load: |words, of| parse_disk_fault(words, of, DiskFault::Rotten),
     ..DISK_DEFAULTS
 };
 
 pub(super) const MISDIRECT: Fault = Fault {
     name: "disk-misdirect",
     help: "sends a write to the wrong sector on a minority of nodes",
-    load: |words, of| damage(words, of, Harm::Misdirected),
+    load: |words, of| parse_disk_fault(words, of, DiskFault::Misdirected),
     ..DISK_DEFAULTS
 };
 
 pub(super) const META: Fault = Fault {
     name: "disk-meta",
     help: "erases the first sector of a file on a minority of nodes",
-    load: |words, of| damage(words, of, Harm::Headless),
+    load: |words, of| parse_disk_fault(words, of, DiskFault::Headless),
     ..DISK_DEFAULTS
 };
 
@@ -78,8 +80,8 @@ const DISK_DEFAULTS: Fault = Fault {
 /// Maximum free space left on a disk that is made full.
 const LEFT_BYTES_MAX: u64 = 20_000;
 
-fn draw(random: &mut Random, nodes: &[String]) -> Value {
-    let (_, targets) = some(random, nodes);
+fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
+    let (_, targets) = draw_node_subset(random, nodes);
     let kinds = ["slow", "stall", "failing-sync", "failing-write", "failing-read", "full", "short"];
     let kind = random.pick(&kinds).copied().unwrap_or("slow");
     let mut words = json!({ "kind": kind, "nodes": targets });
@@ -91,23 +93,24 @@ fn draw(random: &mut Random, nodes: &[String]) -> Value {
     words
 }
 
-fn load(words: &Value, of: Finder<'_>) -> Result<Act, String> {
-    let nodes = actors(&words["nodes"], of)?;
+fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
+    let nodes = resolve_actors(&words["nodes"], of)?;
     let trouble = match words["kind"].as_str() {
         Some("slow") => {
-            let by = super::span_ns(&words["by_us"]).map_err(|why| format!("\"by_us\" {why}"))?;
-            DiskTrouble::Slow(by)
+            let by =
+                super::parse_range_ns(&words["by_us"]).map_err(|why| format!("\"by_us\" {why}"))?;
+            DiskFailureMode::Slow(by)
         }
-        Some("stall") => DiskTrouble::Stall,
-        Some("failing-sync") => DiskTrouble::Harm(Harm::FailingSyncs),
-        Some("failing-write") => DiskTrouble::Harm(Harm::FailingWrites),
-        Some("failing-read") => DiskTrouble::Harm(Harm::FailingReads),
-        Some("short") => DiskTrouble::Harm(Harm::ShortReads),
+        Some("stall") => DiskFailureMode::Stall,
+        Some("failing-sync") => DiskFailureMode::Harm(DiskFault::FailingSyncs),
+        Some("failing-write") => DiskFailureMode::Harm(DiskFault::FailingWrites),
+        Some("failing-read") => DiskFailureMode::Harm(DiskFault::FailingReads),
+        Some("short") => DiskFailureMode::Harm(DiskFault::ShortReads),
         Some("full") => {
             let left = words["bytes"].as_u64();
             let left =
                 left.ok_or("a \"full\" disk needs \"bytes\", the free space that remains")?;
-            DiskTrouble::Harm(Harm::Full(left))
+            DiskFailureMode::Harm(DiskFault::Full(left))
         }
         _ => {
             let kind = &words["kind"];
@@ -117,10 +120,14 @@ fn load(words: &Value, of: Finder<'_>) -> Result<Act, String> {
             ));
         }
     };
-    Ok(Act::Disk { nodes, trouble })
+    Ok(FaultAction::Disk { nodes, trouble })
 }
 
-fn damage(words: &Value, of: Finder<'_>, harm: Harm) -> Result<Act, String> {
-    let nodes = actors(&words["nodes"], of)?;
-    Ok(Act::Disk { nodes, trouble: DiskTrouble::Harm(harm) })
+fn parse_disk_fault(
+    words: &Value,
+    of: ActorLookup<'_>,
+    harm: DiskFault,
+) -> Result<FaultAction, String> {
+    let nodes = resolve_actors(&words["nodes"], of)?;
+    Ok(FaultAction::Disk { nodes, trouble: DiskFailureMode::Harm(harm) })
 }

@@ -10,7 +10,7 @@
 use serde_json::{Value, json};
 use squall_node::Random;
 
-use super::{Act, Fault, Finder, actors, some};
+use super::{ActorLookup, Fault, FaultAction, draw_node_subset, resolve_actors};
 
 pub(super) const KILL: Fault = Fault {
     name: "kill",
@@ -19,24 +19,24 @@ pub(super) const KILL: Fault = Fault {
     ended: "started",
     begins_at_once: false,
     words: &["kind", "nodes", "power", "revives"],
-    draw,
-    load,
+    draw: draw_params,
+    load: parse_action,
     kind: |words| {
         let power = if words["power"] == Value::Bool(true) { "-power" } else { "" };
         format!("{}{power}", words["kind"].as_str().unwrap_or("kill"))
     },
 };
 
-fn draw(random: &mut Random, nodes: &[String]) -> Value {
-    let (kind, targets) = some(random, nodes);
+fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
+    let (kind, targets) = draw_node_subset(random, nodes);
     json!({ "kind": kind, "nodes": targets, "power": random.below(2) == 0 })
 }
 
-fn load(words: &Value, of: Finder<'_>) -> Result<Act, String> {
+fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
     let power = words["power"]
         .as_bool()
         .ok_or_else(|| "a kill needs \"power\": true or false".to_owned())?;
-    let mut nodes = actors(&words["nodes"], of)?;
+    let mut nodes = resolve_actors(&words["nodes"], of)?;
     nodes.sort_unstable();
-    Ok(Act::Down { nodes, power })
+    Ok(FaultAction::Down { nodes, power })
 }

@@ -1,13 +1,14 @@
 //! The faults that a plan can inject into a run.
 //!
 //! Each kind of fault is one file and one entry in [`FAULTS`]. It draws its events when the plan is
-//! generated, and translates each plan event into an [`Act`] when the run starts. The engine sees
-//! only acts, and applies them at its hooks; the rest of the engine is unaware of faults.
+//! generated, and translates each plan event into an [`FaultAction`] when the run starts. The
+//! engine sees only acts, and applies them at its hooks; the rest of the engine is unaware of
+//! faults.
 
 mod clock;
 mod disk;
-mod disturb;
 mod kill;
+mod network;
 mod partition;
 mod partition_one_way;
 mod partition_shapes;
@@ -21,8 +22,8 @@ use std::collections::BTreeSet;
 
 use crate::plan::TIME_MAX_US;
 use serde_json::Value;
-pub use squall_disk::Harm;
-use squall_node::{ActorId, Lineage, Random, draw_key, scale, word};
+pub use squall_disk::DiskFault;
+use squall_node::{ActorId, Lineage, Random, draw_key, random_word, scale};
 
 /// Every kind of fault.
 pub const FAULTS: &[Fault] = &[
@@ -32,10 +33,10 @@ pub const FAULTS: &[Fault] = &[
     partition_shapes::PARTITION_BRIDGE,
     kill::KILL,
     pause::PAUSE,
-    disturb::DROP,
-    disturb::DUP,
-    disturb::DELAY,
-    disturb::REORDER,
+    network::DROP,
+    network::DUP,
+    network::DELAY,
+    network::REORDER,
     clock::CLOCK_SKEW,
     disk::DISK,
     disk::LATENT,
@@ -46,7 +47,7 @@ pub const FAULTS: &[Fault] = &[
 ];
 
 /// A function that looks up an actor by name.
-pub type Finder<'a> = &'a dyn Fn(&str) -> Option<ActorId>;
+pub type ActorLookup<'a> = &'a dyn Fn(&str) -> Option<ActorId>;
 
 /// A kind of fault.
 #[derive(Clone, Copy, Debug)]
@@ -66,8 +67,8 @@ pub struct Fault {
     pub words: &'static [&'static str],
     /// Draws the parameters of one plan event. `nodes` lists the node names in order.
     pub draw: fn(&mut Random, nodes: &[String]) -> Value,
-    /// Parses the parameters of a plan event into an [`Act`].
-    pub load: fn(&Value, Finder<'_>) -> Result<Act, String>,
+    /// Parses the parameters of a plan event into an [`FaultAction`].
+    pub load: fn(&Value, ActorLookup<'_>) -> Result<FaultAction, String>,
     /// Describes the start of an event for the history: a keyword or, for some faults, a map.
     pub kind: fn(&Value) -> String,
 }
@@ -75,7 +76,7 @@ pub struct Fault {
 /// An action that the engine can apply to a run. Each act lasts from the start of its event to the
 /// end.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Act {
+pub enum FaultAction {
     /// Messages on these directed links are dropped when they are due for delivery.
     Cut(Vec<(ActorId, ActorId)>),
     /// These nodes are down. With power loss, their disks can lose unsynced writes.
@@ -88,7 +89,7 @@ pub enum Act {
     /// These nodes are paused.
     Pause(Vec<ActorId>),
     /// The network drops, duplicates or delays messages.
-    Disturb(Disturbance),
+    Disturb(NetworkFault),
     /// The clocks of these nodes are skewed, if the World controls them.
     Skew {
         /// The affected nodes.
@@ -101,36 +102,36 @@ pub enum Act {
         /// The affected nodes.
         nodes: Vec<ActorId>,
         /// The kind of failure.
-        trouble: DiskTrouble,
+        trouble: DiskFailureMode,
     },
 }
 
 /// A way in which a disk can misbehave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DiskTrouble {
+pub enum DiskFailureMode {
     /// Syncs and reads take longer. Holds the minimum and maximum extra time in ns.
     Slow([u64; 2]),
     /// No sync or read completes until the fault ends.
     Stall,
     /// Operations fail or give wrong results.
-    Harm(Harm),
+    Harm(DiskFault),
 }
 
-impl DiskTrouble {
+impl DiskFailureMode {
     /// Returns `true` if this failure is a valid reason for a node to halt. A node cannot detect
     /// lying syncs, and slow operations or short reads are not a reason. A full disk can be one,
     /// because a node that cannot persist its next promise cannot make progress.
-    pub(crate) const fn may_stop(self) -> bool {
+    pub(crate) const fn justifies_halt(self) -> bool {
         let Self::Harm(harm) = self else { return false };
-        !matches!(harm, Harm::LyingSyncs | Harm::ShortReads)
+        !matches!(harm, DiskFault::LyingSyncs | DiskFault::ShortReads)
     }
 }
 
 /// A network fault that affects individual messages between nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Disturbance {
+pub struct NetworkFault {
     /// The effect on an affected message.
-    pub trouble: Trouble,
+    pub trouble: NetworkFaultEffect,
     /// The nodes whose incoming and outgoing messages can be affected.
     pub nodes: Vec<ActorId>,
     /// The fraction of messages affected, in parts per million.
@@ -141,7 +142,7 @@ pub struct Disturbance {
 
 /// The effect of a network fault on a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum NetworkFaultEffect {
     /// The message is dropped.
     Loss,
     /// The message is duplicated.
@@ -152,10 +153,10 @@ pub enum Trouble {
 
 const DOMAIN_DISTURB: u64 = 0x6469_7374_7572_0001;
 
-impl Disturbance {
+impl NetworkFault {
     /// Returns the extra delay of the message with this lineage, or of its copy. Returns `None` if
     /// the message is not affected. Each fault draws independently.
-    pub(crate) fn strikes(
+    pub(crate) fn draw_delay(
         &self,
         (seed, fault): (u64, u64),
         (src, dest): (ActorId, ActorId),
@@ -166,8 +167,8 @@ impl Disturbance {
         }
         let key = draw_key(seed, DOMAIN_DISTURB, fault, lineage.0);
         let [min, max] = self.by_ns;
-        let late = min + scale(word(key, 1, 0), max - min + 1);
-        (scale(word(key, 0, 0), 1_000_000) < self.ppm).then_some(late)
+        let late = min + scale(random_word(key, 1, 0), max - min + 1);
+        (scale(random_word(key, 0, 0), 1_000_000) < self.ppm).then_some(late)
     }
 }
 
@@ -181,18 +182,18 @@ impl Fault {
     }
 }
 
-impl Act {
+impl FaultAction {
     /// Returns `true` if the act affects any node. It may not: "less than a third" of three nodes
     /// is zero nodes.
     #[must_use]
-    pub fn strikes(&self) -> bool {
+    pub fn affects_any_node(&self) -> bool {
         match self {
             Self::Cut(links) => !links.is_empty(),
             Self::Down { nodes, .. } | Self::Pause(nodes) | Self::Disk { nodes, .. } => {
                 !nodes.is_empty()
             }
             Self::Skew { nodes, skew } => !nodes.is_empty() && *skew != Skew::default(),
-            Self::Disturb(Disturbance { nodes, ppm, .. }) => !nodes.is_empty() && *ppm > 0,
+            Self::Disturb(NetworkFault { nodes, ppm, .. }) => !nodes.is_empty() && *ppm > 0,
         }
     }
 
@@ -200,7 +201,7 @@ impl Act {
     /// size. These are the nodes that are down or stopped, or that cannot exchange messages with a
     /// majority (counting themselves).
     #[must_use]
-    pub fn disabled(&self, cluster_size: usize) -> Vec<ActorId> {
+    pub fn disabled_nodes(&self, cluster_size: usize) -> Vec<ActorId> {
         match self {
             Self::Cut(links) => {
                 let ids = (0..cluster_size).filter_map(|id| u32::try_from(id).ok()).map(ActorId);
@@ -211,8 +212,8 @@ impl Act {
                 ids.iter().copied().filter(|&id| reached(id) * 2 <= cluster_size).collect()
             }
             Self::Down { nodes, .. } | Self::Pause(nodes) => nodes.clone(),
-            Self::Disk { nodes, trouble } if trouble.may_stop() => nodes.clone(),
-            Self::Disk { nodes, trouble: DiskTrouble::Stall } => nodes.clone(),
+            Self::Disk { nodes, trouble } if trouble.justifies_halt() => nodes.clone(),
+            Self::Disk { nodes, trouble: DiskFailureMode::Stall } => nodes.clone(),
             Self::Disk { .. } | Self::Skew { .. } | Self::Disturb(_) => Vec::new(),
         }
     }
@@ -228,7 +229,7 @@ pub fn find(name: &str) -> Option<&'static Fault> {
 ///
 /// # Errors
 /// Returns the first unknown name.
-pub fn find_all(names: &str) -> Result<Vec<&'static Fault>, &str> {
+pub fn parse_list(names: &str) -> Result<Vec<&'static Fault>, &str> {
     let mut faults: Vec<&'static Fault> = Vec::new();
     for name in names.split(',').map(str::trim).filter(|name| !name.is_empty()) {
         let found = FAULTS.iter().find(|fault| fault.name == name).ok_or(name)?;
@@ -240,7 +241,7 @@ pub fn find_all(names: &str) -> Result<Vec<&'static Fault>, &str> {
 }
 
 /// Resolves a list of node names in a plan.
-fn actors(value: &Value, of: Finder<'_>) -> Result<Vec<ActorId>, String> {
+fn resolve_actors(value: &Value, of: ActorLookup<'_>) -> Result<Vec<ActorId>, String> {
     let names = value.as_array().ok_or_else(|| format!("expected a list of nodes, got {value}"))?;
     let actor = |name: &Value| {
         let name = name.as_str().ok_or_else(|| format!("expected a node name, got {name}"))?;
@@ -250,7 +251,7 @@ fn actors(value: &Value, of: Finder<'_>) -> Result<Vec<ActorId>, String> {
 }
 
 /// Parses a `[min, max]` pair in µs and converts it to ns.
-fn span_ns(value: &Value) -> Result<[u64; 2], String> {
+fn parse_range_ns(value: &Value) -> Result<[u64; 2], String> {
     let pair: Option<[u64; 2]> = serde_json::from_value(value.clone()).ok();
     let span = pair.filter(|[min, max]| min <= max && *max <= TIME_MAX_US);
     let span =
@@ -260,7 +261,7 @@ fn span_ns(value: &Value) -> Result<[u64; 2], String> {
 
 /// Draws a set of nodes as Maelstrom does: a random non-empty subset, one, a third, a minority, a
 /// majority, or all. Returns the name of the choice and the nodes.
-fn some(random: &mut Random, nodes: &[String]) -> (&'static str, Vec<String>) {
+fn draw_node_subset(random: &mut Random, nodes: &[String]) -> (&'static str, Vec<String>) {
     let all = shuffled(random, nodes);
     let n = all.len();
     let majority = n / 2 + 1;
@@ -283,3 +284,11 @@ fn shuffled(random: &mut Random, nodes: &[String]) -> Vec<String> {
     random.shuffle(&mut nodes);
     nodes
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    ActorLookup as Finder, DiskFailureMode as DiskTrouble, DiskFault as Harm, FaultAction as Act,
+    NetworkFault as Disturbance, NetworkFaultEffect as Trouble, parse_list as find_all,
+};

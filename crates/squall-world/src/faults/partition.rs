@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use squall_node::Random;
 
-use super::{Act, Fault, Finder, actors, shuffled};
+use super::{ActorLookup, Fault, FaultAction, resolve_actors, shuffled};
 
 pub(super) const PARTITION: Fault = Fault {
     name: "partition",
@@ -14,12 +14,12 @@ pub(super) const PARTITION: Fault = Fault {
     ended: "network-healed",
     begins_at_once: true,
     words: &["kind", "groups", "blocked"],
-    draw,
-    load,
+    draw: draw_params,
+    load: parse_action,
     kind: |words| words["kind"].as_str().unwrap_or("partition").to_owned(),
 };
 
-fn draw(random: &mut Random, nodes: &[String]) -> Value {
+fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
     let all = shuffled(random, nodes);
     let cut = |kind: &str, size: usize| {
         let (some, rest) = all.split_at(size.min(all.len()));
@@ -29,7 +29,7 @@ fn draw(random: &mut Random, nodes: &[String]) -> Value {
         0 => cut("one", 1),
         1 => cut("minority-third", nodes.len().saturating_sub(1) / 3),
         2 => cut("majority", nodes.len() / 2),
-        _ => json!({ "kind": RING, "blocked": ring(&all) }),
+        _ => json!({ "kind": RING, "blocked": ring_partition(&all) }),
     }
 }
 
@@ -52,7 +52,7 @@ pub(super) fn open_ring(random: &mut Random, words: &Value) -> Option<Value> {
 ///
 /// Up to five nodes are arranged in a ring, and each sees a majority-sized window around itself.
 /// For larger clusters, the least connected nodes are linked until each sees a majority.
-pub(super) fn ring(order: &[String]) -> BTreeMap<&String, Vec<&String>> {
+pub(super) fn ring_partition(order: &[String]) -> BTreeMap<&String, Vec<&String>> {
     let n = order.len();
     let majority = n / 2 + 1;
     let sees: Vec<Vec<bool>> = if n <= 5 {
@@ -66,7 +66,7 @@ pub(super) fn ring(order: &[String]) -> BTreeMap<&String, Vec<&String>> {
         };
         (0..n).map(window).collect()
     } else {
-        least_connected(n, majority)
+        majority_connectivity(n, majority)
     };
     let blocked = |node: usize| {
         let unseen = (0..n).filter(|&other| !sees[node][other]).map(|other| &order[other]);
@@ -77,7 +77,7 @@ pub(super) fn ring(order: &[String]) -> BTreeMap<&String, Vec<&String>> {
     (0..n).map(blocked).collect()
 }
 
-fn least_connected(n: usize, majority: usize) -> Vec<Vec<bool>> {
+fn majority_connectivity(n: usize, majority: usize) -> Vec<Vec<bool>> {
     let mut sees: Vec<Vec<bool>> = (0..n).map(|i| (0..n).map(|j| i == j).collect()).collect();
     let degree = |sees: &[Vec<bool>], node: usize| sees[node].iter().filter(|s| **s).count();
     loop {
@@ -92,10 +92,11 @@ fn least_connected(n: usize, majority: usize) -> Vec<Vec<bool>> {
     }
 }
 
-pub(super) fn load(words: &Value, of: Finder<'_>) -> Result<Act, String> {
+pub(super) fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
     let mut cuts = Vec::new();
     if let Some(groups) = words["groups"].as_array() {
-        let groups: Vec<_> = groups.iter().map(|g| actors(g, of)).collect::<Result<_, _>>()?;
+        let groups: Vec<_> =
+            groups.iter().map(|g| resolve_actors(g, of)).collect::<Result<_, _>>()?;
         for (i, from) in groups.iter().enumerate() {
             for to in groups.iter().enumerate().filter(|(j, _)| *j != i).map(|(_, to)| to) {
                 cuts.extend(from.iter().flat_map(|&src| to.iter().map(move |&dest| (src, dest))));
@@ -104,11 +105,11 @@ pub(super) fn load(words: &Value, of: Finder<'_>) -> Result<Act, String> {
     } else if let Some(blocked) = words["blocked"].as_object() {
         for (node, sources) in blocked {
             let dest = of(node).ok_or_else(|| format!("there is no node {node}"))?;
-            cuts.extend(actors(sources, of)?.into_iter().map(|src| (src, dest)));
+            cuts.extend(resolve_actors(sources, of)?.into_iter().map(|src| (src, dest)));
         }
     } else {
         return Err("a partition needs \"groups\" or \"blocked\"".to_owned());
     }
     cuts.sort_unstable();
-    Ok(Act::Cut(cuts))
+    Ok(FaultAction::Cut(cuts))
 }

@@ -14,12 +14,12 @@ pub(super) const PARTITION_ONE_WAY: Fault = Fault {
     ended: "network-healed",
     begins_at_once: true,
     words: &["kind", "groups", "blocked"],
-    draw,
-    load: partition::load,
+    draw: draw_params,
+    load: partition::parse_action,
     kind: |words| words["kind"].as_str().unwrap_or("one-way").to_owned(),
 };
 
-fn draw(random: &mut Random, nodes: &[String]) -> Value {
+fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
     let all = shuffled(random, nodes);
     let (kind, size) = match random.below(3) {
         0 => ("one", 1),

@@ -13,7 +13,7 @@ pub(super) const PARTITION_RING: Fault = Fault {
     ops: ("start-partition-ring", "stop-partition-ring"),
     draw: |random, nodes| {
         let all = shuffled(random, nodes);
-        json!({ "kind": partition::RING, "blocked": partition::ring(&all) })
+        json!({ "kind": partition::RING, "blocked": partition::ring_partition(&all) })
     },
     ..partition::PARTITION
 };

@@ -6,7 +6,7 @@
 use serde_json::{Value, json};
 use squall_node::Random;
 
-use super::{Act, Fault, Finder, actors, some};
+use super::{ActorLookup, Fault, FaultAction, draw_node_subset, resolve_actors};
 
 pub(super) const PAUSE: Fault = Fault {
     name: "pause",
@@ -15,16 +15,16 @@ pub(super) const PAUSE: Fault = Fault {
     ended: "resumed",
     begins_at_once: false,
     words: &["kind", "nodes"],
-    draw,
-    load,
+    draw: draw_params,
+    load: parse_action,
     kind: |words| words["kind"].as_str().unwrap_or("pause").to_owned(),
 };
 
-fn draw(random: &mut Random, nodes: &[String]) -> Value {
-    let (kind, targets) = some(random, nodes);
+fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
+    let (kind, targets) = draw_node_subset(random, nodes);
     json!({ "kind": kind, "nodes": targets })
 }
 
-fn load(words: &Value, of: Finder<'_>) -> Result<Act, String> {
-    Ok(Act::Pause(actors(&words["nodes"], of)?))
+fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
+    Ok(FaultAction::Pause(resolve_actors(&words["nodes"], of)?))
 }

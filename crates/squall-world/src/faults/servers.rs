@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use super::torn_write::TORN_WRITE;
-use super::{Act, Fault, Finder, Skew, actors};
+use super::{ActorLookup, Fault, FaultAction, Skew, resolve_actors};
 use crate::real::{BIT_FLIP, COMMAND, TRUNCATE};
 
 pub(crate) const SERVER_FAULTS: &[Fault] = &[
@@ -16,7 +16,7 @@ pub(crate) const SERVER_FAULTS: &[Fault] = &[
         ops: ("start-command", "stop-command"),
         ended: "command-ended",
         words: &["kind", "nodes", "name", "restart", "remove"],
-        load: load_command,
+        load: parse_command_action,
         kind: |words| words["name"].as_str().unwrap_or(COMMAND).to_owned(),
         ..DAMAGE
     },
@@ -24,19 +24,21 @@ pub(crate) const SERVER_FAULTS: &[Fault] = &[
 
 const DAMAGE: Fault = Fault {
     words: &["kind", "nodes"],
-    load: |words, of| Ok(Act::Down { nodes: actors(&words["nodes"], of)?, power: false }),
+    load: |words, of| {
+        Ok(FaultAction::Down { nodes: resolve_actors(&words["nodes"], of)?, power: false })
+    },
     kind: |_| "corrupt-file".to_owned(),
     ..TORN_WRITE
 };
 
-fn load_command(words: &Value, of: Finder<'_>) -> Result<Act, String> {
-    let nodes = actors(&words["nodes"], of)?;
+fn parse_command_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
+    let nodes = resolve_actors(&words["nodes"], of)?;
     match (words["name"].is_string(), words["restart"] == true) {
         (false, _) => {
             Err("a command needs the \"name\" that it has in the cluster file".to_owned())
         }
-        (true, true) => Ok(Act::Down { nodes, power: false }),
+        (true, true) => Ok(FaultAction::Down { nodes, power: false }),
         // The World itself has nothing to do.
-        (true, false) => Ok(Act::Skew { nodes, skew: Skew::default() }),
+        (true, false) => Ok(FaultAction::Skew { nodes, skew: Skew::default() }),
     }
 }

@@ -1,7 +1,7 @@
 //! `torn-write`: kills one node in the middle of a write to its disk.
 //!
 //! The event waits for the node's next write to any file. A built-in node then loses power, which
-//! tears its unsynced data. A program's files are torn by its host (`host/process/tear.rs`).
+//! tears its unsynced data. A program's files are torn by its host (`host/process/torn_write.rs`).
 
 use serde_json::json;
 

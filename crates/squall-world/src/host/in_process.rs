@@ -5,19 +5,20 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use squall_disk::{Harm, MemoryDevice, Store, SyncMark};
+use squall_disk::{DiskFault, MemoryDevice, Store, SyncMark};
 use squall_node::{
-    ActorId, Arrival, Bytes, DiskError, Drive, Driver, DriverInput, Effect, Form, Identity,
-    Instant, Launcher, Moment, Node, Outgoing, PeerHint, Roster, Rules, Stepped, View,
+    ActorId, Bytes, DiskError, Driver, DriverInput, DynDriver, Effect, Form, Identity,
+    IncomingMessage, Instant, Launcher, Moment, Node, Outgoing, PeerHint, Roster, Rules,
+    StepOutcome, View,
 };
 
 use super::clock::LocalClock;
-use super::{Finding, Host, HostInput, Life, Line, Notice, Output, Outputs, Progress};
+use super::{Finding, Host, HostInput, LifecycleChange, Line, Notice, Output, Outputs, Progress};
 use crate::Envelope;
 use crate::faults::Skew;
 
 /// Copies a driver.
-type Fork<D> = fn(&D) -> Option<D>;
+type ForkFn<D> = fn(&D) -> Option<D>;
 
 /// A function that creates the node for each incarnation.
 pub type Factory<N> = Arc<dyn Fn() -> N + Send + Sync>;
@@ -35,28 +36,28 @@ pub fn is_in_node() -> bool {
 }
 
 /// An in-process host that is specialized for one node type. It avoids a dynamic call per step;
-/// [`Hosted::launching`] compiles faster.
-pub type InProcess<N> = Hosted<Driver<N>>;
+/// [`DriverHost::from_launcher`] compiles faster.
+pub type InProcess<N> = DriverHost<Driver<N>>;
 
 /// A node or service that runs inside this process, with its own simulated disk and clock.
-pub struct Hosted<D> {
+pub struct DriverHost<D> {
     /// The node's place in the World. It differs from `me` only for a twin.
     actor: ActorId,
     me: ActorId,
     roster: Arc<Roster>,
     members: Arc<[ActorId]>,
-    start: Arc<dyn Fn(Identity) -> D + Send + Sync>,
+    make_driver: Arc<dyn Fn(Identity) -> D + Send + Sync>,
     driver: Option<D>,
     disk: Store<MemoryDevice>,
     syncing: Option<SyncMark>,
     /// The result of a completed sync that has not been delivered to the node yet.
-    ended: Option<Result<(), DiskError>>,
+    sync_result: Option<Result<(), DiskError>>,
     clock: LocalClock,
-    fork: Option<Fork<D>>,
+    fork: Option<ForkFn<D>>,
 }
 
 /// Runs a node's own code, catching panics.
-fn guarded<T>(run: impl FnOnce() -> T) -> std::thread::Result<T> {
+fn catch_node_panic<T>(run: impl FnOnce() -> T) -> std::thread::Result<T> {
     IN_NODE.set(true);
     let result = catch_unwind(AssertUnwindSafe(run));
     IN_NODE.set(false);
@@ -74,7 +75,7 @@ impl<N: Node + 'static> InProcess<N> {
         rules: Rules,
     ) -> Self {
         let start = move |identity| Driver::new(factory(), identity, rules);
-        Self::starting(me, roster, members, Arc::new(start))
+        Self::from_driver_factory(me, roster, members, Arc::new(start))
     }
 
     /// Makes the host cloneable, so that its World can be forked.
@@ -88,32 +89,44 @@ impl<N: Node + 'static> InProcess<N> {
     }
 }
 
-impl Hosted<Box<dyn Drive>> {
+impl DriverHost<Box<dyn DynDriver>> {
     /// Creates the host of any node. Its World can be cloned if the launcher is cloneable.
     #[must_use]
-    pub fn launching(
+    pub fn from_launcher(
         me: ActorId,
         roster: Arc<Roster>,
         members: Arc<[ActorId]>,
         launcher: Launcher,
         rules: Rules,
     ) -> Box<dyn Host> {
-        let fork = launcher.is_cloneable().then_some(Drive::fork as Fork<Box<dyn Drive>>);
+        let fork = launcher.is_cloneable().then_some(DynDriver::fork as ForkFn<Box<dyn DynDriver>>);
         let start = move |identity| launcher.start(identity, rules);
-        Box::new(Self { fork, ..Self::starting(me, roster, members, Arc::new(start)) })
+        Box::new(Self { fork, ..Self::from_driver_factory(me, roster, members, Arc::new(start)) })
     }
 }
 
-impl<D: Drive> Hosted<D> {
-    fn starting(
+impl<D: DynDriver> DriverHost<D> {
+    fn from_driver_factory(
         me: ActorId,
         roster: Arc<Roster>,
         members: Arc<[ActorId]>,
-        start: Arc<dyn Fn(Identity) -> D + Send + Sync>,
+        make_driver: Arc<dyn Fn(Identity) -> D + Send + Sync>,
     ) -> Self {
         let (disk, clock) = (Store::new(MemoryDevice::new()), LocalClock::default());
-        let (driver, syncing, ended, fork) = (None, None, None, None);
-        Self { actor: me, me, roster, members, start, driver, disk, syncing, ended, clock, fork }
+        let (driver, syncing, sync_result, fork) = (None, None, None, None);
+        Self {
+            actor: me,
+            me,
+            roster,
+            members,
+            make_driver,
+            driver,
+            disk,
+            syncing,
+            sync_result,
+            clock,
+            fork,
+        }
     }
 
     /// Steps the node with an infrequent kind of input.
@@ -136,17 +149,17 @@ impl<D: Drive> Hosted<D> {
             return;
         };
         let (disk, fx, clock) = (&mut self.disk, &mut out.effects, &self.clock);
-        let stepped = guarded(|| {
-            let stepped = driver.step(clock.read(*at), input(), disk, fx);
+        let stepped = catch_node_panic(|| {
+            let stepped = driver.step(clock.local_time(*at), input(), disk, fx);
             driver.flush(fx);
             stepped
         });
         (out.from, out.lineage) = (self.actor, at.lineage);
         match stepped {
-            Ok(stepped) => out.stale = stepped == Stepped::Stale,
-            Err(panic) => self.panicked(&panic, out),
+            Ok(stepped) => out.stale = stepped == StepOutcome::Stale,
+            Err(panic) => self.handle_panic(&panic, out),
         }
-        self.clock.translate(at.now, &mut out.effects.list);
+        self.clock.convert_effect_times(at.now, &mut out.effects.list);
         // A sync ends the turn, so it is always the last effect.
         if let Some(Effect::Sync { .. }) = out.effects.list.last() {
             self.syncing = Some(self.disk.begin_sync());
@@ -166,7 +179,7 @@ impl<D: Drive> Hosted<D> {
     }
 
     /// Handles a panic in the node's own code, which stops the node like a crash.
-    fn panicked(&mut self, panic: &Box<dyn std::any::Any + Send>, out: &mut Outputs) {
+    fn handle_panic(&mut self, panic: &Box<dyn std::any::Any + Send>, out: &mut Outputs) {
         self.driver = None;
         out.effects.clear();
         let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
@@ -180,7 +193,7 @@ impl<D: Drive> Hosted<D> {
     }
 
     /// Replies to Maelstrom's `init` on behalf of the node, which the host has already started.
-    fn init_ok(&self, at: Moment, envelope: &Envelope, out: &mut Outputs) {
+    fn reply_to_init(&self, at: Moment, envelope: &Envelope, out: &mut Outputs) {
         let id = envelope.msg_id.unwrap_or(0);
         let body = format!("{{\"type\":\"init_ok\",\"in_reply_to\":{id}}}");
         let message = Outgoing {
@@ -198,14 +211,14 @@ impl<D: Drive> Hosted<D> {
     }
 }
 
-impl<D: Drive + 'static> Host for Hosted<D> {
+impl<D: DynDriver + 'static> Host for DriverHost<D> {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         match input {
             HostInput::Message { envelope, name: "init", .. } if envelope.msg_id.is_some() => {
-                self.init_ok(at, envelope, out);
+                self.reply_to_init(at, envelope, out);
             }
             HostInput::Message { envelope, name, .. } => {
-                let arrival = || Arrival {
+                let arrival = || IncomingMessage {
                     from: envelope.src,
                     msg_id: envelope.msg_id,
                     in_reply_to: envelope.in_reply_to,
@@ -219,10 +232,10 @@ impl<D: Drive + 'static> Host for Hosted<D> {
             HostInput::Timer { token, .. } => self.drive(&at, || DriverInput::Timer(token), out),
             // If the sync failed, the driver must not release its held messages.
             HostInput::Synced { upto, .. } => {
-                if self.ended.is_none() {
+                if self.sync_result.is_none() {
                     self.end_sync();
                 }
-                let is_durable = !matches!(self.ended.take(), Some(Err(_)));
+                let is_durable = !matches!(self.sync_result.take(), Some(Err(_)));
                 let input =
                     if is_durable { DriverInput::Synced(upto) } else { DriverInput::SyncFailed };
                 self.drive_with(at, input, out);
@@ -248,28 +261,37 @@ impl<D: Drive + 'static> Host for Hosted<D> {
         self.actor = actor;
     }
 
-    fn life(&mut self, at: Moment, _actor: ActorId, change: Life, out: &mut Outputs) -> Progress {
+    fn life(
+        &mut self,
+        at: Moment,
+        _actor: ActorId,
+        change: LifecycleChange,
+        out: &mut Outputs,
+    ) -> Progress {
         match change {
-            Life::Start { incarnation, key: _ } => {
+            LifecycleChange::Start { incarnation, key: _ } => {
                 let identity = Identity {
                     me: self.me,
                     roster: Arc::clone(&self.roster),
                     members: Arc::clone(&self.members),
                     incarnation,
                 };
-                (self.syncing, self.ended) = (None, None);
+                (self.syncing, self.sync_result) = (None, None);
                 self.disk.restart();
-                self.driver = Some((self.start)(identity));
+                self.driver = Some((self.make_driver)(identity));
                 self.drive_with(at, DriverInput::Start, out);
             }
-            Life::Kill { power } => {
+            LifecycleChange::Kill { power } => {
                 self.driver = None;
-                (self.syncing, self.ended) = (None, None);
+                (self.syncing, self.sync_result) = (None, None);
                 if let Some(key) = power {
                     self.disk.power_loss(key);
                 }
             }
-            Life::Pause | Life::Resume | Life::CloseInput | Life::End => {}
+            LifecycleChange::Pause
+            | LifecycleChange::Resume
+            | LifecycleChange::CloseInput
+            | LifecycleChange::End => {}
         }
         Progress::Quiescent
     }
@@ -278,8 +300,8 @@ impl<D: Drive + 'static> Host for Hosted<D> {
         true
     }
 
-    fn harm(&mut self, harm: Harm, key: u64) -> bool {
-        self.disk.harm(harm, key)
+    fn harm(&mut self, harm: DiskFault, key: u64) -> bool {
+        self.disk.inject_fault(harm, key)
     }
 
     fn ignore_checksums(&mut self) {
@@ -295,18 +317,18 @@ impl<D: Drive + 'static> Host for Hosted<D> {
     }
 
     fn skew(&mut self, now: Instant, skew: Skew) {
-        self.clock.add(now, skew);
+        self.clock.add_skew(now, skew);
     }
 
     fn end_sync(&mut self) {
-        self.ended = self.syncing.take().map(|mark| self.disk.end_sync(mark));
+        self.sync_result = self.syncing.take().map(|mark| self.disk.end_sync(mark));
     }
 
     fn view(&mut self, out: &mut Outputs) -> View {
         let Some(driver) = &self.driver else { return View::default() };
-        let view = guarded(|| driver.view());
+        let view = catch_node_panic(|| driver.view());
         view.unwrap_or_else(|panic| {
-            self.panicked(&panic, out);
+            self.handle_panic(&panic, out);
             View::default()
         })
     }
@@ -320,16 +342,16 @@ impl<D: Drive + 'static> Host for Hosted<D> {
         Some(Box::new(Self {
             roster: Arc::clone(&self.roster),
             members: Arc::clone(&self.members),
-            start: Arc::clone(&self.start),
+            make_driver: Arc::clone(&self.make_driver),
             driver,
             disk: self.disk.clone(),
-            ended: self.ended.clone(),
+            sync_result: self.sync_result.clone(),
             ..*self
         }))
     }
 }
 
-impl<D> fmt::Debug for Hosted<D> {
+impl<D> fmt::Debug for DriverHost<D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Hosted").field("me", &self.me).finish_non_exhaustive()
     }

@@ -13,17 +13,17 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde_json::Value;
-use squall_disk::Harm;
+use squall_disk::DiskFault;
 use squall_node::{
     ActorId, Bytes, Duration, Effects, Form, Instant, Lineage, Moment, Outgoing, Position, Token,
     View,
 };
 
-pub use self::in_process::{Factory, Hosted, InProcess, is_in_node};
+pub use self::in_process::{DriverHost, Factory, InProcess, is_in_node};
 pub use self::process::{
-    Births, DATA_RACE, DataSnapshot, Guard, HUNT_VARIABLE, LINE_BYTES_MAX, LOG_BYTES_MAX,
-    LoneError, LoneProcess, OWN_TIME, Place, Probe, ProcessHost, ProcessPool, ProcessSpec,
-    Processes, SHIM_VARIABLE, Unstartable, WRITE_QUEUE_BYTES_MAX, guard_main,
+    DATA_RACE, DataSnapshot, Guard, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX,
+    OWN_TIME, Probe, ProcessHost, ProcessPool, ProcessSpec, Processes, SHIM_VARIABLE, SpawnError,
+    SpawnMode, StandaloneError, StandaloneProcess, WRITE_QUEUE_BYTES_MAX, guard_main,
     interrupt_programs_on,
 };
 use crate::Envelope;
@@ -52,7 +52,13 @@ pub trait Host {
     }
 
     /// Starts, stops, pauses or resumes one of this host's actors.
-    fn life(&mut self, at: Moment, actor: ActorId, change: Life, out: &mut Outputs) -> Progress;
+    fn life(
+        &mut self,
+        at: Moment,
+        actor: ActorId,
+        change: LifecycleChange,
+        out: &mut Outputs,
+    ) -> Progress;
 
     /// Returns `true` if the host's actors use a simulated disk, which loses unsynced writes on
     /// power loss. On other hosts, a kill loses no written data.
@@ -62,8 +68,8 @@ pub trait Host {
 
     /// Injects a disk failure that lasts until [`Host::heal`]. `key` seeds its random draws.
     /// Returns `true` if the failure affected anything.
-    fn harm(&mut self, harm: Harm, key: u64) -> bool {
-        let _: (Harm, u64) = (harm, key);
+    fn harm(&mut self, harm: DiskFault, key: u64) -> bool {
+        let _: (DiskFault, u64) = (harm, key);
         false
     }
 
@@ -193,7 +199,7 @@ pub enum Notice {
 
 /// A change in an actor's lifecycle. The keys seed the host's own random draws.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Life {
+pub enum LifecycleChange {
     /// An incarnation starts.
     Start {
         /// The incarnation number, starting at 0.
@@ -229,7 +235,7 @@ pub enum Output {
         message: Outgoing,
     },
     /// A message from a process, which supplies its own `src` and `dest`.
-    Spoken(Spoken),
+    Spoken(PrintedMessage),
     /// A request to return a token after a delay.
     Arm {
         /// The actor that owns the timer.
@@ -285,7 +291,7 @@ pub enum Output {
         /// The node.
         node: ActorId,
     },
-    /// A request to close the input of an unresponsive node; see [`Life::CloseInput`].
+    /// A request to close the input of an unresponsive node; see [`LifecycleChange::CloseInput`].
     CloseInput {
         /// The node.
         node: ActorId,
@@ -296,7 +302,7 @@ pub enum Output {
 
 /// A message that a process printed.
 #[derive(Clone, Debug)]
-pub struct Spoken {
+pub struct PrintedMessage {
     /// The process that printed it.
     pub by: ActorId,
     /// The line's `src` field.
@@ -426,7 +432,7 @@ impl Outputs {
     /// Returns `true` if the run is being recorded. If not, text that is meant only for humans is
     /// not generated.
     #[must_use]
-    pub const fn observing(&self) -> bool {
+    pub const fn is_recording(&self) -> bool {
         self.effects.observing
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Begin, EventPlan, OpsPlan, Plan, PlanError, node_id};
+use super::{EventPlan, OpsPlan, Plan, PlanError, StartCondition, node_id};
 use crate::edit::Edit;
 use crate::faults::SERVER_FAULTS;
 use crate::real::check_server_name;
@@ -46,14 +46,14 @@ impl Plan {
         self.check_times()?;
         let node = |name: &str| node_id(&self.nodes, name);
         for event in &self.events {
-            event.load(&node)?;
+            event.to_action(&node)?;
             if !self.has_servers() && SERVER_FAULTS.iter().any(|it| it.name == event.what) {
                 let EventPlan { id, what, .. } = event;
                 return Err(PlanError(format!(
                     "event {id} of the plan: {what} needs real servers"
                 )));
             }
-            event.check_begin(&self.nodes)?;
+            event.check_start_condition(&self.nodes)?;
         }
         for (at, edit) in self.edits.iter().enumerate() {
             let wrong = |why| PlanError(format!("edit {} of the plan: {why}", at + 1));
@@ -111,10 +111,10 @@ fn check_time(what: &str, us: u64) -> Result<(), PlanError> {
 }
 
 impl EventPlan {
-    fn check_begin(&self, nodes: &[String]) -> Result<(), PlanError> {
-        match self.begin()? {
-            Begin::At(_) => Ok(()),
-            Begin::After { trigger, .. } => trigger
+    fn check_start_condition(&self, nodes: &[String]) -> Result<(), PlanError> {
+        match self.start_condition()? {
+            StartCondition::At(_) => Ok(()),
+            StartCondition::After { trigger, .. } => trigger
                 .check(nodes)
                 .map_err(|why| PlanError(format!("event {} of the plan: {why}", self.id))),
         }

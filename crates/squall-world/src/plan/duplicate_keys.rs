@@ -8,22 +8,22 @@ use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor}
 use super::PlanError;
 
 /// Returns an error if any object in `text` has a duplicate key.
-pub(super) fn refuse(text: &str) -> Result<(), PlanError> {
+pub(super) fn reject_duplicate_keys(text: &str) -> Result<(), PlanError> {
     serde_json::from_str(text)
-        .map(|Unique| ())
+        .map(|UniqueKeys| ())
         .map_err(|error| PlanError(format!("cannot parse the plan: {error}")))
 }
 
 /// A JSON value without duplicate keys.
-struct Unique;
+struct UniqueKeys;
 
-impl<'d> Deserialize<'d> for Unique {
+impl<'d> Deserialize<'d> for UniqueKeys {
     fn deserialize<D: Deserializer<'d>>(from: D) -> Result<Self, D::Error> {
         from.deserialize_any(Self)
     }
 }
 
-impl<'d> Visitor<'d> for Unique {
+impl<'d> Visitor<'d> for UniqueKeys {
     type Value = Self;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

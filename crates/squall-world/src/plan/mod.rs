@@ -15,8 +15,8 @@ use squall_node::ActorId;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::edit::Edit;
-use crate::faults::{self, Act};
-use crate::link::Shape;
+use crate::faults::{self, FaultAction};
+use crate::latency::Shape;
 use crate::trigger::Trigger;
 
 pub use self::check::check_node_name;
@@ -121,11 +121,11 @@ pub struct DiskPlan {
     /// The minimum and maximum duration of a read in µs. Durations are uniformly distributed. A
     /// step lasts until its reads complete: its messages are sent then, and inputs for the node
     /// queue up in the meantime.
-    #[serde(default, skip_serializing_if = "takes_no_time")]
+    #[serde(default, skip_serializing_if = "is_zero_range")]
     pub read_us: [u64; 2],
 }
 
-fn takes_no_time(range_us: &[u64; 2]) -> bool {
+fn is_zero_range(range_us: &[u64; 2]) -> bool {
     range_us == &[0, 0]
 }
 
@@ -165,7 +165,7 @@ impl OpsPlan {
 
     /// Returns `true` if the slot is used.
     #[must_use]
-    pub fn has(&self, slot: u64) -> bool {
+    pub fn has_slot(&self, slot: u64) -> bool {
         (self.from..self.to).contains(&slot)
             && !self.without.contains(&slot)
             && (self.only.is_empty() || self.only.contains(&slot))
@@ -231,7 +231,7 @@ impl Plan {
                 plan.generator
             )));
         }
-        duplicate_keys::refuse(text)?;
+        duplicate_keys::reject_duplicate_keys(text)?;
         plan.check()?;
         Ok(plan)
     }
@@ -241,7 +241,7 @@ impl Plan {
     /// # Panics
     /// Never panics, because a plan consists only of strings, integers and maps of them.
     #[must_use]
-    pub fn text(&self) -> String {
+    pub fn to_json(&self) -> String {
         let mut text = serde_json::to_string_pretty(self).expect("a plan is plain data");
         text.push('\n');
         text
@@ -271,7 +271,7 @@ impl Plan {
 
 /// The start condition of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Begin<'a> {
+pub(crate) enum StartCondition<'a> {
     /// At this many ns after the start of the main phase.
     At(u64),
     /// At a delay after a trigger fires.
@@ -297,12 +297,12 @@ impl EventPlan {
     }
 
     /// Returns the event's start condition.
-    pub(crate) fn begin(&self) -> Result<Begin<'_>, PlanError> {
+    pub(crate) fn start_condition(&self) -> Result<StartCondition<'_>, PlanError> {
         let ns = |us: u64| us.saturating_mul(1_000);
         let wrong = |why: &str| Err(PlanError(format!("event {} of the plan: {why}", self.id)));
         match (self.at_us, &self.when, self.after_us) {
-            (Some(at_us), None, None) => Ok(Begin::At(ns(at_us))),
-            (from_us, Some(trigger), after_us) => Ok(Begin::After {
+            (Some(at_us), None, None) => Ok(StartCondition::At(ns(at_us))),
+            (from_us, Some(trigger), after_us) => Ok(StartCondition::After {
                 trigger,
                 from_ns: from_us.map(ns),
                 after_ns: ns(after_us.unwrap_or(0)),
@@ -317,11 +317,14 @@ impl EventPlan {
         self.when.as_ref().is_some_and(|when| when.write.is_some())
     }
 
-    /// Translates the event into an [`Act`] for the engine.
+    /// Translates the event into an [`FaultAction`] for the engine.
     ///
     /// # Errors
     /// Fails if the kind of fault, a key or a node is unknown.
-    pub fn load(&self, of: &dyn Fn(&str) -> Option<ActorId>) -> Result<Act, PlanError> {
+    pub fn to_action(
+        &self,
+        of: &dyn Fn(&str) -> Option<ActorId>,
+    ) -> Result<FaultAction, PlanError> {
         let id = self.id;
         let fault = faults::find(&self.what).ok_or_else(|| {
             PlanError(format!("event {id} of the plan: unknown fault {}", self.what))

@@ -10,7 +10,7 @@ use squall_history::trace::Role;
 use squall_node::{ActorId, Lineage};
 
 use super::outputs::UNSOLICITED;
-use super::{End, Planned, Report, World};
+use super::{End, PlannedFault, Report, World};
 use crate::host::Phase;
 use crate::plan::{Plan, PlanError};
 
@@ -36,7 +36,7 @@ impl World {
         }
         let is_node = |id: &ActorId| self.actors[id.index()].role == Role::Node;
         let of = |name: &str| self.names.get(name).copied().filter(is_node);
-        let added = plan.events[known..].iter().map(|event| Planned::of(event, &of));
+        let added = plan.events[known..].iter().map(|event| PlannedFault::from_event(event, &of));
         let added = added.collect::<Result<Vec<_>, _>>()?;
         self.faults.extend(added);
         self.edits_matched.resize(plan.edits.len(), false);
@@ -46,7 +46,7 @@ impl World {
                 match before.events.get(fault) {
                     None => self.schedule_fault(fault),
                     Some(event) if event.for_us != self.plan.events[fault].for_us => {
-                        self.schedule_end(fault);
+                        self.schedule_fault_end(fault);
                     }
                     Some(_) => {}
                 }
@@ -54,9 +54,9 @@ impl World {
         }
         if let Some(clients) = self.clients {
             self.out.clear();
-            let at = self.moment(self.journal.next(), Lineage::default());
+            let at = self.moment(self.journal.next_line_number(), Lineage::default());
             self.hosts[clients].amend(at, plan, &mut self.out);
-            self.interpret(UNSOLICITED);
+            self.execute_outputs(UNSOLICITED);
         }
         Ok(())
     }
@@ -64,19 +64,19 @@ impl World {
     /// Returns the start of the main phase in ns since the start of the run. Times in the plan are
     /// relative to it.
     #[must_use]
-    pub fn main_ns(&self) -> Option<u64> {
+    pub fn main_phase_start_ns(&self) -> Option<u64> {
         self.phase.map(|_| self.main_ns)
     }
 
     /// Returns `true` if this edit of the plan has matched a message.
     #[must_use]
-    pub fn has_edited(&self, edit: usize) -> bool {
+    pub fn has_applied_edit(&self, edit: usize) -> bool {
         self.edits_matched.get(edit) == Some(&true)
     }
 
     /// Makes a forked World write its trace to `sink`, continuing from the line that the original
     /// had reached.
-    pub fn record_on(&mut self, sink: Box<dyn Write>) {
+    pub fn resume_trace(&mut self, sink: Box<dyn Write>) {
         self.journal.switch_sink(sink);
         self.out.effects.observing = true;
     }
@@ -88,16 +88,16 @@ impl World {
 
     /// Returns a report of the run so far, as if it had been interrupted now.
     #[must_use]
-    pub fn so_far(&self) -> Report {
+    pub fn partial_report(&self) -> Report {
         let exits = self.exits.iter().map(|(id, how)| (self.name(*id).to_owned(), how.clone()));
         Report {
             end: self.end.clone().unwrap_or(End::Interrupted),
             hash: self.hash.value(),
             events: self.events,
             end_ns: self.now,
-            lines: self.journal.next(),
+            lines: self.journal.next_line_number(),
             history: self.history.clone(),
-            net: self.network.net,
+            net: self.network.counts,
             findings: self.findings.clone(),
             exits: exits.collect(),
             marks: self.marks.clone(),

@@ -1,4 +1,4 @@
-//! Assertions inside nodes: `always`, `sometimes` and `agree`.
+//! Assertions inside nodes: `always`, `sometimes` and `check_built_in_claim`.
 //!
 //! Built-in nodes report them as effects. Programs address them to the `timer` service, but they
 //! are handled here and never posted, so adding an assertion does not change a run's hash.
@@ -11,10 +11,11 @@ use squall_node::{ActorId, Check};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::World;
-use super::outputs::told;
-use crate::host::{Finding, Spoken};
+use super::outputs::traced_cause;
+use crate::host::{Finding, PrintedMessage};
 
-/// Maximum number of keys that programs can `agree` on. Further keys are not compared.
+/// Maximum number of keys that programs can `check_built_in_claim` on. Further keys are not
+/// compared.
 const KEYS_MAX: usize = 1 << 20;
 /// Maximum number of `sometimes` names. Further names are ignored.
 const GOALS_MAX: usize = 1_000;
@@ -30,7 +31,7 @@ pub(super) type Claims = BTreeMap<u128, Claim>;
 pub(super) struct Claim {
     node: ActorId,
     hash: u128,
-    shown: Box<str>,
+    display_value: Box<str>,
 }
 
 /// An assertion from a program; see `docs/timer.md`.
@@ -44,7 +45,7 @@ enum Assertion {
 
 impl World {
     /// Checks a program's message if it is an assertion, and returns whether it was one.
-    pub(super) fn check_printed(&mut self, spoken: &Spoken) -> bool {
+    pub(super) fn check_printed_assertion(&mut self, spoken: &PrintedMessage) -> bool {
         if spoken.dest != "timer" || !["always", "sometimes", "agree"].contains(&&*spoken.name) {
             return false;
         }
@@ -52,24 +53,27 @@ impl World {
         match serde_json::from_slice(&spoken.body) {
             Ok(Assertion::Always { holds: true, .. }) => {}
             Ok(Assertion::Always { name, .. }) => {
-                self.check(node, (Check::Violated, &shown(&name)), cause);
+                self.record_assertion(node, (Check::Violated, &truncate_value(&name)), cause);
             }
             Ok(Assertion::Sometimes { name, holds }) => {
-                let (name, check) = (shown(&name), if holds { Check::Met } else { Check::Named });
+                let (name, check) =
+                    (truncate_value(&name), if holds { Check::Met } else { Check::Named });
                 if self.marks.len() < GOALS_MAX || self.marks.contains_key(&name) {
-                    self.check(node, (check, &name), cause);
+                    self.record_assertion(node, (check, &name), cause);
                 }
             }
-            Ok(Assertion::Agree { name, key, value }) => self.claim(node, &name, &key, &value),
+            Ok(Assertion::Agree { name, key, value }) => {
+                self.check_program_claim(node, &name, &key, &value);
+            }
             Err(error) => {
                 let what = format!("the assertion {} is malformed: {error}", spoken.name);
-                self.undeliverable(spoken, what, "see the assertions in docs/timer.md");
+                self.report_undeliverable(spoken, what, "see the assertions in docs/timer.md");
             }
         }
         true
     }
 
-    fn claim(&mut self, node: ActorId, name: &str, key: &Value, value: &Value) {
+    fn check_program_claim(&mut self, node: ActorId, name: &str, key: &Value, value: &Value) {
         if self.twins.is_byzantine(node) {
             return;
         }
@@ -79,23 +83,31 @@ impl World {
         let hash = xxh3_128(value.as_bytes());
         let Some(first) = self.claims.get(&id) else {
             if self.claims.len() < KEYS_MAX {
-                self.claims.insert(id, Claim { node, hash, shown: shown(&value).into() });
+                self.claims
+                    .insert(id, Claim { node, hash, display_value: truncate_value(&value).into() });
             }
             return;
         };
         if first.hash != hash {
-            let (name, key, value) = (shown(name), shown(&key), shown(&value));
-            let (one, other, known) = (self.name(first.node), self.name(node), &first.shown);
+            let (name, key, value) =
+                (truncate_value(name), truncate_value(&key), truncate_value(&value));
+            let (one, other, known) =
+                (self.name(first.node), self.name(node), &first.display_value);
             let what =
                 format!("{name} differs for {key}: {one} reported {known}, and {other} {value}");
-            self.broken(node, (&name, what, HELP_BOTH), super::UNSOLICITED);
+            self.report_failed_assertion(node, (&name, what, HELP_BOTH), super::UNSOLICITED);
         }
     }
 
-    pub(super) fn check(&mut self, actor: ActorId, (check, name): (Check, &str), cause: u64) {
+    pub(super) fn record_assertion(
+        &mut self,
+        actor: ActorId,
+        (check, name): (Check, &str),
+        cause: u64,
+    ) {
         if check == Check::Violated {
             let what = format!("the node's own assertion failed: always {name}");
-            self.broken(actor, (name, what, HELP_ONE), cause);
+            self.report_failed_assertion(actor, (name, what, HELP_ONE), cause);
         } else {
             let times = u64::from(check != Check::Named);
             *self.marks.entry(name.to_owned()).or_insert(0) += times;
@@ -103,7 +115,7 @@ impl World {
     }
 
     /// Checks a built-in node's claim against the first value reported for the same name and key.
-    pub(super) fn agree(
+    pub(super) fn check_built_in_claim(
         &mut self,
         id: ActorId,
         (name, key): (&'static str, u64),
@@ -113,17 +125,22 @@ impl World {
         if self.twins.is_byzantine(id) {
             return;
         }
-        let (known, first) = *self.agreed.entry((key, name)).or_insert((value, id));
+        let (known, first) = *self.first_claims.entry((key, name)).or_insert((value, id));
         if known == value {
             return;
         }
         let first = self.name(first);
         let what = format!("{name} differs for {key}: {first} reported a different value");
-        self.broken(id, (name, what, HELP_BOTH), cause);
+        self.report_failed_assertion(id, (name, what, HELP_BOTH), cause);
     }
 
     /// Records a finding for a violated assertion of a node.
-    fn broken(&mut self, id: ActorId, (name, what, help): (&str, String, &str), cause: u64) {
+    fn report_failed_assertion(
+        &mut self,
+        id: ActorId,
+        (name, what, help): (&str, String, &str),
+        cause: u64,
+    ) {
         let finding = Finding {
             code: "always",
             node: self.name(id).to_owned(),
@@ -133,11 +150,11 @@ impl World {
             what,
             help: help.to_owned(),
         };
-        self.find(id, finding, told(cause));
+        self.record_finding(id, finding, traced_cause(cause));
     }
 }
 
-fn shown(text: &str) -> String {
+fn truncate_value(text: &str) -> String {
     match text.char_indices().nth(SHOWN_MAX) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),

@@ -3,8 +3,8 @@
 use squall_history::trace::{Kind, Line, Role};
 use squall_node::{ActorId, Outgoing};
 
-use super::network::{Departure, Route, Transit};
-use super::{Event, Recorded, RecordedWhat, World};
+use super::network::{Route, SendMetadata, Transit};
+use super::{Event, HistoryRecord, RecordKind, World};
 use crate::{Envelope, LateDelivery};
 
 /// Maximum total size of the retained messages. Later messages cannot be delivered late.
@@ -14,16 +14,16 @@ const RETAINED_BYTES_MAX: usize = 64 << 20;
 #[derive(Clone, Debug)]
 pub(super) struct LateDeliveries {
     pub(super) planned: Vec<LateDelivery>,
-    retained: Vec<Retained>,
+    retained: Vec<RetainedMessage>,
     bytes: usize,
 }
 
 #[derive(Clone, Debug)]
-struct Retained {
-    departure: Departure,
+struct RetainedMessage {
+    departure: SendMetadata,
     message: Outgoing,
     /// The trace line on which the message was sent.
-    sent: u64,
+    send_line: u64,
 }
 
 impl LateDeliveries {
@@ -36,30 +36,44 @@ impl World {
     /// Retains a message that is being sent if it may be delivered late. Returns the time of that
     /// delivery if it replaces the usual one.
     #[cold]
-    pub(super) fn retain(&mut self, departure: Departure, message: &Outgoing) -> Option<u64> {
+    pub(super) fn retain_for_late_delivery(
+        &mut self,
+        departure: SendMetadata,
+        message: &Outgoing,
+    ) -> Option<u64> {
         let is_node =
             |id: ActorId| self.actors.get(id.index()).is_some_and(|it| it.role == Role::Node);
-        let size = size_of::<Retained>() + message.body.len();
+        let size = size_of::<RetainedMessage>() + message.body.len();
         if !is_node(departure.src)
             || !is_node(message.to)
-            || self.late.bytes + size > RETAINED_BYTES_MAX
+            || self.late_deliveries.bytes + size > RETAINED_BYTES_MAX
         {
             return None;
         }
-        let planned = self.late.planned.iter();
-        let mut planned = planned.filter(|it| self.is_about(it, departure, message.to)).peekable();
+        let planned = self.late_deliveries.planned.iter();
+        let mut planned =
+            planned.filter(|it| self.matches_late_delivery(it, departure, message.to)).peekable();
         // In a steered run, any message may be chosen later.
         if planned.peek().is_none() && self.observations.is_none() {
             return None;
         }
         let due = planned.find(|it| !it.copy).map(|it| self.main_ns + it.at_us * 1_000);
-        self.late.bytes += size;
-        let sent = self.journal.next();
-        self.late.retained.push(Retained { departure, message: message.clone(), sent });
+        self.late_deliveries.bytes += size;
+        let send_line = self.journal.next_line_number();
+        self.late_deliveries.retained.push(RetainedMessage {
+            departure,
+            message: message.clone(),
+            send_line,
+        });
         due.filter(|due| *due >= self.now && self.phase.is_some())
     }
 
-    fn is_about(&self, late: &LateDelivery, departure: Departure, to: ActorId) -> bool {
+    fn matches_late_delivery(
+        &self,
+        late: &LateDelivery,
+        departure: SendMetadata,
+        to: ActorId,
+    ) -> bool {
         late.k == departure.k
             && late.from == self.name(departure.src)
             && late.to == self.name(to)
@@ -68,29 +82,32 @@ impl World {
 
     /// Schedules one late delivery of the plan.
     pub(super) fn schedule_late(&mut self, index: usize) {
-        let due = self.main_ns + self.late.planned[index].at_us * 1_000;
+        let due = self.main_ns + self.late_deliveries.planned[index].at_us * 1_000;
         self.queue.push_planned(due, Event::Late(index));
     }
 
     /// Delivers a message late, unless it has not been sent.
     #[cold]
     pub(super) fn deliver_late(&mut self, index: usize) {
-        let late = self.late.planned[index].clone();
-        let mut retained = self.late.retained.iter();
-        let found = retained.rfind(|it| self.is_about(&late, it.departure, it.message.to));
-        let Some(Retained { departure, message, mut sent }) = found.cloned() else { return };
-        let what = RecordedWhat::Edited { until_ns: self.now };
-        self.history.push(Recorded { time_ns: self.now, what });
-        let mut line = Line::new(self.journal.next(), self.now, Kind::Note, "nemesis");
+        let late = self.late_deliveries.planned[index].clone();
+        let mut retained = self.late_deliveries.retained.iter();
+        let found =
+            retained.rfind(|it| self.matches_late_delivery(&late, it.departure, it.message.to));
+        let Some(RetainedMessage { departure, message, mut send_line }) = found.cloned() else {
+            return;
+        };
+        let what = RecordKind::Edited { until_ns: self.now };
+        self.history.push(HistoryRecord { time_ns: self.now, what });
+        let mut line = Line::new(self.journal.next_line_number(), self.now, Kind::Note, "nemesis");
         line.what_is_done = Some(if late.copy { "repeat" } else { "deliver" }.into());
-        (line.of, line.link) = (Some(sent), Some(late.k));
+        (line.of, line.link) = (Some(send_line), Some(late.k));
         (line.from, line.to) = (Some(late.from.into()), Some(late.to.into()));
         line.name = Some(late.name.into());
-        self.journal.line(&line);
-        self.fold(11, message.to, departure.id);
+        self.journal.write_line(&line);
+        self.hash_event(11, message.to, departure.id);
         if late.copy {
-            sent = self.journal.next();
-            self.write_send((departure, 1), &message, (self.now, None));
+            send_line = self.journal.next_line_number();
+            self.trace_send((departure, 1), &message, (self.now, None));
         }
         self.network.body_bytes += message.body.len();
         let envelope = Envelope {
@@ -106,7 +123,8 @@ impl World {
         };
         // The message has left its link, so no partition applies.
         let (route, transit, link) = (Route::Servers, Transit::Here, departure.link);
-        let delivery = Event::Deliver { envelope, sent, route, transit, link, line_no: 0 };
+        let delivery =
+            Event::Deliver { envelope, sent: send_line, route, transit, link, line_no: 0 };
         self.queue.push(self.now, delivery);
     }
 }

@@ -7,21 +7,23 @@
 
 mod amend;
 mod assertions;
-mod busy;
 mod disks;
+mod dispatch;
+mod event_loop;
 mod late;
-mod life;
+mod lifecycle;
+mod message_storm;
 mod network;
 mod outputs;
 mod pause;
-mod refused;
+mod printed_messages;
+mod read_latency;
+mod real_network;
 mod replicas;
 mod report;
-mod servers;
-mod spoken;
+mod request_tracker;
 mod steering;
-mod storm;
-mod touched;
+mod timed_edits;
 mod triggers;
 mod twins;
 
@@ -30,29 +32,27 @@ use std::fmt;
 use std::io::Write;
 use std::sync::Arc;
 
-use squall_history::trace::{Header, Kind, Line, Role};
-use squall_node::{
-    ActorId, Effect, EventNo, Instant, Lineage, Moment, Position, Roster, Token, draw_key,
-};
+use squall_history::trace::{Header, Role};
+use squall_node::{ActorId, Effect, Lineage, Position, Roster, Token};
 
 use self::late::LateDeliveries;
-use self::network::{LinkPlace, Network, Route, Transit};
-use self::touched::{Held, Touch};
+use self::network::{LinkIndex, Network, Route, Transit};
+use self::timed_edits::{HeldMessage, MatchedEdit};
 use self::triggers::Triggers;
-use crate::faults::{Act, DiskTrouble};
-use crate::host::{Finding, Host, HostInput, Notice, Outputs, Phase};
-use crate::journal::{ActorText, Journal, Rolling};
-use crate::link::Latency;
+use crate::clock::{Clock, LoopWaker};
+use crate::faults::{DiskFailureMode, FaultAction};
+use crate::host::{Finding, Host, Outputs, Phase};
+use crate::journal::{ActorFragments, Journal, RollingHash};
+use crate::latency::Latency;
 use crate::plan::{ClockKind, EventPlan, HUNT, Plan, PlanError};
 use crate::queue::{Queue, SLOTS_MAX, Slot};
 use crate::real::RealNetwork;
-use crate::wall::{Clock, Doorbell, WakeReason};
 use crate::{Envelope, LateDelivery, Twins};
 
 use self::outputs::UNSOLICITED;
 
 pub use self::network::{CUT_MESSAGES, Counts, Net};
-pub use self::report::{End, Recorded, RecordedWhat, Report, Turn};
+pub use self::report::{End, HistoryRecord, LifecycleTransition, RecordKind, Report};
 pub use self::steering::Observation;
 
 const DOMAIN_START: u64 = 0x7374_6172_7400_0001;
@@ -124,7 +124,7 @@ enum Event {
         /// The kind of route that the message takes.
         route: Route,
         transit: Transit,
-        link: LinkPlace,
+        link: LinkIndex,
         /// The line number in the sender's stdout, or 0 if the sender is not a process.
         line_no: u32,
     },
@@ -169,7 +169,7 @@ enum Event {
         cause: Option<u64>,
     },
     /// An edit of the plan applies to an in-flight message.
-    Touch(Box<Touch>),
+    Touch(Box<MatchedEdit>),
     /// A late delivery of the plan is due.
     Late(usize),
     /// A fault's trigger is armed.
@@ -190,7 +190,7 @@ enum State {
 struct Actor {
     name: Arc<str>,
     /// The precomputed trace fragments for the actor's messages.
-    text: ActorText,
+    text: ActorFragments,
     role: Role,
     /// The category of the messages to and from this actor.
     route: Route,
@@ -205,41 +205,44 @@ struct Actor {
     /// The faults that keep the actor paused.
     paused_by: Vec<usize>,
     /// The active disk failures, each with the index of the fault that caused it.
-    disk_faults: Vec<(usize, DiskTrouble)>,
+    disk_faults: Vec<(usize, DiskFailureMode)>,
     /// Disk operations that cannot complete while the disk is stalled.
     stalled: Vec<Slot>,
     /// Whether the node halted because of its disk, and restarts when the disk recovers.
     waits_for_disk: bool,
     /// Whether a disk failure in this incarnation justifies a halt.
-    may_stop: bool,
+    may_halt: bool,
     /// Events that arrived while the actor was busy.
     inbox: VecDeque<Slot>,
     /// Whether the node is ready. After a restart, this is `false` until the node reports that it
     /// is.
-    is_back: bool,
-    downs: u32,
+    is_ready: bool,
+    active_kills: u32,
     /// Whether squall has closed this incarnation's input, so that its exit is expected.
-    is_closed: bool,
-    spoken: u64,
-    instant: (u64, u64),
+    is_input_closed: bool,
+    printed_count: u64,
+    instant_events: (u64, u64),
 }
 
 /// The engine's state for one fault of the plan.
 #[derive(Clone, Debug)]
-struct Planned {
-    act: Act,
-    words: Arc<str>,
+struct PlannedFault {
+    act: FaultAction,
+    description: Arc<str>,
     is_active: bool,
     is_over: bool,
     /// Whether the fault has affected any node.
-    strikes: bool,
+    has_affected_node: bool,
 }
 
-impl Planned {
-    fn of(event: &EventPlan, of: &dyn Fn(&str) -> Option<ActorId>) -> Result<Self, PlanError> {
-        let words = serde_json::to_string(&event.words).unwrap_or_default().into();
-        let act = event.load(of)?;
-        Ok(Self { act, words, is_active: false, is_over: false, strikes: false })
+impl PlannedFault {
+    fn from_event(
+        event: &EventPlan,
+        of: &dyn Fn(&str) -> Option<ActorId>,
+    ) -> Result<Self, PlanError> {
+        let description = serde_json::to_string(&event.words).unwrap_or_default().into();
+        let act = event.to_action(of)?;
+        Ok(Self { act, description, is_active: false, is_over: false, has_affected_node: false })
     }
 }
 
@@ -259,12 +262,12 @@ pub struct World {
     twins: Twins,
     /// The network between the nodes, if they are real servers.
     real_network: Option<Box<dyn RealNetwork>>,
-    faults: Vec<Planned>,
+    faults: Vec<PlannedFault>,
     triggers: Triggers,
     /// For each edit of the plan, whether it has matched a message.
     edits_matched: Vec<bool>,
     journal: Journal,
-    hash: Rolling,
+    hash: RollingHash,
     chain: Chain,
     bounds: Bounds,
     out: Outputs,
@@ -274,11 +277,11 @@ pub struct World {
     /// The start of the main phase. All times in the plan are relative to it.
     main_ns: u64,
     /// Messages that are held until the cluster heals.
-    held: Vec<Held>,
-    late: LateDeliveries,
+    held_messages: Vec<HeldMessage>,
+    late_deliveries: LateDeliveries,
     /// The events that a scheduler has not taken yet, or `None` if there is no scheduler.
     observations: Option<Vec<Observation>>,
-    history: Vec<Recorded>,
+    history: Vec<HistoryRecord>,
     history_index: u64,
     findings: Vec<(u64, Finding)>,
     exits: Vec<(ActorId, String)>,
@@ -286,16 +289,16 @@ pub struct World {
     /// The function that describes binary bodies in the trace.
     describe: Option<Describe>,
     /// Whether a message storm ends the run.
-    ends_storms: bool,
+    stops_on_message_storm: bool,
     /// The first value reported for each claim on which nodes must agree, and the node that
     /// reported it.
-    agreed: BTreeMap<(u64, &'static str), (u64, ActorId)>,
+    first_claims: BTreeMap<(u64, &'static str), (u64, ActorId)>,
     /// The values that programs have passed to `agree`.
     claims: assertions::Claims,
     /// `None` unless the plan is from a hunt.
-    printed_now: Option<spoken::PrintedNow>,
+    printed_now: Option<printed_messages::InstantSendCounts>,
     /// Statistics on the requests between node processes.
-    requests: refused::Requests,
+    requests: request_tracker::RequestTracker,
     end: Option<End>,
 }
 
@@ -323,15 +326,15 @@ impl World {
         // killed.
         let is_node = |id: &ActorId| members.get(id.index()).is_some_and(|m| m.1 == Role::Node);
         let of = |name: &str| names.get(name).copied().filter(is_node);
-        let faults = plan.events.iter().map(|event| Planned::of(event, &of));
+        let faults = plan.events.iter().map(|event| PlannedFault::from_event(event, &of));
         let faults = faults.collect::<Result<_, _>>()?;
         let latency = Latency {
             mean_ns: plan.network.latency_us.saturating_mul(1_000),
             shape: plan.network.dist,
         };
-        let out = outputs_for(&plan);
+        let out = new_output_buffer(&plan);
         Ok(Self {
-            late: LateDeliveries::new(LateDelivery::of(&plan)?),
+            late_deliveries: LateDeliveries::new(LateDelivery::from_plan(&plan)?),
             observations: None,
             printed_now: (plan.knobs.get(HUNT) == Some(&true.into())).then(Default::default),
             claims: assertions::Claims::new(),
@@ -340,7 +343,7 @@ impl World {
             now: 0,
             queue: Queue::new(),
             network: Network::new(plan.seed, latency),
-            twins: Twins::of(&plan),
+            twins: Twins::from_plan(&plan),
             real_network: None,
             plan,
             actors,
@@ -351,7 +354,7 @@ impl World {
             faults,
             triggers: Triggers::default(),
             journal: Journal::default(),
-            hash: Rolling::default(),
+            hash: RollingHash::default(),
             chain: Chain::Off,
             bounds,
             out,
@@ -359,16 +362,16 @@ impl World {
             instant_events: 0,
             phase: None,
             main_ns: 0,
-            held: Vec::new(),
+            held_messages: Vec::new(),
             history: Vec::new(),
             history_index: 0,
             findings: Vec::new(),
             exits: Vec::new(),
             marks: BTreeMap::new(),
             describe: None,
-            ends_storms: false,
-            agreed: BTreeMap::new(),
-            requests: refused::Requests::default(),
+            stops_on_message_storm: false,
+            first_claims: BTreeMap::new(),
+            requests: request_tracker::RequestTracker::default(),
             end: None,
         })
     }
@@ -384,7 +387,7 @@ impl World {
     }
 
     /// Assigns an actor its own host.
-    pub fn settle(&mut self, actor: ActorId, host: Box<dyn Host>) {
+    pub fn assign_host(&mut self, actor: ActorId, host: Box<dyn Host>) {
         self.actors[actor.index()].host = Some(self.hosts.len());
         self.hosts.push(host);
     }
@@ -392,13 +395,13 @@ impl World {
     /// Assigns a host to a service that is local to every node's machine. Messages to and from the
     /// service take no time, are never lost, and are not counted. The service is notified when a
     /// node's incarnation ends.
-    pub fn settle_local(&mut self, service: ActorId, host: Box<dyn Host>) {
+    pub fn assign_local_host(&mut self, service: ActorId, host: Box<dyn Host>) {
         self.actors[service.index()].route = Route::Local;
-        self.settle(service, host);
+        self.assign_host(service, host);
     }
 
     /// Sets the host for all clients, which opens them one at a time.
-    pub fn settle_clients(&mut self, host: Box<dyn Host>) {
+    pub fn assign_client_host(&mut self, host: Box<dyn Host>) {
         self.clients = Some(self.hosts.len());
         for actor in self.actors.iter_mut().filter(|actor| actor.role == Role::Client) {
             actor.host = self.clients;
@@ -408,7 +411,7 @@ impl World {
 
     /// Writes the trace of the run to `sink`.
     pub fn record(&mut self, sink: Box<dyn Write>, header: &Header) {
-        self.journal = Journal::to(sink, header);
+        self.journal = Journal::new(sink, header);
         self.out.effects.observing = true;
     }
 
@@ -419,8 +422,8 @@ impl World {
 
     /// Makes the run end if nodes exchange far more messages than client requests and elapsed time
     /// can explain.
-    pub fn end_storms(&mut self) {
-        self.ends_storms = true;
+    pub fn stop_on_message_storm(&mut self) {
+        self.stops_on_message_storm = true;
     }
 
     /// Sets whether the claims on which nodes must agree are compared. This is on by default.
@@ -436,14 +439,14 @@ impl World {
     /// Returns the doorbell, which a process host rings when it has output, and which can stop the
     /// run from another thread.
     #[must_use]
-    pub fn doorbell(&self) -> Doorbell {
-        self.clock.doorbell()
+    pub fn doorbell(&self) -> LoopWaker {
+        self.clock.waker()
     }
 
     /// Returns the index that the next host will get. A process host passes it when it rings the
     /// doorbell.
     #[must_use]
-    pub fn next_place(&self) -> usize {
+    pub fn next_host_index(&self) -> usize {
         self.hosts.len()
     }
 
@@ -471,17 +474,17 @@ impl World {
             faults: self.faults.clone(),
             triggers: self.triggers.clone(),
             edits_matched: self.edits_matched.clone(),
-            journal: self.journal.silent(),
+            journal: self.journal.without_sink(),
             hash: self.hash.clone(),
             chain: self.chain.clone(),
             bounds: self.bounds,
-            out: outputs_for(&self.plan),
+            out: new_output_buffer(&self.plan),
             events: self.events,
             instant_events: self.instant_events,
             phase: self.phase,
             main_ns: self.main_ns,
-            held: self.held.clone(),
-            late: self.late.clone(),
+            held_messages: self.held_messages.clone(),
+            late_deliveries: self.late_deliveries.clone(),
             observations: self.observations.clone(),
             claims: self.claims.clone(),
             printed_now: self.printed_now.clone(),
@@ -491,410 +494,17 @@ impl World {
             exits: self.exits.clone(),
             marks: self.marks.clone(),
             describe: self.describe,
-            ends_storms: self.ends_storms,
-            agreed: self.agreed.clone(),
+            stops_on_message_storm: self.stops_on_message_storm,
+            first_claims: self.first_claims.clone(),
             requests: self.requests.clone(),
             end: self.end.clone(),
         })
-    }
-
-    /// Boots the World and runs it to completion.
-    pub fn run(mut self) -> Report {
-        self.boot();
-        self.run_on()
-    }
-
-    /// Runs an already booted World to completion.
-    pub fn run_on(mut self) -> Report {
-        while self.end.is_none() {
-            self.turn();
-        }
-        self.report()
-    }
-
-    /// Starts all nodes, then the clients.
-    pub fn boot(&mut self) {
-        for id in 0..self.actors.len() {
-            if self.actors[id].host.is_some() && self.actors[id].role != Role::Client {
-                self.start(ActorId(u32::try_from(id).expect("fewer than 2^32 actors")), None);
-            }
-        }
-        if let Some(host) = self.clients {
-            let lineage = Lineage(draw_key(self.plan.seed, DOMAIN_START, u64::MAX, 0));
-            let e = self.journal.next();
-            let mut line = Line::new(e, self.now, Kind::Phase, "nemesis");
-            line.name = Some("setup".into());
-            self.journal.line(&line);
-            self.step(host, HostInput::Begin, e, lineage);
-        }
-    }
-
-    /// Handles the next due event, or the output of a process.
-    pub fn turn(&mut self) {
-        let next = if self.clock.is_virtual() && self.unflushed.is_empty() {
-            self.jump()
-        } else {
-            self.wait()
-        };
-        if let Some((due, slot)) = next
-            && let Some(free) = self.handle(slot, due)
-        {
-            self.empty_inbox(free);
-        }
-    }
-
-    /// Pops the next event and advances virtual time to it.
-    #[inline(always)]
-    fn jump(&mut self) -> Option<(u64, Slot)> {
-        if self.clock.is_stopped() {
-            self.end = Some(End::Interrupted);
-            return None;
-        }
-        let next = self.queue.pop();
-        match next {
-            Some((due, _)) => self.pass(due),
-            None => self.end = Some(End::Quiet),
-        }
-        next
-    }
-
-    /// Waits for the next event or for output from a process. Flushes pending input to the hosts
-    /// before it blocks.
-    #[inline(never)]
-    fn wait(&mut self) -> Option<(u64, Slot)> {
-        let due = self.queue.next_time();
-        if !self.unflushed.is_empty() && due.is_none_or(|due| due > self.now) {
-            self.flush();
-        }
-        match self.clock.wait(self.now, due) {
-            WakeReason::Due(now) => {
-                self.pass(now);
-                return self.queue.pop();
-            }
-            WakeReason::Host(now, host) => {
-                self.now = self.now.max(now);
-                self.collect(host);
-            }
-            WakeReason::Caller(now) => self.now = self.now.max(now),
-            WakeReason::Stop => self.end = Some(End::Interrupted),
-            WakeReason::Nothing => self.end = Some(End::Quiet),
-        }
-        None
-    }
-
-    /// Advances the time to `now`, if that is later than the current time.
-    #[inline(always)]
-    fn pass(&mut self, now: u64) {
-        if now > self.now {
-            (self.now, self.instant_events) = (now, 0);
-        }
-    }
-
-    /// Runs until the next event is at or after `until_ns`, or the run ends.
-    pub fn run_until(&mut self, until_ns: u64) {
-        while self.end.is_none() && self.queue.next_time().is_some_and(|next| next < until_ns) {
-            self.turn();
-        }
-    }
-
-    /// Returns the virtual time in ns since the start.
-    #[must_use]
-    pub const fn now_ns(&self) -> u64 {
-        self.now
-    }
-
-    /// Returns the hash of all events so far.
-    #[must_use]
-    pub const fn hash(&self) -> u64 {
-        self.hash.value()
-    }
-
-    /// Returns the number of events handled so far.
-    #[must_use]
-    pub const fn events(&self) -> u64 {
-        self.events
-    }
-
-    /// Returns how the run ended, or `None` if it is still running.
-    #[must_use]
-    pub const fn end(&self) -> Option<&End> {
-        self.end.as_ref()
-    }
-
-    /// Handles an event. If this frees a busy actor, returns that actor so that the caller can
-    /// drain its inbox.
-    #[inline(always)]
-    fn handle(&mut self, slot: Slot, due: u64) -> Option<ActorId> {
-        let before = self.events;
-        // The actor that is too busy to handle the event, and the actor that has just become free.
-        let (mut busy, mut free) = (None, None);
-        match *self.queue.event(&slot) {
-            Event::Deliver { .. } => busy = self.deliver(&slot, due),
-            Event::Timer { actor, incarnation, token, armed, lineage, .. } => {
-                if self.is_live(actor, incarnation) {
-                    if self.actors[actor.index()].is_busy {
-                        busy = Some(actor);
-                    } else {
-                        self.timer((actor, token), (armed, lineage), &slot);
-                    }
-                }
-            }
-            Event::Synced { actor, incarnation, upto, cause, lineage, told } => {
-                if self.is_live(actor, incarnation) {
-                    if self.is_stalled(actor) {
-                        self.stall(actor, slot);
-                        return None;
-                    }
-                    if self.actors[actor.index()].is_busy {
-                        self.sync_ends_behind(actor, upto, &slot);
-                        busy = Some(actor);
-                    } else {
-                        self.synced((actor, upto), (cause, lineage), told);
-                    }
-                }
-            }
-            Event::Read { actor, incarnation, cause, .. } => {
-                if self.is_live(actor, incarnation) {
-                    if self.is_stalled(actor) {
-                        self.stall(actor, slot);
-                        return None;
-                    }
-                    let reader = &mut self.actors[actor.index()];
-                    reader.is_reading = false;
-                    if !reader.paused_by.is_empty() {
-                        // The step's deferred effects come before all inputs that have arrived
-                        // since.
-                        reader.inbox.push_front(slot);
-                        return None;
-                    }
-                    self.has_read(actor, &slot, cause);
-                    free = Some(actor);
-                }
-            }
-            Event::Resume { actor, incarnation, cause } => {
-                if self.is_live(actor, incarnation) && self.resume(actor, cause) {
-                    free = Some(actor);
-                }
-            }
-            Event::Replace { actor, cause } => self.replace_node(actor, cause),
-            Event::FaultBegin { fault, cause } => self.fault_begins(fault, cause),
-            Event::Touch(_) => self.touch(&slot),
-            Event::Late(index) => self.deliver_late(index),
-            Event::FaultWaits(fault) => self.fault_waits(fault),
-            Event::FaultEnd(fault) => self.fault_ends(fault),
-        }
-        match busy {
-            Some(actor) => self.actors[actor.index()].inbox.push_back(slot),
-            None => self.queue.release(slot),
-        }
-        self.begin_triggered_faults();
-        if self.events > before {
-            self.link_chain();
-        }
-        free
-    }
-
-    /// Returns `true` if events scheduled for this incarnation are still valid. Client timers
-    /// always pass, because their host checks them itself.
-    #[inline(always)]
-    fn is_live(&self, actor: ActorId, incarnation: u32) -> bool {
-        let actor = &self.actors[actor.index()];
-        if actor.role == Role::Client {
-            return true;
-        }
-        actor.incarnation == incarnation && actor.state == State::Up
-    }
-
-    fn timer(
-        &mut self,
-        (id, token): (ActorId, Token),
-        (armed, lineage): (u64, Lineage),
-        slot: &Slot,
-    ) {
-        let Some(host) = self.host_of(id) else { return };
-        let e = self.journal.next();
-        if self.ask(host, HostInput::Timer { actor: id, token }, e, lineage) {
-            return;
-        }
-        if self.journal.is_on() {
-            let name = match self.queue.event(slot) {
-                Event::Timer { name, .. } => name.as_deref(),
-                _ => None,
-            };
-            let armed = Some(armed).filter(|&armed| armed != UNSOLICITED);
-            self.journal.timer((e, self.now), &self.actors[id.index()].text, (name, armed));
-        } else {
-            self.journal.skip();
-        }
-        self.fold(1, id, lineage.0);
-        self.note_observation(|| Observation::Timer { actor: id });
-        self.interpret(e);
-    }
-
-    /// Passes an input to a host and executes its outputs, without writing a trace line for the
-    /// input.
-    fn step(&mut self, host: usize, input: HostInput<'_>, e: u64, lineage: Lineage) {
-        if !self.ask(host, input, e, lineage) {
-            self.interpret(e);
-        }
-    }
-
-    /// Passes an input to a host and leaves its outputs in `self.out`. Returns `true` if the input
-    /// was stale.
-    #[inline(always)]
-    fn ask(&mut self, host: usize, input: HostInput<'_>, e: u64, lineage: Lineage) -> bool {
-        self.out.clear();
-        let at = self.moment(e, lineage);
-        self.hosts[host].step(at, input, &mut self.out);
-        self.out.stale
-    }
-
-    /// Flushes the hosts once all events due at the current time have been passed to them.
-    fn flush(&mut self) {
-        for host in self.unflushed.drain(..) {
-            self.hosts[host].flush();
-        }
-    }
-
-    fn collect(&mut self, host: usize) {
-        self.out.clear();
-        let at = self.moment(self.journal.next(), Lineage::default());
-        self.hosts[host].collect(at, &mut self.out);
-        self.interpret(UNSOLICITED);
-        self.begin_triggered_faults();
-        // Unsolicited process output does not count as an event, but can still fill the queue.
-        self.check_bounds();
-    }
-
-    fn moment(&self, e: u64, lineage: Lineage) -> Moment {
-        let wall = self.clock.wall_ns(self.now);
-        Moment { now: Instant(self.now), wall, event: EventNo(e), lineage }
-    }
-
-    fn host_of(&self, actor: ActorId) -> Option<usize> {
-        self.actors.get(actor.index())?.host
-    }
-
-    /// Counts an event and folds it into the hash.
-    #[inline(always)]
-    fn fold(&mut self, kind: u64, id: ActorId, payload: u64) {
-        let actor = &mut self.actors[id.index()];
-        let who = kind << 56 | u64::from(actor.incarnation) << 32 | u64::from(id.0);
-        self.hash.fold_all([self.now, who, payload]);
-        self.instant_events += 1;
-        self.events += 1;
-        // Per-actor counts are needed only once an instant has suspiciously many events.
-        if self.instant_events > self.bounds.instant_events_max / 2 {
-            let instant = if actor.instant.0 == self.now { actor.instant.1 } else { 0 };
-            actor.instant = (self.now, instant + 1);
-        }
-        self.check_bounds();
-    }
-
-    #[inline(always)]
-    fn check_bounds(&mut self) {
-        let is_beyond = self.events > self.bounds.events_max
-            || self.queue.len() > self.bounds.queue_max
-            || self.network.body_bytes > self.bounds.body_bytes_max
-            || self.instant_events > self.bounds.instant_events_max;
-        if is_beyond {
-            self.end_at_a_bound();
-        }
-    }
-
-    /// Ends the run at the first limit that was exceeded.
-    #[cold]
-    fn end_at_a_bound(&mut self) {
-        if self.end.is_some() {
-            return;
-        }
-        let is_large = self.network.body_bytes > self.bounds.body_bytes_max;
-        if self.events > self.bounds.events_max {
-            self.end = Some(End::EventStorm);
-        } else if self.queue.len() > self.bounds.queue_max || is_large {
-            self.end = Some(End::QueueFull);
-        } else if self.plan.clock == ClockKind::Virtual {
-            self.end = Some(End::InstantStorm { busiest: self.busiest() });
-        }
-    }
-
-    /// Records or compares the hash at the end of an event.
-    #[inline(always)]
-    fn link_chain(&mut self) {
-        let hash = self.hash.value();
-        match &mut self.chain {
-            Chain::Off => {}
-            Chain::Keep(hashes) => hashes.push(hash),
-            Chain::Compare { hashes, compared } => {
-                if hashes.get(*compared) != Some(&hash) {
-                    self.end = Some(End::Diverged { event: *compared as u64 });
-                }
-                *compared += 1;
-            }
-        }
-    }
-
-    fn busiest(&self) -> Vec<(String, u64)> {
-        let mut counts: Vec<_> = self
-            .actors
-            .iter()
-            .filter(|actor| actor.instant.0 == self.now)
-            .map(|actor| (actor.name.to_string(), actor.instant.1))
-            .collect();
-        counts.sort_by_key(|(name, count)| (u64::MAX - count, name.clone()));
-        counts.truncate(2);
-        counts
-    }
-
-    fn report(mut self) -> Report {
-        self.lose_the_rest();
-        self.compare_replicas();
-        self.end_hosts();
-        self.report_refused();
-        let exits = self.exits.iter().map(|(id, how)| (self.name(*id).to_owned(), how.clone()));
-        Report {
-            unmet: self.unmet(),
-            exits: exits.collect(),
-            end: self.end.unwrap_or(End::Quiet),
-            hash: self.hash.value(),
-            events: self.events,
-            end_ns: self.now,
-            lines: self.journal.next(),
-            history: self.history,
-            late_ns: std::mem::take(&mut self.network.late_ns),
-            net: self.network.net,
-            findings: self.findings,
-            marks: self.marks,
-            chain: self.chain,
-            trace_error: self.journal.close(),
-        }
-    }
-
-    fn name(&self, id: ActorId) -> &str {
-        self.actors.get(id.index()).map_or("?", |actor| &actor.name)
-    }
-
-    /// Sends a notice to the clients only.
-    fn notify_clients(&mut self, node: ActorId, notice: Notice, e: u64) {
-        if let Some(clients) = self.clients {
-            self.step(clients, HostInput::Notice { node, notice }, e, Lineage::default());
-        }
-    }
-
-    /// Sends a notice to the clients and to the local services.
-    fn notify(&mut self, node: ActorId, notice: Notice, e: u64, lineage: Lineage) {
-        let is_local = |actor: &&Actor| actor.route == Route::Local;
-        let local = self.actors.iter().filter(is_local).filter_map(|it| it.host);
-        let local: Vec<usize> = local.collect();
-        for host in self.clients.into_iter().chain(local) {
-            self.step(host, HostInput::Notice { node, notice }, e, lineage);
-        }
     }
 }
 
 /// Creates the output buffer. Writes are reported only when observing, so enable that if a trigger
 /// waits for one.
-fn outputs_for(plan: &Plan) -> Outputs {
+fn new_output_buffer(plan: &Plan) -> Outputs {
     let mut out = Outputs::default();
     out.effects.observing = plan.events.iter().any(EventPlan::waits_for_write);
     out.effects.agreeing = true;
@@ -904,7 +514,7 @@ fn outputs_for(plan: &Plan) -> Outputs {
 impl Actor {
     fn new(name: Arc<str>, role: Role) -> Self {
         Self {
-            text: ActorText::new(&name),
+            text: ActorFragments::new(&name),
             name,
             role,
             route: if role == Role::Client { Route::Client } else { Route::Servers },
@@ -917,13 +527,13 @@ impl Actor {
             disk_faults: Vec::new(),
             stalled: Vec::new(),
             waits_for_disk: false,
-            may_stop: false,
+            may_halt: false,
             inbox: VecDeque::new(),
-            is_back: true,
-            downs: 0,
-            is_closed: false,
-            spoken: 0,
-            instant: (0, 0),
+            is_ready: true,
+            active_kills: 0,
+            is_input_closed: false,
+            printed_count: 0,
+            instant_events: (0, 0),
         }
     }
 }

@@ -6,14 +6,14 @@ use squall_history::trace::{Kind, Line, Role};
 use squall_node::{ActorId, Form, Lineage, Outgoing};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Actor, End, Event, Observation, Recorded, RecordedWhat, State, World};
+use super::{Actor, End, Event, HistoryRecord, Observation, RecordKind, State, World};
 use crate::Envelope;
 use crate::edit::{Edit, OutgoingMessage};
-use crate::envelope::{Symbol, Symbols};
-use crate::faults::{Disturbance, Trouble};
+use crate::envelope::{Symbol, SymbolTable};
+use crate::faults::{NetworkFault, NetworkFaultEffect};
 use crate::host::{Finding, HostInput, Output, Progress};
-use crate::journal::{ActorText, Sent};
-use crate::link::Latency;
+use crate::journal::{ActorFragments, SendRecord};
+use crate::latency::Latency;
 use crate::queue::Slot;
 use crate::trigger::{Trigger, TriggerEvent};
 
@@ -55,23 +55,23 @@ pub struct Net {
 pub(super) struct Network {
     seed: u64,
     latency: Latency,
-    ids: u64,
-    pub(super) symbols: Symbols,
+    message_count: u64,
+    pub(super) symbols: SymbolTable,
     links: Vec<Link>,
     /// The link index for each sender and recipient. Among a thousand actors, most pairs never
     /// communicate and have [`NO_LINK`].
-    places: Vec<Vec<LinkPlace>>,
+    link_indexes: Vec<Vec<LinkIndex>>,
     /// The total size of the bodies of in-flight messages.
     pub(super) body_bytes: usize,
-    pub(super) net: Net,
+    pub(super) counts: Net,
     /// The active per-message faults, each with the id of its plan event.
-    pub(super) disturbances: Vec<(u64, Disturbance)>,
+    pub(super) message_faults: Vec<(u64, NetworkFault)>,
     /// The delays of the duplicates to be made of the message that is being posted.
-    pub(super) copies: Vec<u64>,
+    pub(super) duplicate_delays: Vec<u64>,
     pub(super) late_ns: Vec<u64>,
-    keeps_late: bool,
+    records_lateness: bool,
     /// The trace text for a recipient that does not exist.
-    unknown_recipient: ActorText,
+    unknown_recipient: ActorFragments,
     /// The stdout line numbers of the message being posted and the message being delivered; 0 if
     /// none.
     pub(super) posted_line: u32,
@@ -80,9 +80,9 @@ pub(super) struct Network {
 
 /// The index of a link in the list of all links.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct LinkPlace(u32);
+pub(super) struct LinkIndex(u32);
 
-const NO_LINK: LinkPlace = LinkPlace(u32::MAX);
+const NO_LINK: LinkIndex = LinkIndex(u32::MAX);
 
 /// The kind of route that a message takes, which determines its latency and how it is counted. If
 /// the two ends differ, the greater value applies.
@@ -110,10 +110,10 @@ pub(super) enum Transit {
 
 /// The metadata that the network assigns to a message when it is sent.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Departure {
+pub(super) struct SendMetadata {
     pub(super) id: u64,
     pub(super) src: ActorId,
-    pub(super) link: LinkPlace,
+    pub(super) link: LinkIndex,
     pub(super) name: Symbol,
     /// The number of earlier messages with this name on the directed link.
     pub(super) k: u64,
@@ -125,7 +125,7 @@ pub(super) struct Departure {
 /// A directed link between two actors.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Link {
-    carried: Vec<(Symbol, u64)>,
+    sent_counts: Vec<(Symbol, u64)>,
     in_flight: u32,
     pub(super) cuts: u32,
 }
@@ -135,17 +135,17 @@ impl Network {
         Self {
             seed,
             latency,
-            ids: 0,
-            symbols: Symbols::default(),
+            message_count: 0,
+            symbols: SymbolTable::default(),
             links: Vec::new(),
-            places: Vec::new(),
+            link_indexes: Vec::new(),
             body_bytes: 0,
-            net: Net::default(),
-            disturbances: Vec::new(),
-            copies: Vec::new(),
+            counts: Net::default(),
+            message_faults: Vec::new(),
+            duplicate_delays: Vec::new(),
             late_ns: Vec::new(),
-            keeps_late: false,
-            unknown_recipient: ActorText::new("?"),
+            records_lateness: false,
+            unknown_recipient: ActorFragments::new("?"),
             posted_line: 0,
             delivered_line: 0,
         }
@@ -153,31 +153,31 @@ impl Network {
 
     /// Returns the link from `src` to `dest`, creating it if necessary.
     pub(super) fn link(&mut self, src: ActorId, dest: ActorId) -> &mut Link {
-        let place = self.place(src, dest);
+        let place = self.link_index(src, dest);
         self.link_at(place)
     }
 
     #[inline(always)]
-    fn link_at(&mut self, place: LinkPlace) -> &mut Link {
+    fn link_at(&mut self, place: LinkIndex) -> &mut Link {
         &mut self.links[place.0 as usize]
     }
 
     #[inline(always)]
-    fn place(&mut self, src: ActorId, dest: ActorId) -> LinkPlace {
-        match self.places.get(src.index()).and_then(|places| places.get(dest.index())) {
+    fn link_index(&mut self, src: ActorId, dest: ActorId) -> LinkIndex {
+        match self.link_indexes.get(src.index()).and_then(|places| places.get(dest.index())) {
             Some(&place) if place != NO_LINK => place,
-            _ => self.connect(src, dest),
+            _ => self.add_link(src, dest),
         }
     }
 
     #[cold]
-    fn connect(&mut self, src: ActorId, dest: ActorId) -> LinkPlace {
-        let place = LinkPlace(u32::try_from(self.links.len()).expect("fewer than 2^32 links"));
+    fn add_link(&mut self, src: ActorId, dest: ActorId) -> LinkIndex {
+        let place = LinkIndex(u32::try_from(self.links.len()).expect("fewer than 2^32 links"));
         self.links.push(Link::default());
-        if self.places.len() <= src.index() {
-            self.places.resize_with(src.index() + 1, Vec::new);
+        if self.link_indexes.len() <= src.index() {
+            self.link_indexes.resize_with(src.index() + 1, Vec::new);
         }
-        let places = &mut self.places[src.index()];
+        let places = &mut self.link_indexes[src.index()];
         if places.len() <= dest.index() {
             places.resize(dest.index() + 1, NO_LINK);
         }
@@ -186,29 +186,29 @@ impl Network {
     }
 
     /// Returns `true` if any message has been sent from `src` to `dest`.
-    pub(super) fn has_carried(&mut self, src: ActorId, dest: ActorId) -> bool {
-        !self.link(src, dest).carried.is_empty()
+    pub(super) fn has_sent(&mut self, src: ActorId, dest: ActorId) -> bool {
+        !self.link(src, dest).sent_counts.is_empty()
     }
 
     /// Returns `true` if a message with this name has been sent from `src` to `dest`.
-    pub(super) fn has_carried_name(&mut self, src: ActorId, dest: ActorId, name: &str) -> bool {
-        let name = self.symbols.of(&Cow::Owned(name.to_owned()));
-        self.link(src, dest).carried.iter().any(|(carried, _)| *carried == name)
+    pub(super) fn has_sent_named(&mut self, src: ActorId, dest: ActorId, name: &str) -> bool {
+        let name = self.symbols.intern_cached(&Cow::Owned(name.to_owned()));
+        self.link(src, dest).sent_counts.iter().any(|(carried, _)| *carried == name)
     }
 
     /// Returns the number of messages with this name on each link between actors that satisfy
     /// `is_one`. Links without such messages are omitted.
-    pub(super) fn carried_between(
+    pub(super) fn sent_counts_between(
         &self,
         name: Symbol,
         is_one: impl Fn(ActorId) -> bool,
     ) -> Vec<u64> {
         let is_at = |place: usize| u32::try_from(place).is_ok_and(|place| is_one(ActorId(place)));
-        let senders = self.places.iter().enumerate().filter(|(src, _)| is_at(*src));
+        let senders = self.link_indexes.iter().enumerate().filter(|(src, _)| is_at(*src));
         let places = senders.flat_map(|(_, places)| places.iter().enumerate());
         let places = places.filter(|(dest, place)| is_at(*dest) && **place != NO_LINK);
-        let of_name = |place: &LinkPlace| {
-            let carried = &self.links[place.0 as usize].carried;
+        let of_name = |place: &LinkIndex| {
+            let carried = &self.links[place.0 as usize].sent_counts;
             carried.iter().find(|(carried, _)| *carried == name).map(|(_, before)| before + 1)
         };
         places.filter_map(|(_, place)| of_name(place)).collect()
@@ -216,25 +216,25 @@ impl Network {
 
     /// Records how late a delivery was. In virtual time, deliveries are never late.
     #[inline(always)]
-    pub(super) fn late(&mut self, excess_ns: u64) {
-        self.keeps_late |= excess_ns > 0;
-        if self.keeps_late && self.late_ns.len() < LATE_MAX {
+    pub(super) fn record_lateness(&mut self, excess_ns: u64) {
+        self.records_lateness |= excess_ns > 0;
+        if self.records_lateness && self.late_ns.len() < LATE_MAX {
             self.late_ns.push(excess_ns);
         }
     }
 
     /// Returns the latency of a message in the absence of faults.
     #[inline(always)]
-    fn delay(&self, route: Route, lineage: Lineage) -> u64 {
+    fn base_latency(&self, route: Route, lineage: Lineage) -> u64 {
         if route == Route::Servers { self.latency.draw(self.seed, lineage) } else { 0 }
     }
 
     /// The delivery hook. Returns the reason for dropping a message that is due, if any: a cut or
     /// an edit of the plan. Messages from a node to itself are never cut.
     #[inline(always)]
-    fn hook_delivery(
+    fn run_delivery_hook(
         &mut self,
-        link: LinkPlace,
+        link: LinkIndex,
         transit: Transit,
         is_own: bool,
     ) -> Option<&'static str> {
@@ -250,43 +250,43 @@ impl Network {
     }
 
     /// Removes the per-message fault of this plan event.
-    pub(super) fn end_disturbance(&mut self, event: u64) {
-        self.disturbances.retain(|(id, _)| *id != event);
-        self.copies.clear();
+    pub(super) fn end_message_fault(&mut self, event: u64) {
+        self.message_faults.retain(|(id, _)| *id != event);
+        self.duplicate_delays.clear();
     }
 
     /// Counts a new message, and returns its id.
     #[inline(always)]
     fn count_sent(&mut self, route: Route) -> u64 {
-        self.count(route, |counts| {
+        self.update_counts(route, |counts| {
             counts.send += 1;
             counts.msg += 1;
         });
-        self.ids += 1;
-        self.ids - 1
+        self.message_count += 1;
+        self.message_count - 1
     }
 
-    fn count(&mut self, route: Route, of: impl Fn(&mut Counts)) {
+    fn update_counts(&mut self, route: Route, of: impl Fn(&mut Counts)) {
         let counts = match route {
-            Route::Client => &mut self.net.clients,
-            Route::Servers => &mut self.net.servers,
+            Route::Client => &mut self.counts.clients,
+            Route::Servers => &mut self.counts.servers,
             Route::Local => return,
         };
         of(counts);
-        of(&mut self.net.all);
+        of(&mut self.counts.all);
     }
 }
 
 impl Link {
     /// Counts a message and returns the number of earlier messages with this name on the link.
-    fn carry(&mut self, name: Symbol) -> u64 {
-        match self.carried.iter_mut().find(|(symbol, _)| *symbol == name) {
+    fn count_message(&mut self, name: Symbol) -> u64 {
+        match self.sent_counts.iter_mut().find(|(symbol, _)| *symbol == name) {
             Some((_, count)) => {
                 *count += 1;
                 *count
             }
             None => {
-                self.carried.push((name, 0));
+                self.sent_counts.push((name, 0));
                 0
             }
         }
@@ -296,17 +296,27 @@ impl Link {
 impl World {
     /// Sends a message, taking its body.
     #[inline(always)]
-    pub(super) fn post(&mut self, src: ActorId, message: &mut Outgoing, cause: Option<u64>) {
-        if self.twins.pairs() == 0 {
-            self.post_to_one(src, message, cause);
+    pub(super) fn send_message(
+        &mut self,
+        src: ActorId,
+        message: &mut Outgoing,
+        cause: Option<u64>,
+    ) {
+        if self.twins.pair_count() == 0 {
+            self.send_to_actor(src, message, cause);
         } else {
-            self.post_among_twins(src, message, cause);
+            self.send_with_twins(src, message, cause);
         }
     }
 
     /// Sends a message to exactly the actor that it names.
-    pub(super) fn post_to_one(&mut self, src: ActorId, message: &mut Outgoing, cause: Option<u64>) {
-        let name = self.network.symbols.of(&message.name);
+    pub(super) fn send_to_actor(
+        &mut self,
+        src: ActorId,
+        message: &mut Outgoing,
+        cause: Option<u64>,
+    ) {
+        let name = self.network.symbols.intern_cached(&message.name);
         let dest = message.to;
         let to = self.actors.get(dest.index());
         let route = self.route(src, to);
@@ -314,47 +324,49 @@ impl World {
         let is_known = to.is_some_and(|to| to.host.is_some() && to.state != State::Gone);
         let id = self.network.count_sent(route);
         let link_queue_max = self.bounds.link_queue_max;
-        let place = self.network.place(src, dest);
+        let place = self.network.link_index(src, dest);
         let link = self.network.link_at(place);
-        let k = link.carry(name);
+        let k = link.count_message(name);
         let is_full = is_known && link.in_flight >= link_queue_max;
         link.in_flight += u32::from(is_known && !is_full);
-        let departure = || Departure { id, src, link: place, name, k, cause };
+        let departure = || SendMetadata { id, src, link: place, name, k, cause };
         let ends = u64::from(dest.0) << 32 | u64::from(src.0);
         if route == Route::Servers {
-            self.watch_for_storm(src, name, k);
+            self.monitor_message_storm(src, name, k);
         }
         let (name_hash, body_hash) = (self.network.symbols.hash(name), xxh3_64(&message.body));
-        self.hash.fold_all([ends, name_hash, body_hash]);
-        let (mut delay, mut is_dropped) = (self.network.delay(route, message.lineage), false);
-        let is_struck = self.has_send_hook();
+        self.hash.update_three([ends, name_hash, body_hash]);
+        let mut delay = self.network.base_latency(route, message.lineage);
+        let (is_struck, mut is_dropped) = (self.has_send_hook(), false);
         if is_struck {
-            (delay, is_dropped) = self.hook_send(departure(), message, delay);
-            if self.postpone(departure(), message, route) {
+            (delay, is_dropped) = self.run_send_hook(departure(), message, delay);
+            if self.offer_to_scheduler(departure(), message, route) {
                 return;
             }
         }
         let due = self.now.saturating_add(delay);
-        let sent = self.journal.next();
+        let sent = self.journal.next_line_number();
         let fate = if is_known { is_dropped.then_some("drop") } else { Some("nowhere") };
-        self.write_send((departure(), 0), message, (due, fate));
+        self.trace_send((departure(), 0), message, (due, fate));
         if self.triggers.is_armed() {
-            self.see_message(src, dest, name, sent, true);
+            self.match_message_triggers(src, dest, name, sent, true);
         }
         if !is_known {
-            self.network.net.undeliverable += 1;
+            self.network.counts.undeliverable += 1;
         } else if is_dropped {
             self.network.link_at(place).in_flight -= u32::from(!is_full);
         } else if is_full {
-            self.lose((dest, id), sent, "queue");
+            self.record_lost_message((dest, id), sent, "queue");
         } else {
-            if is_struck && !self.network.copies.is_empty() {
-                self.post_copies(departure(), message, route);
+            if is_struck && !self.network.duplicate_delays.is_empty() {
+                self.send_duplicates(departure(), message, route);
             }
             self.network.body_bytes += message.body.len();
             let line_no = self.network.posted_line;
-            if is_struck && let Some(touches) = self.touches(departure(), message.to, (sent, due)) {
-                return self.send_touched(departure(), message, route, touches);
+            if is_struck
+                && let Some(touches) = self.match_timed_edits(departure(), message.to, (sent, due))
+            {
+                return self.send_edited(departure(), message, route, touches);
             }
             self.queue.push_with(due, || Event::Deliver {
                 envelope: Envelope {
@@ -381,21 +393,26 @@ impl World {
     #[inline(always)]
     fn has_send_hook(&self) -> bool {
         !self.plan.edits.is_empty()
-            || !self.network.disturbances.is_empty()
-            || !self.late.planned.is_empty()
+            || !self.network.message_faults.is_empty()
+            || !self.late_deliveries.planned.is_empty()
             || self.observations.is_some()
     }
 
     /// Shows a message to the scheduler. Returns `true` if the plan delivers it late instead of as
     /// usual, in which case it has left its link.
     #[cold]
-    fn postpone(&mut self, departure: Departure, message: &Outgoing, route: Route) -> bool {
-        let Departure { id, src: from, name, k, .. } = departure;
+    fn offer_to_scheduler(
+        &mut self,
+        departure: SendMetadata,
+        message: &Outgoing,
+        route: Route,
+    ) -> bool {
+        let SendMetadata { id, src: from, name, k, .. } = departure;
         if route != Route::Local {
-            self.note_observation(|| Observation::Sent { id, from, to: message.to, name, k });
+            self.record_observation(|| Observation::Sent { id, from, to: message.to, name, k });
         }
-        let Some(due) = self.retain(departure, message) else { return false };
-        self.write_send((departure, 0), message, (due, None));
+        let Some(due) = self.retain_for_late_delivery(departure, message) else { return false };
+        self.trace_send((departure, 0), message, (due, None));
         let link = self.network.link_at(departure.link);
         link.in_flight = link.in_flight.saturating_sub(1);
         true
@@ -404,12 +421,17 @@ impl World {
     /// Schedules the duplicates of a message. Each has its own lineage, so handling it yields
     /// different draws than the original.
     #[cold]
-    pub(super) fn post_copies(&mut self, departure: Departure, message: &Outgoing, route: Route) {
+    pub(super) fn send_duplicates(
+        &mut self,
+        departure: SendMetadata,
+        message: &Outgoing,
+        route: Route,
+    ) {
         let (src, dest) = (departure.src, message.to);
-        for (copy, delay) in (1..).zip(std::mem::take(&mut self.network.copies)) {
+        for (copy, delay) in (1..).zip(std::mem::take(&mut self.network.duplicate_delays)) {
             let due = self.now.saturating_add(delay);
-            let sent = self.journal.next();
-            self.write_send((departure, copy), message, (due, None));
+            let sent = self.journal.next_line_number();
+            self.trace_send((departure, copy), message, (due, None));
             let link = departure.link;
             self.network.link_at(link).in_flight += 1;
             self.network.body_bytes += message.body.len();
@@ -434,55 +456,65 @@ impl World {
     /// The send hook. Returns the message's delay and whether it is lost. Faults that drop,
     /// duplicate, delay or modify a message belong here and nowhere else.
     #[cold]
-    fn hook_send(&mut self, departure: Departure, message: &Outgoing, delay: u64) -> (u64, bool) {
-        let (delay, is_lost) = self.disturbed(departure, message, delay);
-        let (delay, is_dropped) = self.edited(departure, message.to, delay);
+    fn run_send_hook(
+        &mut self,
+        departure: SendMetadata,
+        message: &Outgoing,
+        delay: u64,
+    ) -> (u64, bool) {
+        let (delay, is_lost) = self.apply_message_faults(departure, message, delay);
+        let (delay, is_dropped) = self.apply_edits(departure, message.to, delay);
         (delay, is_lost || is_dropped)
     }
 
     /// Applies the active faults to a message. Messages to or from clients and services are not
     /// affected.
     #[cold]
-    fn disturbed(&mut self, departure: Departure, message: &Outgoing, delay: u64) -> (u64, bool) {
+    fn apply_message_faults(
+        &mut self,
+        departure: SendMetadata,
+        message: &Outgoing,
+        delay: u64,
+    ) -> (u64, bool) {
         let ends = (departure.src, message.to);
         let (mut longer, mut is_lost) = (delay, false);
-        self.network.copies.clear();
+        self.network.duplicate_delays.clear();
         let is_node =
             |id: ActorId| self.actors.get(id.index()).is_some_and(|actor| actor.role == Role::Node);
         if !is_node(ends.0) || !is_node(ends.1) {
             return (delay, false);
         }
-        for (fault, disturbance) in &self.network.disturbances {
+        for (fault, disturbance) in &self.network.message_faults {
             let seed = (self.plan.seed, *fault);
-            match (disturbance.strikes(seed, ends, message.lineage), disturbance.trouble) {
+            match (disturbance.draw_delay(seed, ends, message.lineage), disturbance.trouble) {
                 (None, _) => {}
-                (Some(_), Trouble::Loss) => is_lost = true,
-                (Some(late), Trouble::Delay) => longer = longer.saturating_add(late),
-                (Some(late), Trouble::Copy) => {
-                    self.network.copies.push(delay.saturating_add(late));
+                (Some(_), NetworkFaultEffect::Loss) => is_lost = true,
+                (Some(late), NetworkFaultEffect::Delay) => longer = longer.saturating_add(late),
+                (Some(late), NetworkFaultEffect::Copy) => {
+                    self.network.duplicate_delays.push(delay.saturating_add(late));
                 }
             }
         }
         if is_lost {
-            self.network.copies.clear();
+            self.network.duplicate_delays.clear();
         }
-        let copies = self.network.copies.len() as u64;
+        let copies = self.network.duplicate_delays.len() as u64;
         if is_lost || longer > delay || copies > 0 {
-            self.hash.fold_all([longer, u64::from(is_lost) << 32 | copies, departure.id]);
+            self.hash.update_three([longer, u64::from(is_lost) << 32 | copies, departure.id]);
         }
         (longer, is_lost)
     }
 
     /// Applies the plan's `drop` and `delay` edits to a message.
     #[cold]
-    fn edited(&mut self, departure: Departure, to: ActorId, mut delay: u64) -> (u64, bool) {
+    fn apply_edits(&mut self, departure: SendMetadata, to: ActorId, mut delay: u64) -> (u64, bool) {
         let name = self.network.symbols.text(departure.name);
         let (from, to) = (self.name(departure.src), self.name(to));
-        let leaving = OutgoingMessage { from, to, name, k: departure.k };
+        let leaving = OutgoingMessage { from, to, name, link_sequence: departure.k };
         let mut is_dropped = false;
         let (now, mut met) = (self.now, Vec::new());
         for (at, edit) in self.plan.edits.iter().enumerate() {
-            if !edit.is_about(leaving) {
+            if !edit.applies_to(leaving) {
                 continue;
             }
             let longer = match edit {
@@ -498,19 +530,26 @@ impl World {
             met.push((at, now.saturating_add(longer)));
         }
         if !met.is_empty() {
-            self.hash.fold_all([delay, u64::from(is_dropped), departure.id]);
+            self.hash.update_three([delay, u64::from(is_dropped), departure.id]);
         }
         for (at, until_ns) in met {
             self.edits_matched[at] = true;
-            let what = RecordedWhat::Edited { until_ns };
-            self.history.push(Recorded { time_ns: now, what });
+            let what = RecordKind::Edited { until_ns };
+            self.history.push(HistoryRecord { time_ns: now, what });
         }
         (delay, is_dropped)
     }
 
     /// Matches a sent or delivered message against the armed triggers.
     #[cold]
-    fn see_message(&mut self, src: ActorId, dest: ActorId, name: Symbol, line: u64, leaves: bool) {
+    fn match_message_triggers(
+        &mut self,
+        src: ActorId,
+        dest: ActorId,
+        name: Symbol,
+        line: u64,
+        leaves: bool,
+    ) {
         let of = |id: ActorId| self.actors.get(id.index()).map_or("?", |actor| &*actor.name);
         let (name, from, to) = (self.network.symbols.text(name), of(src), of(dest));
         let happening = if leaves {
@@ -518,7 +557,7 @@ impl World {
         } else {
             TriggerEvent::Received { name, from, to }
         };
-        self.triggers.see(happening, line);
+        self.triggers.match_event(happening, line);
     }
 
     /// Delivers a message that is due, in place and without copying. Returns the recipient if it is
@@ -533,7 +572,7 @@ impl World {
         let (src, dest, id, name) = (envelope.src, envelope.dest, envelope.id, envelope.name);
         let (sent, line_no) = (*sent, *line_no);
         let receiver = &self.actors[dest.index()];
-        let lost = self.network.hook_delivery(*link, *transit, src == dest);
+        let lost = self.network.run_delivery_hook(*link, *transit, src == dest);
         // A message to an actor that is not up is lost, unless a real client is to find that out.
         let is_down = receiver.state != State::Up
             && (receiver.role != Role::Node || self.real_network.is_none());
@@ -546,14 +585,14 @@ impl World {
         }
         self.network.body_bytes -= envelope.body.len();
         if let Some(why) = lost {
-            self.lose((dest, id), sent, why);
+            self.record_lost_message((dest, id), sent, why);
             return None;
         }
         let host = receiver.host?;
-        self.network.late(self.now.saturating_sub(due));
+        self.network.record_lateness(self.now.saturating_sub(due));
         let route = *route;
-        self.network.count(route, |counts| counts.recv += 1);
-        let e = self.journal.next();
+        self.network.update_counts(route, |counts| counts.recv += 1);
+        let e = self.journal.next_line_number();
         self.out.clear();
         let at = self.moment(e, envelope.lineage);
         let text = self.network.symbols.text(name);
@@ -564,7 +603,7 @@ impl World {
         let envelope = disguised.as_deref().unwrap_or(envelope);
         let from = &*self.actors[envelope.src.index()].name;
         let input = HostInput::Message { to: dest, envelope, name: text, src: from };
-        let may_tear = self.triggers.is_armed() && self.triggers.awaits_write_of(&receiver.name);
+        let may_tear = self.triggers.is_armed() && self.triggers.is_armed_for_write(&receiver.name);
         if may_tear {
             self.hosts[host].watch_files();
         }
@@ -573,123 +612,128 @@ impl World {
         {
             self.unflushed.push(host);
         }
-        if self.journal.is_on() {
-            self.journal.received((e, self.now), &self.actors[dest.index()].text, sent);
+        if self.journal.is_enabled() {
+            self.journal.write_receive((e, self.now), &self.actors[dest.index()].text, sent);
         } else {
-            self.journal.skip();
+            self.journal.skip_line();
         }
-        self.fold(3, dest, id);
-        self.note_observation(|| match route {
+        self.hash_event(3, dest, id);
+        self.record_observation(|| match route {
             Route::Local => Observation::Timer { actor: dest },
             _ => Observation::Received { id, from: src, to: dest, name },
         });
         if self.triggers.is_armed() {
-            self.see_message(src, dest, name, e, false);
+            self.match_message_triggers(src, dest, name, e, false);
         }
         if may_tear && self.hosts[host].tear_write(at.lineage.0) {
-            self.die_in_write(dest, e);
+            self.handle_torn_write(dest, e);
         }
         if let Event::Deliver { envelope, .. } = self.queue.event_mut(slot) {
-            self.out.effects.reuse(&mut envelope.body);
+            self.out.effects.recycle_buffer(&mut envelope.body);
         }
         // A node's findings concern itself, not the message that it received.
         let is_node = self.actors[dest.index()].role == Role::Node;
         self.network.delivered_line = if is_node { 0 } else { line_no };
-        self.interpret(e);
+        self.execute_outputs(e);
         self.network.delivered_line = 0;
         None
     }
 
     /// Handles a torn write. The node dies before it can send anything.
     #[cold]
-    fn die_in_write(&mut self, node: ActorId, e: u64) {
+    fn handle_torn_write(&mut self, node: ActorId, e: u64) {
         self.out.list.retain(|output| !matches!(output, Output::Spoken(_)));
         let node = &self.actors[node.index()].name;
-        self.triggers.see(TriggerEvent::Write { file: Trigger::ANY_FILE, node }, e);
+        self.triggers.match_event(TriggerEvent::Write { file: Trigger::ANY_FILE, node }, e);
     }
 
-    pub(super) fn lose(&mut self, (dest, id): (ActorId, u64), sent: u64, why: &'static str) {
+    pub(super) fn record_lost_message(
+        &mut self,
+        (dest, id): (ActorId, u64),
+        sent: u64,
+        why: &'static str,
+    ) {
         if why == CUT
             && let Some(count) = self.marks.get_mut(CUT_MESSAGES)
         {
             *count += 1;
         }
-        let e = self.journal.next();
+        let e = self.journal.next_line_number();
         let mut line = Line::new(e, self.now, Kind::Lost, &self.actors[dest.index()].name);
         line.of = Some(sent);
         line.why = Some(why.into());
-        self.journal.line(&line);
-        self.fold(4, dest, id);
-        self.note_observation(|| Observation::Lost { id });
+        self.journal.write_line(&line);
+        self.hash_event(4, dest, id);
+        self.record_observation(|| Observation::Lost { id });
     }
 
     /// Records all messages that are still in flight at the end of the run as lost.
-    pub(super) fn lose_the_rest(&mut self) {
-        if !self.journal.is_on() {
+    pub(super) fn drop_in_flight_messages(&mut self) {
+        if !self.journal.is_enabled() {
             return;
         }
         for id in 0..self.actors.len() {
-            self.lose_inbox(ActorId(u32::try_from(id).expect("fewer than 2^32 actors")), "end");
+            self.discard_inbox(ActorId(u32::try_from(id).expect("fewer than 2^32 actors")), "end");
         }
         while let Some((_, slot)) = self.queue.pop() {
             let Event::Deliver { envelope, sent, .. } = self.queue.event(&slot) else { continue };
-            let e = self.journal.next();
+            let e = self.journal.next_line_number();
             let mut line =
                 Line::new(e, self.now, Kind::Lost, &self.actors[envelope.dest.index()].name);
             line.of = Some(*sent);
             line.why = Some("end".into());
-            self.journal.line(&line);
+            self.journal.write_line(&line);
         }
     }
 
     /// Records a finding about an actor and writes it to the trace. The number of findings is
     /// capped, in case a node misbehaves endlessly.
-    pub(super) fn find(&mut self, actor: ActorId, finding: Finding, cause: Option<u64>) {
-        if self.findings.len() >= FINDINGS_MAX || self.is_excused(actor) {
+    pub(super) fn record_finding(&mut self, actor: ActorId, finding: Finding, cause: Option<u64>) {
+        if self.findings.len() >= FINDINGS_MAX || self.ignores_errors_from(actor) {
             return;
         }
-        let e = self.journal.next();
+        let e = self.journal.next_line_number();
         let mut line = Line::new(e, self.now, Kind::Line, &self.actors[actor.index()].name);
         line.c = cause;
         line.code = Some(finding.code.into());
         line.text = Some(finding.what.as_str().into());
-        self.journal.line(&line);
+        self.journal.write_line(&line);
         self.findings.push((e, finding));
     }
 
     #[inline(always)]
-    pub(super) fn write_send(
+    pub(super) fn trace_send(
         &mut self,
-        departure: (Departure, u64),
+        departure: (SendMetadata, u64),
         message: &Outgoing,
         due: (u64, Option<&'static str>),
     ) {
-        if self.journal.is_on() {
-            self.write_sent(departure, message, due);
+        if self.journal.is_enabled() {
+            self.write_send_line(departure, message, due);
         } else {
-            self.journal.skip();
+            self.journal.skip_line();
         }
     }
 
     #[inline(never)]
-    fn write_sent(
+    fn write_send_line(
         &mut self,
-        (departure, copy): (Departure, u64),
+        (departure, copy): (SendMetadata, u64),
         message: &Outgoing,
         (due, fate): (u64, Option<&'static str>),
     ) {
         let dest = self.actors.get(message.to.index());
-        self.journal.sent(&Sent {
-            e: self.journal.next(),
-            t: self.now,
+        self.journal.write_send(&SendRecord {
+            line_number: self.journal.next_line_number(),
+            time_ns: self.now,
             src: &self.actors[departure.src.index()].text,
             cause: departure.cause,
             dest: dest.map_or(&self.network.unknown_recipient, |actor| &actor.text),
             id: departure.id,
             link: departure.k,
-            name: self.network.symbols.line(departure.name),
+            name: self.network.symbols.trace_fragment(departure.name),
             msg_id: message.msg_id,
-            re: message.in_reply_to,
+            in_reply_to: message.in_reply_to,
             due: Some(due).filter(|_| fate.is_none()),
             fate,
             copy: Some(copy).filter(|&copy| copy > 0),

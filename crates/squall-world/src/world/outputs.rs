@@ -5,12 +5,12 @@ use std::borrow::Cow;
 use serde_json::value::RawValue;
 use squall_history::trace::{Kind, Line, Role};
 use squall_node::{
-    ActorId, Duration, Effect, Lineage, Position, Token, View, draw_key, scale, word,
+    ActorId, Duration, Effect, Lineage, Position, Token, View, draw_key, random_word, scale,
 };
 
-use super::{Actor, End, Event, Recorded, RecordedWhat, State, Turn, World};
+use super::{Actor, End, Event, HistoryRecord, LifecycleTransition, RecordKind, State, World};
 use crate::host::{self, Finding, Notice, Op, Output, Phase};
-use crate::journal::Done;
+use crate::journal::OperationRecord;
 use crate::trigger::TriggerEvent;
 
 /// The cause recorded for unsolicited process output.
@@ -20,14 +20,14 @@ const DOMAIN_SYNC: u64 = 0x7379_6e63_0000_0001;
 
 impl World {
     /// Executes the outputs that a host produced for event `e`, which may be [`UNSOLICITED`].
-    pub(super) fn interpret(&mut self, e: u64) {
+    pub(super) fn execute_outputs(&mut self, e: u64) {
         let from = self.out.from;
         if self.out.effects.reads.calls > 0 {
             self.charge_reads(from, e);
         }
         let mut effects = std::mem::take(&mut self.out.effects.list);
         for effect in &mut effects {
-            self.effect(from, effect, e);
+            self.execute_effect(from, effect, e);
         }
         effects.clear();
         let before = std::mem::replace(&mut self.out.effects.list, effects);
@@ -36,15 +36,15 @@ impl World {
             std::mem::forget(before);
         }
         if !self.out.list.is_empty() {
-            self.carry_out_the_rest(e);
+            self.execute_remaining_outputs(e);
         }
     }
 
     #[inline(never)]
-    fn carry_out_the_rest(&mut self, e: u64) {
+    fn execute_remaining_outputs(&mut self, e: u64) {
         let mut list = std::mem::take(&mut self.out.list);
         for output in list.drain(..) {
-            self.output(output, e);
+            self.execute_output(output, e);
         }
         self.out.list = list;
     }
@@ -52,36 +52,38 @@ impl World {
     /// Executes an effect from a node's driver. Messages and timers are the fast path, and messages
     /// are sent in place.
     #[inline(always)]
-    pub(super) fn effect(&mut self, actor: ActorId, effect: &mut Effect, e: u64) {
+    pub(super) fn execute_effect(&mut self, actor: ActorId, effect: &mut Effect, e: u64) {
         match effect {
             Effect::Send(message) => {
                 let cause = message.cause.0;
-                self.post(actor, message, Some(cause));
+                self.send_message(actor, message, Some(cause));
             }
             Effect::Arm { token, after, lineage, name } => {
-                self.arm(actor, (*token, *lineage), *after, e, name.take());
+                self.arm_timer(actor, (*token, *lineage), *after, e, name.take());
             }
-            _ => self.other_effect(actor, effect, e),
+            _ => self.execute_uncommon_effect(actor, effect, e),
         }
     }
 
     #[inline(never)]
-    fn other_effect(&mut self, actor: ActorId, effect: &mut Effect, e: u64) {
+    fn execute_uncommon_effect(&mut self, actor: ActorId, effect: &mut Effect, e: u64) {
         match effect {
             Effect::Send(_) | Effect::Arm { .. } => unreachable!("handled by the caller"),
-            Effect::Sync { upto, lineage } => self.sync(actor, *upto, *lineage, e),
+            Effect::Sync { upto, lineage } => self.schedule_sync(actor, *upto, *lineage, e),
             Effect::Wrote { file, bytes, position } => {
-                self.wrote(actor, e, file, (*bytes as u64, *position));
+                self.record_write(actor, e, file, (*bytes as u64, *position));
             }
-            Effect::Note { name, fields } => self.note(actor, e, name, fields),
-            Effect::View(view) => self.view(actor, e, view),
-            Effect::Check { check, name } => self.check(actor, (*check, *name), e),
-            Effect::Agree { name, key, value } => self.agree(actor, (name, *key), *value, e),
+            Effect::Note { name, fields } => self.record_note(actor, e, name, fields),
+            Effect::View(view) => self.record_view(actor, e, view),
+            Effect::Check { check, name } => self.record_assertion(actor, (*check, *name), e),
+            Effect::Agree { name, key, value } => {
+                self.check_built_in_claim(actor, (name, *key), *value, e);
+            }
             Effect::Late { from, in_reply_to } => {
                 let mut fields = View::default();
                 fields.set("from", self.name(*from));
                 fields.set("in_reply_to", *in_reply_to);
-                self.note(actor, e, "late", &fields);
+                self.record_note(actor, e, "late", &fields);
             }
             Effect::Undecodable { from, name, error } => {
                 let from = self.name(*from);
@@ -95,21 +97,21 @@ impl World {
                     what,
                     help: "send the message in the form that its receiver expects".to_owned(),
                 };
-                self.find(actor, finding, told(e));
+                self.record_finding(actor, finding, traced_cause(e));
             }
-            Effect::Halt { reason } => self.halted(actor, std::mem::take(reason), e),
+            Effect::Halt { reason } => self.handle_halt(actor, std::mem::take(reason), e),
         }
     }
 
-    fn output(&mut self, output: Output, e: u64) {
+    fn execute_output(&mut self, output: Output, e: u64) {
         match output {
             Output::Send { from, mut message } => {
                 let cause = message.cause.0;
-                self.post(from, &mut message, Some(cause));
+                self.send_message(from, &mut message, Some(cause));
             }
-            Output::Spoken(spoken) => self.spoken(spoken),
+            Output::Spoken(spoken) => self.handle_printed_message(spoken),
             Output::Arm { actor, token, after, lineage, name } => {
-                self.arm(actor, (token, lineage), after, e, name);
+                self.arm_timer(actor, (token, lineage), after, e, name);
             }
             Output::Wake { actor, token, after, lineage } => {
                 let due = self.now.saturating_add(after.0);
@@ -118,9 +120,9 @@ impl World {
                 let timer = Event::Timer { actor, incarnation, token, armed, lineage, name };
                 self.queue.push_planned(due, timer);
             }
-            Output::Line(line) => self.line(line, e),
-            Output::Exit { actor, status } => self.exited(actor, status, e),
-            Output::Op(op) => self.op(op, e),
+            Output::Line(line) => self.record_host_line(line, e),
+            Output::Exit { actor, status } => self.handle_exit(actor, status, e),
+            Output::Op(op) => self.record_op(op, e),
             Output::Open { actor, name } => {
                 assert_eq!(actor.index(), self.actors.len(), "clients open with the next free id");
                 self.names.insert(name.clone(), actor);
@@ -134,10 +136,10 @@ impl World {
                     network.disconnect(&client.name);
                 }
             }
-            Output::Phase(phase) => self.enter(phase, e),
+            Output::Phase(phase) => self.enter_phase(phase, e),
             Output::Ready { node } => {
-                self.actors[node.index()].is_back = true;
-                self.take_turn(node, Turn::Ready);
+                self.actors[node.index()].is_ready = true;
+                self.record_lifecycle_change(node, LifecycleTransition::Ready);
             }
             Output::CloseInput { node } => self.close_input(node, e),
             // If a limit has already ended the run, that result stands.
@@ -151,11 +153,11 @@ impl World {
         if host.is_some_and(|host| self.hosts[host].has_unread_input()) {
             return self.notify_clients(node, Notice::NotReading, e);
         }
-        self.actors[node.index()].is_closed = true;
-        self.change(node, host::Life::CloseInput, e, Lineage::default());
+        self.actors[node.index()].is_input_closed = true;
+        self.apply_lifecycle_change(node, host::LifecycleChange::CloseInput, e, Lineage::default());
     }
 
-    fn arm(
+    fn arm_timer(
         &mut self,
         actor: ActorId,
         (token, lineage): (Token, Lineage),
@@ -163,7 +165,7 @@ impl World {
         e: u64,
         name: Option<String>,
     ) {
-        self.hash.fold(after.0);
+        self.hash.update(after.0);
         let incarnation = self.actors.get(actor.index()).map_or(0, |actor| actor.incarnation);
         let name = name.map(String::into_boxed_str);
         let due = self.now.saturating_add(after.0);
@@ -178,145 +180,148 @@ impl World {
         });
     }
 
-    fn sync(&mut self, actor: ActorId, upto: Position, lineage: Lineage, e: u64) {
+    fn schedule_sync(&mut self, actor: ActorId, upto: Position, lineage: Lineage, e: u64) {
         let [min, max] = self.plan.disk.sync_us;
         let span = max.saturating_sub(min).saturating_mul(1_000);
-        let drawn = word(draw_key(self.plan.seed, DOMAIN_SYNC, lineage.0, 0), 0, 0);
+        let drawn = random_word(draw_key(self.plan.seed, DOMAIN_SYNC, lineage.0, 0), 0, 0);
         let latency = min.saturating_mul(1_000) + scale(drawn, span + 1);
-        let latency = latency.saturating_add(self.slowness(actor, lineage));
-        self.hash.fold(latency);
+        let latency = latency.saturating_add(self.extra_disk_latency(actor, lineage));
+        self.hash.update(latency);
         let incarnation = self.actors[actor.index()].incarnation;
         if self.triggers.is_armed() {
             let node = &self.actors[actor.index()].name;
-            self.triggers.see(TriggerEvent::SyncStart { node }, self.journal.next());
+            self.triggers
+                .match_event(TriggerEvent::SyncStart { node }, self.journal.next_line_number());
         }
-        self.disk_line(actor, e, "sync", |line| line.position = Some(upto.0));
+        self.trace_disk_event(actor, e, "sync", |line| line.position = Some(upto.0));
         let (due, told) = (self.now.saturating_add(latency), None);
         self.queue.push(due, Event::Synced { actor, incarnation, upto, cause: e, lineage, told });
     }
 
-    fn wrote(&mut self, actor: ActorId, e: u64, file: &str, (bytes, at): (u64, Position)) {
+    fn record_write(&mut self, actor: ActorId, e: u64, file: &str, (bytes, at): (u64, Position)) {
         if self.triggers.is_armed() {
             let node = &self.actors[actor.index()].name;
-            self.triggers.see(TriggerEvent::Write { file, node }, self.journal.next());
+            self.triggers
+                .match_event(TriggerEvent::Write { file, node }, self.journal.next_line_number());
         }
-        self.disk_line(actor, e, "write", |line| {
+        self.trace_disk_event(actor, e, "write", |line| {
             line.file = Some(Cow::Owned(file.to_owned()));
             line.bytes = Some(bytes);
             line.position = Some(at.0);
         });
     }
 
-    pub(super) fn disk_line(
+    pub(super) fn trace_disk_event(
         &mut self,
         actor: ActorId,
         cause: u64,
         what: &'static str,
         fill: impl FnOnce(&mut Line<'_>),
     ) {
-        if !self.journal.is_on() {
-            self.journal.skip();
+        if !self.journal.is_enabled() {
+            self.journal.skip_line();
             return;
         }
-        let e = self.journal.next();
+        let e = self.journal.next_line_number();
         let mut line = Line::new(e, self.now, Kind::Disk, &self.actors[actor.index()].name);
-        line.c = told(cause);
+        line.c = traced_cause(cause);
         line.what_is_done = Some(what.into());
         fill(&mut line);
-        self.journal.line(&line);
+        self.journal.write_line(&line);
     }
 
-    fn note(&mut self, actor: ActorId, cause: u64, name: &str, fields: &View) {
+    fn record_note(&mut self, actor: ActorId, cause: u64, name: &str, fields: &View) {
         if self.triggers.is_armed() {
             let node = &self.actors[actor.index()].name;
-            self.triggers.see(TriggerEvent::Note { name, node }, self.journal.next());
+            self.triggers
+                .match_event(TriggerEvent::Note { name, node }, self.journal.next_line_number());
         }
-        if !self.journal.is_on() {
+        if !self.journal.is_enabled() {
             return;
         }
-        let e = self.journal.next();
-        let raw = named_values(fields);
+        let e = self.journal.next_line_number();
+        let raw = view_to_json(fields);
         let mut line = Line::new(e, self.now, Kind::Note, &self.actors[actor.index()].name);
-        line.c = told(cause);
+        line.c = traced_cause(cause);
         line.name = Some(name.into());
         line.fields = raw.as_deref();
-        self.journal.line(&line);
+        self.journal.write_line(&line);
     }
 
-    fn view(&mut self, actor: ActorId, cause: u64, view: &View) {
-        if !self.journal.is_on() {
+    fn record_view(&mut self, actor: ActorId, cause: u64, view: &View) {
+        if !self.journal.is_enabled() {
             return;
         }
-        let e = self.journal.next();
-        let raw = named_values(view);
+        let e = self.journal.next_line_number();
+        let raw = view_to_json(view);
         let mut line = Line::new(e, self.now, Kind::View, &self.actors[actor.index()].name);
-        line.c = told(cause);
+        line.c = traced_cause(cause);
         line.fields = raw.as_deref();
-        self.journal.line(&line);
+        self.journal.write_line(&line);
     }
 
-    fn line(&mut self, said: host::Line, cause: u64) {
+    fn record_host_line(&mut self, said: host::Line, cause: u64) {
         if let Some(mut finding) = said.finding {
             // The actor that checks a message does not know its stdout line number, so add it here.
             let heard = u64::from(self.network.delivered_line);
             finding.line_no = finding.line_no.or(Some(heard).filter(|&line| line > 0));
-            self.find(said.actor, finding, told(cause));
+            self.record_finding(said.actor, finding, traced_cause(cause));
             return;
         }
-        let e = self.journal.next();
+        let e = self.journal.next_line_number();
         let mut line = Line::new(e, self.now, Kind::Line, &self.actors[said.actor.index()].name);
-        line.c = told(cause);
+        line.c = traced_cause(cause);
         line.text = Some(said.text.as_str().into());
-        self.journal.line(&line);
+        self.journal.write_line(&line);
     }
 
     /// Handles a node that exited without an injected fault.
-    pub(super) fn exited(&mut self, id: ActorId, status: String, cause: u64) {
-        self.ended(id, (State::Exited, &status), cause);
-        if !self.actors[id.index()].is_closed && !self.is_excused(id) {
+    pub(super) fn handle_exit(&mut self, id: ActorId, status: String, cause: u64) {
+        self.record_exit(id, (State::Exited, &status), cause);
+        if !self.actors[id.index()].is_input_closed && !self.ignores_errors_from(id) {
             self.exits.push((id, status));
         }
     }
 
-    pub(super) fn ended(&mut self, id: ActorId, (state, status): (State, &str), cause: u64) {
-        let e = self.journal.next();
+    pub(super) fn record_exit(&mut self, id: ActorId, (state, status): (State, &str), cause: u64) {
+        let e = self.journal.next_line_number();
         let actor = &mut self.actors[id.index()];
         actor.state = state;
         let mut line = Line::new(e, self.now, Kind::Life, &actor.name);
-        line.c = told(cause);
+        line.c = traced_cause(cause);
         line.what_is_done = Some("exit".into());
         line.incarnation = Some(u64::from(actor.incarnation));
         line.status = Some(status.into());
-        self.journal.line(&line);
-        self.take_turn(id, Turn::Ended);
+        self.journal.write_line(&line);
+        self.record_lifecycle_change(id, LifecycleTransition::Ended);
         let notice = if state == State::Down { Notice::Killed } else { Notice::Exited };
         self.notify(id, notice, e, Lineage::default());
     }
 
-    fn op(&mut self, op: Op, cause: u64) {
-        let e = self.journal.next();
+    fn record_op(&mut self, op: Op, cause: u64) {
+        let e = self.journal.next_line_number();
         let index = self.history_index;
         self.history_index += 1;
-        if self.journal.is_on() {
+        if self.journal.is_enabled() {
             let text = |actor: ActorId| &self.actors[actor.index()].text;
             let (client, node) = (text(op.actor), op.node.map(text));
-            let done = Done { client, cause: told(cause), node, op: &op, index };
-            self.journal.operation((e, self.now), &done);
+            let done = OperationRecord { client, cause: traced_cause(cause), node, op: &op, index };
+            self.journal.write_operation((e, self.now), &done);
         } else {
-            self.journal.skip();
+            self.journal.skip_line();
         }
-        self.hash.bytes(op.value.as_bytes());
-        let what = RecordedWhat::Op(op);
-        self.history.push(Recorded { time_ns: self.now, what });
+        self.hash.update_bytes(op.value.as_bytes());
+        let what = RecordKind::Op(op);
+        self.history.push(HistoryRecord { time_ns: self.now, what });
         self.check_journal();
     }
 
-    fn enter(&mut self, phase: Phase, cause: u64) {
-        let e = self.journal.next();
+    fn enter_phase(&mut self, phase: Phase, cause: u64) {
+        let e = self.journal.next_line_number();
         let mut line = Line::new(e, self.now, Kind::Phase, "nemesis");
-        line.c = told(cause);
+        line.c = traced_cause(cause);
         line.name = Some(phase.name().into());
-        self.journal.line(&line);
+        self.journal.write_line(&line);
         self.phase = Some(phase);
         if let Some(network) = &mut self.real_network {
             network.enter(phase);
@@ -325,7 +330,7 @@ impl World {
             Phase::Main => self.schedule_faults(),
             Phase::Heal => {
                 self.end_all_faults();
-                self.release_held();
+                self.release_held_messages();
                 self.silence_twins();
             }
             Phase::Final => {}
@@ -334,12 +339,12 @@ impl World {
 }
 
 /// Converts a cause to its trace representation, in which [`UNSOLICITED`] is omitted.
-pub(super) fn told(cause: u64) -> Option<u64> {
+pub(super) fn traced_cause(cause: u64) -> Option<u64> {
     (cause != UNSOLICITED).then_some(cause)
 }
 
 /// Formats named values as a JSON object.
-fn named_values(view: &View) -> Option<Box<RawValue>> {
+fn view_to_json(view: &View) -> Option<Box<RawValue>> {
     let mut text = String::from("{");
     view.write_json(&mut text);
     text.push('}');

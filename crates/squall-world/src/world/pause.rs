@@ -4,7 +4,7 @@ use squall_history::trace::{Kind, Line};
 use squall_node::{ActorId, Lineage};
 
 use super::{Event, State, World};
-use crate::host::{Life, Notice};
+use crate::host::{LifecycleChange, Notice};
 
 impl World {
     /// Pauses a node immediately. A sync in progress still completes, because the disk keeps
@@ -17,10 +17,10 @@ impl World {
         actor.paused_by.push(fault);
         if actor.paused_by.len() == 1 {
             actor.is_busy = self.real_network.is_none();
-            self.life_line(id, "pause", cause);
-            self.fold(8, id, 0);
-            self.change(id, Life::Pause, cause, Lineage::default());
-            self.notify_whether_held(id, cause);
+            self.trace_lifecycle(id, "pause", cause);
+            self.hash_event(8, id, 0);
+            self.apply_lifecycle_change(id, LifecycleChange::Pause, cause, Lineage::default());
+            self.notify_blocked_status(id, cause);
         }
     }
 
@@ -45,26 +45,27 @@ impl World {
         }
         let actor = &mut self.actors[id.index()];
         actor.is_busy = actor.is_reading;
-        self.life_line(id, "resume", cause);
-        self.fold(9, id, 0);
-        self.change(id, Life::Resume, cause, Lineage::default());
-        self.notify_whether_held(id, cause);
+        self.trace_lifecycle(id, "resume", cause);
+        self.hash_event(9, id, 0);
+        self.apply_lifecycle_change(id, LifecycleChange::Resume, cause, Lineage::default());
+        self.notify_blocked_status(id, cause);
         !self.actors[id.index()].is_busy
     }
 
     /// Notifies the clients whether a node is blocked by a pause or a stalled disk.
-    pub(super) fn notify_whether_held(&mut self, id: ActorId, cause: u64) {
-        let is_held = !self.actors[id.index()].paused_by.is_empty() || self.is_stalled(id);
+    pub(super) fn notify_blocked_status(&mut self, id: ActorId, cause: u64) {
+        let is_held = !self.actors[id.index()].paused_by.is_empty() || self.is_disk_stalled(id);
         let notice = if is_held { Notice::Paused } else { Notice::Resumed };
         self.notify(id, notice, cause, Lineage::default());
     }
 
-    fn life_line(&mut self, id: ActorId, what: &'static str, cause: u64) {
+    fn trace_lifecycle(&mut self, id: ActorId, what: &'static str, cause: u64) {
         let actor = &self.actors[id.index()];
-        let mut line = Line::new(self.journal.next(), self.now, Kind::Life, &actor.name);
+        let mut line =
+            Line::new(self.journal.next_line_number(), self.now, Kind::Life, &actor.name);
         line.c = Some(cause);
         line.what_is_done = Some(what.into());
         line.incarnation = Some(u64::from(actor.incarnation));
-        self.journal.line(&line);
+        self.journal.write_line(&line);
     }
 }

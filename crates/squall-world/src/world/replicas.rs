@@ -21,7 +21,7 @@ impl World {
         if self.end != Some(End::Done) || !has_healed || !has_time {
             return;
         }
-        for (name, digests) in self.replicas() {
+        for (name, digests) in self.collect_digests() {
             if digests.len() > 1 {
                 self.report_disagreement(name, &digests);
             }
@@ -30,11 +30,11 @@ impl World {
 
     /// Collects the digests of all nodes. Nodes that are busy or not yet ready after a restart have
     /// not recovered, and are skipped.
-    fn replicas(&mut self) -> BTreeMap<&'static str, Digests> {
+    fn collect_digests(&mut self) -> BTreeMap<&'static str, Digests> {
         let mut replicas: BTreeMap<_, Digests> = BTreeMap::new();
         for at in 0..self.actors.len() {
             let actor = &self.actors[at];
-            let takes_part = actor.state == State::Up && actor.is_back && !actor.is_busy;
+            let takes_part = actor.state == State::Up && actor.is_ready && !actor.is_busy;
             if actor.role != Role::Node || !takes_part {
                 continue;
             }
@@ -45,7 +45,7 @@ impl World {
             }
             self.out.clear();
             let view = self.hosts[host].view(&mut self.out);
-            self.interpret(super::UNSOLICITED);
+            self.execute_outputs(super::UNSOLICITED);
             for (name, digest) in view.replicated {
                 replicas.entry(name).or_default().entry(digest).or_default().push(id);
             }
@@ -78,6 +78,6 @@ impl World {
             ),
             node,
         };
-        self.find(odd[0], finding, None);
+        self.record_finding(odd[0], finding, None);
     }
 }

@@ -21,7 +21,7 @@ pub struct Report {
     /// The number of trace lines, which is also the number that the verdict's line will get.
     pub lines: u64,
     /// Operations, faults and the resulting lifecycle changes, in order.
-    pub history: Vec<Recorded>,
+    pub history: Vec<HistoryRecord>,
     /// Message counts.
     pub net: Net,
     /// The findings, each with its line number in the trace.
@@ -69,17 +69,17 @@ pub enum End {
 
 /// A timestamped record that the verdict depends on.
 #[derive(Clone, Debug)]
-pub struct Recorded {
+pub struct HistoryRecord {
     /// Nanoseconds since the start.
     pub time_ns: u64,
     /// The content of the record.
-    pub what: RecordedWhat,
+    pub what: RecordKind,
 }
 
 /// The kinds of records that the verdict depends on: the operations and faults that form the
 /// history, and the times at which killed nodes came back.
 #[derive(Clone, Debug)]
-pub enum RecordedWhat {
+pub enum RecordKind {
     /// The invocation or completion of a client operation.
     Op(Op),
     /// The start or end of a fault.
@@ -101,13 +101,13 @@ pub enum RecordedWhat {
         /// The node.
         node: ActorId,
         /// The change.
-        turn: Turn,
+        turn: LifecycleTransition,
     },
 }
 
 /// A lifecycle change of a node that goes down or restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Turn {
+pub enum LifecycleTransition {
     /// The node was restarted.
     Started,
     /// The node reported that it is ready.

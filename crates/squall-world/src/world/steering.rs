@@ -9,7 +9,7 @@ use serde_json::Value;
 use squall_node::{ActorId, Lineage};
 
 use super::outputs::UNSOLICITED;
-use super::{Planned, Recorded, Report, World};
+use super::{HistoryRecord, PlannedFault, Report, World};
 use crate::plan::{EventPlan, Plan, PlanError, node_id};
 use crate::{LATE_DELIVERIES, LateDelivery, Symbol};
 
@@ -40,7 +40,7 @@ impl World {
     }
 
     #[inline(always)]
-    pub(super) fn note_observation(&mut self, observation: impl FnOnce() -> Observation) {
+    pub(super) fn record_observation(&mut self, observation: impl FnOnce() -> Observation) {
         if let Some(all) = &mut self.observations {
             all.push(observation());
         }
@@ -54,7 +54,7 @@ impl World {
 
     /// Returns the operations, faults and lifecycle changes so far.
     #[must_use]
-    pub fn recorded(&self) -> &[Recorded] {
+    pub fn recorded(&self) -> &[HistoryRecord] {
         &self.history
     }
 
@@ -75,7 +75,8 @@ impl World {
     /// # Errors
     /// Fails if the kind of fault, a key or a node is unknown.
     pub fn add_fault(&mut self, event: EventPlan) -> Result<usize, PlanError> {
-        self.faults.push(Planned::of(&event, &|name| node_id(&self.plan.nodes, name))?);
+        self.faults
+            .push(PlannedFault::from_event(&event, &|name| node_id(&self.plan.nodes, name))?);
         Arc::make_mut(&mut self.plan).events.push(event);
         self.schedule_fault(self.faults.len() - 1);
         Ok(self.faults.len() - 1)
@@ -85,15 +86,15 @@ impl World {
     pub fn end_fault(&mut self, index: usize, at_us: u64) {
         let event = &mut Arc::make_mut(&mut self.plan).events[index];
         event.for_us = event.for_us.min(at_us.saturating_sub(event.at_us.unwrap_or(0)));
-        self.schedule_end(index);
+        self.schedule_fault_end(index);
     }
 
     /// Adds a late delivery during the main phase. Unless it is a copy, the original must have been
     /// lost.
     pub fn add_late_delivery(&mut self, late: LateDelivery) {
         self.append_to_knob(LATE_DELIVERIES, serde_json::json!(late));
-        self.late.planned.push(late);
-        self.schedule_late(self.late.planned.len() - 1);
+        self.late_deliveries.planned.push(late);
+        self.schedule_late(self.late_deliveries.planned.len() - 1);
     }
 
     /// Adds an action of the clients during the main phase. If `knob` holds a list, `value` is
@@ -101,9 +102,9 @@ impl World {
     pub fn add_client_action(&mut self, knob: &str, value: Value) {
         if let Some(clients) = self.clients {
             self.out.clear();
-            let at = self.moment(self.journal.next(), Lineage::default());
+            let at = self.moment(self.journal.next_line_number(), Lineage::default());
             self.hosts[clients].add_action(at, knob, &value, &mut self.out);
-            self.interpret(UNSOLICITED);
+            self.execute_outputs(UNSOLICITED);
         }
         if self.plan.knobs.get(knob).is_some_and(Value::is_array) {
             self.append_to_knob(knob, value);
@@ -123,6 +124,6 @@ impl World {
     #[must_use]
     pub fn stop(mut self) -> Report {
         self.end.get_or_insert(super::End::Interrupted);
-        self.report()
+        self.into_report()
     }
 }

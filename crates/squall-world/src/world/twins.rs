@@ -10,7 +10,7 @@ impl World {
     /// copies, and partitions decide which of them receives it. Clients and services address a
     /// single copy, and the copies never hear from each other.
     #[cold]
-    pub(super) fn post_among_twins(
+    pub(super) fn send_with_twins(
         &mut self,
         src: ActorId,
         message: &mut Outgoing,
@@ -22,20 +22,20 @@ impl World {
                 message.to = src;
             } else {
                 let lineage = message.lineage.child(u64::MAX);
-                self.post_to_one(
+                self.send_to_actor(
                     src,
                     &mut Outgoing { to: twin, lineage, ..message.clone() },
                     cause,
                 );
             }
         }
-        self.post_to_one(src, message, cause);
+        self.send_to_actor(src, message, cause);
     }
 
     /// With an odd seed, drops all further messages from Byzantine nodes to other nodes. The honest
     /// nodes then have to recover without their help.
     pub(super) fn silence_twins(&mut self) {
-        if self.twins.pairs() == 0 || self.plan.seed.is_multiple_of(2) {
+        if self.twins.pair_count() == 0 || self.plan.seed.is_multiple_of(2) {
             return;
         }
         let (twins, nodes) = (self.twins, (0..).map(ActorId).take(self.plan.nodes.len()));
@@ -46,7 +46,7 @@ impl World {
 
     /// Returns whether an actor's errors are ignored. A Byzantine node may do anything, but it must
     /// start.
-    pub(super) fn is_excused(&self, actor: ActorId) -> bool {
+    pub(super) fn ignores_errors_from(&self, actor: ActorId) -> bool {
         self.phase.is_some() && self.twins.is_byzantine(actor)
     }
 }

@@ -8,42 +8,42 @@ use squall_node::task::{Async, AsyncNode, Cx};
 use squall_node::{ActorId, Sender};
 use squall_world::{Chain, End, Factory, Host, InProcess};
 
-use crate::stage::{Stage, Word, kill, say};
+use crate::fixture::{Scenario, TestMessage, kill_fault, scripted_request};
 
 /// Returns a cluster with a varied script and several faults.
-fn busy(seed: u64) -> Stage {
+fn busy_scenario(seed: u64) -> Scenario {
     let lines = (0..60).map(|i| {
         let word = ["put", "pass", "ball", "vote", "ring", "get", "serve"][i % 7];
-        say(i as u64 * 7, i % 3, word, 1 + i as u64 % 9)
+        scripted_request(i as u64 * 7, i % 3, word, 1 + i as u64 % 9)
     });
-    let mut partition = crate::stage::cut(100, 200, json!([["n0"], ["n1", "n2"]]));
+    let mut partition = crate::fixture::partition_fault(100, 200, json!([["n0"], ["n1", "n2"]]));
     partition["id"] = json!(2);
-    Stage {
+    Scenario {
         seed,
         latency_us: 20_000,
         dist: "exponential",
         sync_us: [200, 3_000],
-        events: vec![kill(50, 100, &["n1"], true), partition],
-        lines: lines.collect(),
-        ..Stage::default()
+        events: vec![kill_fault(50, 100, &["n1"], true), partition],
+        requests: lines.collect(),
+        ..Scenario::default()
     }
 }
 
 #[test]
 fn identical_plans_produce_identical_traces() {
     for seed in 0..20 {
-        let (first, second) = (busy(seed).run(), busy(seed).run());
+        let (first, second) = (busy_scenario(seed).run(), busy_scenario(seed).run());
         assert_eq!(first.trace, second.trace);
         assert_eq!(first.report.hash, second.report.hash);
         assert!(first.trace.lines().count() > 300, "something happens");
     }
-    assert_ne!(busy(1).run().report.hash, busy(2).run().report.hash);
+    assert_ne!(busy_scenario(1).run().report.hash, busy_scenario(2).run().report.hash);
 }
 
 #[test]
 fn observing_changes_nothing() {
     for seed in 0..20 {
-        let (seen, unseen) = (busy(seed).run().report, busy(seed).world().run());
+        let (seen, unseen) = (busy_scenario(seed).run().report, busy_scenario(seed).world().run());
         assert_eq!((seen.hash, seen.events), (unseen.hash, unseen.events));
         assert_eq!((seen.end_ns, seen.net), (unseen.end_ns, unseen.net));
         assert_eq!(seen.history.len(), unseen.history.len());
@@ -53,7 +53,7 @@ fn observing_changes_nothing() {
 #[test]
 fn fork_continues_like_its_original() {
     for seed in 0..10 {
-        let mut world = busy(seed).world();
+        let mut world = busy_scenario(seed).world();
         world.boot();
         // Fork in the middle of a partition, an incarnation or a sync.
         world.run_until(60_000_000 + seed * 20_000_000);
@@ -61,32 +61,37 @@ fn fork_continues_like_its_original() {
         assert_eq!((copy.hash(), copy.now_ns()), (world.hash(), world.now_ns()));
         let [first, second] = [world, copy].map(|mut world| {
             while world.end().is_none() {
-                world.turn();
+                world.handle_next_event();
             }
             (world.hash(), world.events(), world.now_ns(), world.end().cloned())
         });
         assert_eq!(first, second);
-        assert_eq!(first.0, busy(seed).world().run().hash, "and like a run that was not copied");
+        assert_eq!(
+            first.0,
+            busy_scenario(seed).world().run().hash,
+            "and like a run that was not copied"
+        );
     }
 }
 
 /// An async node.
-struct Dreamer;
+struct AsyncTestNode;
 
-impl AsyncNode for Dreamer {
-    type Message = Word;
+impl AsyncNode for AsyncTestNode {
+    type Message = TestMessage;
 
-    async fn handle(cx: Cx<Self>, from: Sender, body: Word) {
-        cx.reply(from, Word("put_ok".into(), body.1));
+    async fn handle(cx: Cx<Self>, from: Sender, body: TestMessage) {
+        cx.reply(from, TestMessage("put_ok".into(), body.1));
     }
 }
 
 #[test]
 fn world_with_an_async_node_cannot_be_forked() {
-    let stage = Stage { lines: vec![say(1, 0, "put", 5)], ..Stage::default() };
-    let with = |host: fn(InProcess<Async<Dreamer>>) -> Box<dyn Host>| {
+    let stage =
+        Scenario { requests: vec![scripted_request(1, 0, "put", 5)], ..Scenario::default() };
+    let with = |host: fn(InProcess<Async<AsyncTestNode>>) -> Box<dyn Host>| {
         stage.world_with(|me, names, members| {
-            let factory: Factory<Async<Dreamer>> = Arc::new(|| Async::new(Dreamer));
+            let factory: Factory<Async<AsyncTestNode>> = Arc::new(|| Async::new(AsyncTestNode));
             let (names, members) = (Arc::clone(names), Arc::clone(members));
             let node = InProcess::new(me, names, members, factory, stage.rules);
             (me == ActorId(0)).then(|| host(node))
@@ -95,13 +100,15 @@ fn world_with_an_async_node_cannot_be_forked() {
     let world = with(|node| Box::new(node));
     assert!(world.fork().is_none());
     let ran = stage.run_world(world);
-    assert_eq!(ran.answers()[&0], (1_000, json!(5)), "it runs all the same");
+    assert_eq!(ran.responses()[&0], (1_000, json!(5)), "it runs all the same");
 }
 
 #[test]
 fn hash_chain_finds_the_first_divergence() {
-    let stage =
-        Stage { lines: (0..10).map(|i| say(i * 10, 0, "put", i)).collect(), ..Stage::default() };
+    let stage = Scenario {
+        requests: (0..10).map(|i| scripted_request(i * 10, 0, "put", i)).collect(),
+        ..Scenario::default()
+    };
     let keep = || {
         let mut world = stage.world();
         world.chain(Chain::Keep(Vec::new()));
@@ -124,7 +131,7 @@ fn hash_chain_finds_the_first_divergence() {
     // write it. Each earlier put takes four events: the client's timer, the message, the sync and
     // the response. The fifth starts the same way, but has no sync.
     let other = stage.world_with(|me, names, members| {
-        let factory: Factory<Forgetful> = Arc::new(|| Forgetful);
+        let factory: Factory<NonPersistingNode> = Arc::new(|| NonPersistingNode);
         let (names, members) = (Arc::clone(names), Arc::clone(members));
         let node = InProcess::new(me, names, members, factory, stage.rules);
         (me == ActorId(0)).then(|| Box::new(node) as Box<dyn Host>)
@@ -134,10 +141,10 @@ fn hash_chain_finds_the_first_divergence() {
 
 /// A keeper that fails to persist the number 4.
 #[derive(Clone, Default)]
-struct Forgetful;
+struct NonPersistingNode;
 
-impl squall_node::Node for Forgetful {
-    type Message = Word;
+impl squall_node::Node for NonPersistingNode {
+    type Message = TestMessage;
     type Timer = u64;
     type Pending = squall_node::Never;
 
@@ -147,6 +154,6 @@ impl squall_node::Node for Forgetful {
             let kept = ctx.disk().append("kept", 0, 0, &body.1.to_le_bytes());
             assert!(kept.is_ok(), "the disk has no end");
         }
-        ctx.reply(from, &Word("put_ok".into(), body.1));
+        ctx.reply(from, &TestMessage("put_ok".into(), body.1));
     }
 }

@@ -2,22 +2,23 @@
 
 use serde_json::json;
 
-use crate::stage::{Stage, say};
+use crate::fixture::{Scenario, scripted_request};
 
-fn passes(edits: Vec<serde_json::Value>) -> Stage {
-    let lines = (0..5).map(|n| say(10 * n, 0, "pass", n)).collect();
-    Stage { lines, edits, latency_us: 2_000, dist: "exponential", ..Stage::default() }
+fn forwarding_scenario(edits: Vec<serde_json::Value>) -> Scenario {
+    let requests = (0..5).map(|n| scripted_request(10 * n, 0, "pass", n)).collect();
+    Scenario { requests, edits, latency_us: 2_000, dist: "exponential", ..Scenario::default() }
 }
 
 #[test]
 fn one_message_is_lost() {
     let edit = json!({ "drop": { "from": "n0", "to": "n1", "name": "ping", "k": 2 } });
-    let (before, after) = (passes(Vec::new()).run(), passes(vec![edit]).run());
-    let mut expected = before.fates("ping", "n1");
+    let (before, after) =
+        (forwarding_scenario(Vec::new()).run(), forwarding_scenario(vec![edit]).run());
+    let mut expected = before.message_outcomes("ping", "n1");
     assert_eq!(expected.len(), 5);
     expected.retain(|(n, ..)| *n != 2);
-    assert_eq!(after.fates("ping", "n1"), expected, "the others are as they were");
-    let sends = after.at("send", "n0");
+    assert_eq!(after.message_outcomes("ping", "n1"), expected, "the others are as they were");
+    let sends = after.lines_for("send", "n0");
     let lost: Vec<_> = sends.iter().filter(|send| send["fate"] == "drop").collect();
     assert_eq!(lost.len(), 1);
     assert_eq!((&lost[0]["link"], &lost[0]["due"]), (&json!(2), &json!(null)));
@@ -29,29 +30,37 @@ fn one_message_is_lost() {
 #[test]
 fn one_message_is_delayed() {
     let which = json!({ "from": "n0", "to": "n1", "name": "ping", "k": 1, "by_us": 200_000 });
-    let (before, after) = (passes(Vec::new()).run(), passes(vec![json!({ "delay": which })]).run());
-    let mut expected = before.fates("ping", "n1");
+    let (before, after) = (
+        forwarding_scenario(Vec::new()).run(),
+        forwarding_scenario(vec![json!({ "delay": which })]).run(),
+    );
+    let mut expected = before.message_outcomes("ping", "n1");
     expected[1].1 += 200_000;
     expected.sort_by_key(|(_, at_us, _)| *at_us);
-    assert_eq!(after.fates("ping", "n1"), expected);
+    assert_eq!(after.message_outcomes("ping", "n1"), expected);
 }
 
 #[test]
 fn client_messages_can_be_dropped() {
     let edit = json!({ "drop": { "from": "n0", "to": "c0", "name": "get_ok", "k": 1 } });
-    let lines = (0..3).map(|n| say(10 * n, 0, "get", n)).collect();
-    let ran = Stage { lines, edits: vec![edit], ..Stage::default() }.run();
-    assert_eq!(ran.answers().into_keys().collect::<Vec<_>>(), [0, 2]);
+    let requests = (0..3).map(|n| scripted_request(10 * n, 0, "get", n)).collect();
+    let ran = Scenario { requests, edits: vec![edit], ..Scenario::default() }.run();
+    assert_eq!(ran.responses().into_keys().collect::<Vec<_>>(), [0, 2]);
 }
 
 #[test]
 fn dropped_message_does_not_use_link_capacity() {
     // The link holds one message, and the dropped first message does not count toward that limit.
     let edit = json!({ "drop": { "from": "n0", "to": "n1", "name": "ping", "k": 0 } });
-    let lines = vec![say(10, 0, "pass", 1), say(12, 0, "pass", 2), say(14, 0, "pass", 3)];
+    let requests = vec![
+        scripted_request(10, 0, "pass", 1),
+        scripted_request(12, 0, "pass", 2),
+        scripted_request(14, 0, "pass", 3),
+    ];
     let bounds = squall_world::Bounds { link_queue_max: 1, ..squall_world::Bounds::SWARM };
-    let stage = Stage { lines, edits: vec![edit], bounds, latency_us: 50_000, ..Stage::default() };
+    let stage =
+        Scenario { requests, edits: vec![edit], bounds, latency_us: 50_000, ..Scenario::default() };
     let expected = [(3, 14_000, "queue"), (2, 62_000, "recv")];
     let expected = expected.map(|(n, at_us, why)| (n, at_us, why.to_owned()));
-    assert_eq!(stage.run().fates("ping", "n1"), expected);
+    assert_eq!(stage.run().message_outcomes("ping", "n1"), expected);
 }

@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use serde_json::Value;
 use squall_node::{ActorId, Random};
-use squall_world::faults::{Act, find};
+use squall_world::faults::{FaultAction, find};
 
-fn names(count: usize) -> Vec<String> {
+fn node_names(count: usize) -> Vec<String> {
     (0..count).map(|n| format!("n{n}")).collect()
 }
 
 /// Draws a fault, and returns its parameters and the resulting action.
-fn draw(fault: &str, count: usize, key: u64) -> (Value, Act) {
-    let (fault, nodes) = (find(fault).unwrap(), names(count));
+fn draw_fault(fault: &str, count: usize, key: u64) -> (Value, FaultAction) {
+    let (fault, nodes) = (find(fault).unwrap(), node_names(count));
     let words = (fault.draw)(&mut Random::new(key), &nodes);
     let of = |name: &str| {
         let at = nodes.iter().position(|node| node == name)?;
@@ -24,8 +24,8 @@ fn draw(fault: &str, count: usize, key: u64) -> (Value, Act) {
 }
 
 /// Returns, for each node, the nodes that it can receive from, including itself.
-fn hears(act: &Act, count: usize) -> Vec<BTreeSet<usize>> {
-    let Act::Cut(cuts) = act else { panic!("a partition cuts, not {act:?}") };
+fn reachable_senders(act: &FaultAction, count: usize) -> Vec<BTreeSet<usize>> {
+    let FaultAction::Cut(cuts) = act else { panic!("a partition cuts, not {act:?}") };
     let mut hears: Vec<BTreeSet<usize>> = (0..count).map(|_| (0..count).collect()).collect();
     for (src, dest) in cuts {
         assert_ne!(src, dest, "nobody is cut from himself");
@@ -35,7 +35,7 @@ fn hears(act: &Act, count: usize) -> Vec<BTreeSet<usize>> {
 }
 
 /// Returns the sizes of the two sides of a symmetric partition, smaller first.
-fn sides(hears: &[BTreeSet<usize>]) -> (usize, usize) {
+fn partition_sizes(hears: &[BTreeSet<usize>]) -> (usize, usize) {
     let groups: BTreeSet<_> = hears.iter().collect();
     let sizes: Vec<usize> = groups.iter().map(|group| group.len()).collect();
     for (node, group) in hears.iter().enumerate() {
@@ -48,23 +48,23 @@ fn sides(hears: &[BTreeSet<usize>]) -> (usize, usize) {
     }
 }
 
-fn config() -> ProptestConfig {
+fn proptest_config() -> ProptestConfig {
     ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() }
 }
 
 proptest! {
-    #![proptest_config(config())]
+    #![proptest_config(proptest_config())]
 
     #[test]
     fn partitions_have_the_shape_of_their_kind(count in 1_usize..=25, key in any::<u64>()) {
-        let (words, act) = draw("partition", count, key);
-        let hears = hears(&act, count);
+        let (words, act) = draw_fault("partition", count, key);
+        let hears = reachable_senders(&act, count);
         let majority = count / 2 + 1;
         match words["kind"].as_str().unwrap() {
-            "one" if count == 1 => prop_assert_eq!(sides(&hears), (0, 1)),
-            "one" => prop_assert_eq!(sides(&hears).0, 1),
-            "minority-third" => prop_assert_eq!(sides(&hears).0, (count - 1) / 3),
-            "majority" => prop_assert_eq!(sides(&hears).0, count / 2),
+            "one" if count == 1 => prop_assert_eq!(partition_sizes(&hears), (0, 1)),
+            "one" => prop_assert_eq!(partition_sizes(&hears).0, 1),
+            "minority-third" => prop_assert_eq!(partition_sizes(&hears).0, (count - 1) / 3),
+            "majority" => prop_assert_eq!(partition_sizes(&hears).0, count / 2),
             "majorities-ring" => {
                 for (node, heard) in hears.iter().enumerate() {
                     prop_assert!(heard.contains(&node));
@@ -85,7 +85,7 @@ proptest! {
 
     #[test]
     fn bridge_is_connected_to_both_halves(count in 3_usize..=25, key in any::<u64>()) {
-        let hears = hears(&draw("partition-bridge", count, key).1, count);
+        let hears = reachable_senders(&draw_fault("partition-bridge", count, key).1, count);
         let bridges = hears.iter().filter(|heard| heard.len() == count).count();
         prop_assert_eq!(bridges, 1);
         let sizes: BTreeSet<usize> = hears.iter().map(BTreeSet::len).collect();
@@ -95,15 +95,15 @@ proptest! {
 
     #[test]
     fn each_node_in_a_ring_sees_a_different_majority(count in 3_usize..=5, key in any::<u64>()) {
-        let hears = hears(&draw("partition-ring", count, key).1, count);
+        let hears = reachable_senders(&draw_fault("partition-ring", count, key).1, count);
         prop_assert!(hears.iter().all(|heard| heard.len() == count / 2 + 1));
         prop_assert_eq!(hears.iter().collect::<BTreeSet<_>>().len(), count);
     }
 
     #[test]
     fn one_way_cuts_leave_the_other_way_open(count in 2_usize..=25, key in any::<u64>()) {
-        let (words, act) = draw("partition-one-way", count, key);
-        let hears = hears(&act, count);
+        let (words, act) = draw_fault("partition-one-way", count, key);
+        let hears = reachable_senders(&act, count);
         let deaf: BTreeSet<usize> = (0..count).filter(|&n| hears[n].len() < count).collect();
         let kind = words["kind"].as_str().unwrap().to_owned();
         let few = match kind.rsplit_once('-').unwrap().0 {
@@ -124,8 +124,10 @@ proptest! {
 
     #[test]
     fn number_of_killed_nodes_matches_the_kind(count in 1_usize..=25, key in any::<u64>()) {
-        let (words, act) = draw("kill", count, key);
-        let Act::Down { nodes, power } = act else { return Err(TestCaseError::fail("no kill")) };
+        let (words, act) = draw_fault("kill", count, key);
+        let FaultAction::Down { nodes, power } = act else {
+            return Err(TestCaseError::fail("no kill"));
+        };
         prop_assert_eq!(words["power"].as_bool(), Some(power));
         prop_assert!(nodes.windows(2).all(|pair| pair[0] < pair[1]), "each once, in order");
         let majority = count / 2 + 1;
@@ -146,7 +148,7 @@ fn kinds_are_drawn_about_equally_often() {
     for (fault, kinds) in [("partition", 4), ("partition-one-way", 6), ("kill", 6)] {
         let mut counts: BTreeMap<String, u64> = BTreeMap::new();
         for key in 0..6_000 {
-            let (words, _) = draw(fault, 5, squall_node::mix(key));
+            let (words, _) = draw_fault(fault, 5, squall_node::mix(key));
             *counts.entry(words["kind"].as_str().unwrap().to_owned()).or_default() += 1;
         }
         let expected = 6_000 / kinds;

@@ -6,7 +6,7 @@ use std::path::Path;
 use squall_node::{Lineage, draw_key, hash_text, mix};
 use squall_world::{GENERATOR, Latency, Shape};
 
-use crate::stage::{Stage, kill, say};
+use crate::fixture::{Scenario, kill_fault, scripted_request};
 
 #[test]
 fn latencies() {
@@ -30,22 +30,22 @@ fn keys_and_lineages() {
 
 #[test]
 fn a_tiny_run() {
-    let stage = Stage {
+    let stage = Scenario {
         nodes: 2,
         seed: 42,
         latency_us: 5_000,
         dist: "uniform",
         sync_us: [200, 1_000],
-        events: vec![kill(20, 10, &["n1"], true)],
-        lines: vec![
-            say(1, 0, "put", 7),
-            say(2, 0, "ball", 3),
-            say(3, 1, "vote", 1),
-            say(18, 0, "pass", 9),
-            say(40, 1, "vote", 2),
+        events: vec![kill_fault(20, 10, &["n1"], true)],
+        requests: vec![
+            scripted_request(1, 0, "put", 7),
+            scripted_request(2, 0, "ball", 3),
+            scripted_request(3, 1, "vote", 1),
+            scripted_request(18, 0, "pass", 9),
+            scripted_request(40, 1, "vote", 2),
         ],
         end_us: 60_000,
-        ..Stage::default()
+        ..Scenario::default()
     };
     let ran = stage.run();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/golden/tiny.jsonl");

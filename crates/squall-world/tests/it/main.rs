@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-mod stage;
+mod fixture;
 mod transcript;
 
 mod bounds;
@@ -14,7 +14,6 @@ mod edits;
 mod faults;
 mod findings;
 mod golden;
-mod lines;
 mod message_faults;
 mod network;
 mod pauses;
@@ -23,4 +22,5 @@ mod read_latency;
 mod release;
 mod restarts;
 mod scripts;
+mod trace_format;
 mod triggers;

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::stage::{Stage, say};
+use crate::fixture::{Scenario, scripted_request};
 
 /// Returns a network fault that covers all messages of the first two nodes.
-fn disturb(what: &str, ppm: u64, by_us: Option<[u64; 2]>) -> Value {
+fn message_fault(what: &str, ppm: u64, by_us: Option<[u64; 2]>) -> Value {
     let mut event = json!({ "at_us": 0, "do": what, "for_us": 900_000,
                             "kind": "subset", "nodes": ["n0", "n1"], "ppm": ppm });
     if let Some(by_us) = by_us {
@@ -16,38 +16,44 @@ fn disturb(what: &str, ppm: u64, by_us: Option<[u64; 2]>) -> Value {
 
 /// Sends `count` pings from n0 to n1, and returns the arrival time in µs and the number of each one
 /// received.
-fn heard(count: u64, event: Value) -> Vec<(u64, u64)> {
-    let stage =
-        Stage { lines: vec![say(10, 0, "flood", count)], events: vec![event], ..Stage::default() };
-    let fates = stage.run().fates("ping", "n1");
+fn received_pings(count: u64, event: Value) -> Vec<(u64, u64)> {
+    let stage = Scenario {
+        requests: vec![scripted_request(10, 0, "flood", count)],
+        events: vec![event],
+        ..Scenario::default()
+    };
+    let fates = stage.run().message_outcomes("ping", "n1");
     fates.into_iter().filter(|(.., why)| why == "recv").map(|(n, at, _)| (at, n)).collect()
 }
 
 #[test]
 fn fraction_of_messages_is_dropped() {
-    assert_eq!(heard(5, disturb("drop", 1_000_000, None)), []);
-    assert_eq!(heard(5, disturb("drop", 0, None)).len(), 5);
-    let count = heard(2_000, disturb("drop", 300_000, None)).len();
+    assert_eq!(received_pings(5, message_fault("drop", 1_000_000, None)), []);
+    assert_eq!(received_pings(5, message_fault("drop", 0, None)).len(), 5);
+    let count = received_pings(2_000, message_fault("drop", 300_000, None)).len();
     assert!(count.abs_diff(1_400) < 70, "{count} of 2,000 come");
 }
 
 #[test]
 fn duplicates_arrive_later_and_are_handled() {
-    let twice = heard(3, disturb("dup", 1_000_000, Some([5_000, 5_000])));
+    let twice = received_pings(3, message_fault("dup", 1_000_000, Some([5_000, 5_000])));
     let expected = [(10_000, 0), (10_000, 1), (10_000, 2), (15_000, 0), (15_000, 1), (15_000, 2)];
     assert_eq!(twice, expected);
-    let count = heard(2_000, disturb("dup", 300_000, Some([0, 9]))).len();
+    let count = received_pings(2_000, message_fault("dup", 300_000, Some([0, 9]))).len();
     assert!(count.abs_diff(2_600) < 70, "{count} come of 2,000");
 }
 
 #[test]
 fn trace_distinguishes_duplicates_from_originals() {
-    let event = disturb("dup", 1_000_000, Some([5_000, 5_000]));
-    let stage =
-        Stage { lines: vec![say(10, 0, "pass", 7)], events: vec![event], ..Stage::default() };
+    let event = message_fault("dup", 1_000_000, Some([5_000, 5_000]));
+    let stage = Scenario {
+        requests: vec![scripted_request(10, 0, "pass", 7)],
+        events: vec![event],
+        ..Scenario::default()
+    };
     let ran = stage.run();
     let pings: Vec<_> =
-        ran.at("send", "n0").into_iter().filter(|line| line["name"] == "ping").collect();
+        ran.lines_for("send", "n0").into_iter().filter(|line| line["name"] == "ping").collect();
     assert_eq!(pings.len(), 2);
     assert_eq!((&pings[0]["copy"], &pings[1]["copy"]), (&Value::Null, &json!(1)));
     assert_eq!(pings[0]["id"], pings[1]["id"], "it is the same message");
@@ -56,9 +62,9 @@ fn trace_distinguishes_duplicates_from_originals() {
 
 #[test]
 fn messages_are_delayed_by_the_configured_amount() {
-    let late = heard(3, disturb("delay", 1_000_000, Some([7_000, 7_000])));
+    let late = received_pings(3, message_fault("delay", 1_000_000, Some([7_000, 7_000])));
     assert_eq!(late, [(17_000, 0), (17_000, 1), (17_000, 2)]);
-    let some = heard(200, disturb("reorder", 400_000, Some([1_000, 50_000])));
+    let some = received_pings(200, message_fault("reorder", 400_000, Some([1_000, 50_000])));
     let on_time = some.iter().filter(|(at, _)| *at == 10_000).count();
     assert!(on_time.abs_diff(120) < 30, "{on_time} of 200 are on time");
     assert!(some.iter().all(|(at, _)| (10_000..=60_000).contains(at)));
@@ -67,26 +73,31 @@ fn messages_are_delayed_by_the_configured_amount() {
 
 #[test]
 fn clients_services_and_other_nodes_are_unaffected() {
-    let lines = vec![
-        say(10, 2, "mine", 1),
-        say(10, 0, "mine", 2),
-        say(11, 0, "serve", 3),
-        say(12, 0, "get", 4),
-        say(13, 1, "pass", 5),
+    let requests = vec![
+        scripted_request(10, 2, "mine", 1),
+        scripted_request(10, 0, "mine", 2),
+        scripted_request(11, 0, "serve", 3),
+        scripted_request(12, 0, "get", 4),
+        scripted_request(13, 1, "pass", 5),
     ];
-    let events = vec![disturb("drop", 1_000_000, None)];
-    let ran = Stage { lines, events, ..Stage::default() }.run();
-    let came =
-        |node: &str| ran.fates("ping", node).into_iter().map(|(n, ..)| n).collect::<Vec<_>>();
+    let events = vec![message_fault("drop", 1_000_000, None)];
+    let ran = Scenario { requests, events, ..Scenario::default() }.run();
+    let came = |node: &str| {
+        ran.message_outcomes("ping", node).into_iter().map(|(n, ..)| n).collect::<Vec<_>>()
+    };
     assert_eq!((came("n2"), came("n0"), came("store")), (vec![1], vec![2], vec![3]));
-    assert!(ran.answers().contains_key(&3));
+    assert!(ran.responses().contains_key(&3));
     // The messages of n1 are subject to loss even when they are addressed to an unaffected node.
 }
 
 #[test]
 fn two_faults_draw_independently() {
-    let events = vec![disturb("drop", 500_000, None), disturb("drop", 500_000, None)];
-    let stage = Stage { lines: vec![say(10, 0, "flood", 2_000)], events, ..Stage::default() };
-    let count = stage.run().fates("ping", "n1").len();
+    let events = vec![message_fault("drop", 500_000, None), message_fault("drop", 500_000, None)];
+    let stage = Scenario {
+        requests: vec![scripted_request(10, 0, "flood", 2_000)],
+        events,
+        ..Scenario::default()
+    };
+    let count = stage.run().message_outcomes("ping", "n1").len();
     assert!(count.abs_diff(500) < 70, "{count} of 2,000 come through both");
 }

@@ -4,11 +4,11 @@ use serde_json::json;
 use squall_node::{Lineage, mix};
 use squall_world::{Latency, Shape};
 
-use crate::stage::{Stage, cut, say};
+use crate::fixture::{Scenario, partition_fault, scripted_request};
 
 /// Returns the largest distance between the empirical distribution of 20,000 drawn latencies and
 /// `cumulative`.
-fn distance(shape: Shape, cumulative: impl Fn(f64) -> f64) -> f64 {
+fn ks_distance(shape: Shape, cumulative: impl Fn(f64) -> f64) -> f64 {
     let mean = 1_000_000;
     let count = 20_000_u64;
     let latency = Latency { mean_ns: mean, shape };
@@ -27,12 +27,12 @@ fn distance(shape: Shape, cumulative: impl Fn(f64) -> f64) -> f64 {
 fn latencies_follow_the_named_distribution() {
     // Kolmogorov-Smirnov test: a fair sample exceeds 1.63 / √n with a probability of 1%.
     let bound = 1.63 / 20_000_f64.sqrt();
-    let uniform = distance(Shape::Uniform, |x| (x / 2.0).min(1.0));
-    let exponential = distance(Shape::Exponential, |x| 1.0 - (-x).exp());
+    let uniform = ks_distance(Shape::Uniform, |x| (x / 2.0).min(1.0));
+    let exponential = ks_distance(Shape::Exponential, |x| 1.0 - (-x).exp());
     println!("distance: uniform {uniform:.5}, exponential {exponential:.5}, bound {bound:.5}");
     assert!(uniform < bound && exponential < bound);
     // Sanity check: the test can tell the two distributions apart.
-    assert!(distance(Shape::Uniform, |x| 1.0 - (-x).exp()) > 10.0 * bound);
+    assert!(ks_distance(Shape::Uniform, |x| 1.0 - (-x).exp()) > 10.0 * bound);
 }
 
 #[test]
@@ -56,15 +56,15 @@ fn cut_applies_at_delivery_time() {
         (51, (1, 151_000, "recv")),
         (120, (1, 220_000, "recv")),
     ] {
-        let stage = Stage {
+        let stage = Scenario {
             latency_us: 100_000,
-            events: vec![cut(50, 100, json!([["n0"], ["n1", "n2"]]))],
-            lines: vec![say(at_ms, 0, "pass", 1)],
-            ..Stage::default()
+            events: vec![partition_fault(50, 100, json!([["n0"], ["n1", "n2"]]))],
+            requests: vec![scripted_request(at_ms, 0, "pass", 1)],
+            ..Scenario::default()
         };
         let ran = stage.run();
         let (n, at_us, why) = expected;
-        assert_eq!(ran.fates("ping", "n1"), [(n, at_us, why.to_owned())]);
+        assert_eq!(ran.message_outcomes("ping", "n1"), [(n, at_us, why.to_owned())]);
         // Lost messages count as sent but not as received.
         let received = u64::from(why == "recv");
         let servers = ran.report.net.servers;
@@ -75,29 +75,29 @@ fn cut_applies_at_delivery_time() {
 #[test]
 fn cut_does_not_affect_loopback_services_or_clients() {
     let groups = json!([["n0"], ["n1", "n2"]]);
-    let stage = Stage {
+    let stage = Scenario {
         latency_us: 10_000,
-        events: vec![cut(0, 900, groups)],
-        lines: vec![
-            say(100, 0, "mine", 1),
-            say(100, 0, "serve", 2),
-            say(100, 0, "pass", 3),
-            say(100, 1, "pass", 4),
-            say(100, 2, "pass", 5),
-            say(100, 0, "put", 6),
+        events: vec![partition_fault(0, 900, groups)],
+        requests: vec![
+            scripted_request(100, 0, "mine", 1),
+            scripted_request(100, 0, "serve", 2),
+            scripted_request(100, 0, "pass", 3),
+            scripted_request(100, 1, "pass", 4),
+            scripted_request(100, 2, "pass", 5),
+            scripted_request(100, 0, "put", 6),
         ],
-        ..Stage::default()
+        ..Scenario::default()
     };
     let ran = stage.run();
     let arrived = |n: u64| (n, 110_000, "recv".to_owned());
     let lost = |n: u64| (n, 110_000, "cut".to_owned());
     // A message from a node to itself has the normal latency, but is never cut.
-    assert_eq!(ran.fates("ping", "n0"), [arrived(1), lost(5)]);
-    assert_eq!(ran.fates("ping", "store"), [arrived(2)]);
-    assert_eq!(ran.fates("ping", "n1"), [lost(3)]);
-    assert_eq!(ran.fates("ping", "n2"), [arrived(4)]);
+    assert_eq!(ran.message_outcomes("ping", "n0"), [arrived(1), lost(5)]);
+    assert_eq!(ran.message_outcomes("ping", "store"), [arrived(2)]);
+    assert_eq!(ran.message_outcomes("ping", "n1"), [lost(3)]);
+    assert_eq!(ran.message_outcomes("ping", "n2"), [arrived(4)]);
     // Client links have no latency, so the round trip takes only the 4 ms of the sync.
-    assert_eq!(ran.answers()[&5], (104_000, json!(6)));
+    assert_eq!(ran.responses()[&5], (104_000, json!(6)));
     assert_eq!(ran.report.net.clients.send, 7);
 }
 
@@ -105,38 +105,40 @@ fn cut_does_not_affect_loopback_services_or_clients() {
 fn one_way_cut_blocks_only_one_direction() {
     let one_way = json!({ "id": 1, "at_us": 0, "do": "partition-one-way", "for_us": 900_000,
                           "kind": "one-mute", "blocked": { "n1": ["n0"] } });
-    let lines = vec![say(100, 0, "pass", 1), say(100, 1, "pass-back", 2)];
-    let ran = Stage { events: vec![one_way], lines, ..Stage::default() }.run();
-    assert_eq!(ran.fates("ping", "n1"), [(1, 100_000, "cut".to_owned())]);
-    assert_eq!(ran.fates("ping", "n0"), [(2, 100_000, "recv".to_owned())]);
+    let requests =
+        vec![scripted_request(100, 0, "pass", 1), scripted_request(100, 1, "pass-back", 2)];
+    let ran = Scenario { events: vec![one_way], requests, ..Scenario::default() }.run();
+    assert_eq!(ran.message_outcomes("ping", "n1"), [(1, 100_000, "cut".to_owned())]);
+    assert_eq!(ran.message_outcomes("ping", "n0"), [(2, 100_000, "recv".to_owned())]);
 }
 
 #[test]
 fn link_stays_cut_until_all_overlapping_cuts_end() {
     let groups = json!([["n0"], ["n1", "n2"]]);
-    let mut second = cut(50, 100, groups.clone());
+    let mut second = partition_fault(50, 100, groups.clone());
     second["id"] = json!(2);
-    let events = vec![cut(0, 100, groups), second];
-    let lines = (0..4).map(|i| say(40 * i + 1, 0, "pass", i)).collect();
-    let ran = Stage { events, lines, ..Stage::default() }.run();
-    let fates: Vec<_> = ran.fates("ping", "n1").into_iter().map(|(n, _, why)| (n, why)).collect();
+    let events = vec![partition_fault(0, 100, groups), second];
+    let requests = (0..4).map(|i| scripted_request(40 * i + 1, 0, "pass", i)).collect();
+    let ran = Scenario { events, requests, ..Scenario::default() }.run();
+    let fates: Vec<_> =
+        ran.message_outcomes("ping", "n1").into_iter().map(|(n, _, why)| (n, why)).collect();
     let row = |n: u64, why: &str| (n, why.to_owned());
     assert_eq!(fates, [row(0, "cut"), row(1, "cut"), row(2, "cut"), row(3, "cut")]);
-    let lines = vec![say(151, 0, "pass", 9)];
+    let requests = vec![scripted_request(151, 0, "pass", 9)];
     let events = vec![
-        cut(0, 100, json!([["n0"], ["n1", "n2"]])),
-        cut(50, 100, json!([["n0"], ["n1", "n2"]])),
+        partition_fault(0, 100, json!([["n0"], ["n1", "n2"]])),
+        partition_fault(50, 100, json!([["n0"], ["n1", "n2"]])),
     ];
-    let ran = Stage { events, lines, ..Stage::default() }.run();
-    assert_eq!(ran.fates("ping", "n1"), [(9, 151_000, "recv".to_owned())]);
+    let ran = Scenario { events, requests, ..Scenario::default() }.run();
+    assert_eq!(ran.message_outcomes("ping", "n1"), [(9, 151_000, "recv".to_owned())]);
 }
 
 #[test]
 fn message_to_an_actor_without_a_host_is_undeliverable() {
     // The fault injector is an actor, but has no host to receive messages.
-    let lines = vec![say(10, 0, "haunt", 1)];
-    let ran = Stage { lines, ..Stage::default() }.run();
-    let sends = ran.at("send", "n0");
+    let requests = vec![scripted_request(10, 0, "haunt", 1)];
+    let ran = Scenario { requests, ..Scenario::default() }.run();
+    let sends = ran.lines_for("send", "n0");
     assert_eq!(sends.len(), 1, "{}", ran.trace);
     assert_eq!(sends[0]["fate"], "nowhere");
     assert_eq!(ran.report.net.undeliverable, 1);

@@ -9,113 +9,147 @@ use squall_node::Random;
 use squall_world::faults::FAULTS;
 use squall_world::{Bounds, EventPlan, Plan, World, parse_seed};
 
-use crate::stage::{Stage, cut, kill};
+use crate::fixture::{Scenario, kill_fault, partition_fault};
 
-fn good() -> Value {
-    let events = vec![cut(10, 20, json!([["n0"], ["n1", "n2"]])), kill(50, 10, &["n2"], true)];
-    Stage { events, ..Stage::default() }.plan_value()
+fn valid_plan() -> Value {
+    let events = vec![
+        partition_fault(10, 20, json!([["n0"], ["n1", "n2"]])),
+        kill_fault(50, 10, &["n2"], true),
+    ];
+    Scenario { events, ..Scenario::default() }.plan_value()
 }
 
 /// Applies `change` to a valid plan and returns the parse error.
-fn error(change: impl FnOnce(&mut Value)) -> String {
-    let mut plan = good();
+fn parse_error_after(change: impl FnOnce(&mut Value)) -> String {
+    let mut plan = valid_plan();
     change(&mut plan);
     Plan::parse(&plan.to_string()).expect_err("the plan is not in order").to_string()
 }
 
-fn begin(plan: &mut Value) -> &mut serde_json::Map<String, Value> {
+fn first_event_mut(plan: &mut Value) -> &mut serde_json::Map<String, Value> {
     plan["events"][0].as_object_mut().unwrap()
 }
 
 /// Returns the parse error for an event with the trigger `when`.
-fn waiting(when: Value) -> String {
-    error(|plan| {
-        begin(plan).remove("at_us");
-        begin(plan).insert("when".to_owned(), when);
+fn trigger_parse_error(when: Value) -> String {
+    parse_error_after(|plan| {
+        first_event_mut(plan).remove("at_us");
+        first_event_mut(plan).insert("when".to_owned(), when);
     })
 }
 
 /// Returns the parse error for a plan with `edit`.
-fn edited(edit: Value) -> String {
-    error(|plan| plan["edits"] = json!([edit]))
+fn edit_parse_error(edit: Value) -> String {
+    parse_error_after(|plan| plan["edits"] = json!([edit]))
 }
 
 #[test]
 fn unknown_keys_and_invalid_values_are_reported() {
-    Plan::parse(&good().to_string()).unwrap();
+    Plan::parse(&valid_plan().to_string()).unwrap();
     for (part, known) in [
-        (error(|plan| plan["nodez"] = json!(3)), "nodez"),
-        (error(|plan| plan["network"]["loss"] = json!(3)), "loss"),
-        (error(|plan| plan["ops"]["upto"] = json!(3)), "upto"),
-        (error(|plan| plan["phases"]["quiesce_ms"] = json!(3)), "quiesce_ms"),
-        (error(|plan| plan["disk"]["tear"] = json!(3)), "tear"),
-        (error(|plan| plan["network"]["dist"] = json!("pareto")), "pareto"),
-        (error(|plan| plan["clock"] = json!("lunar")), "lunar"),
-        (error(|plan| plan["expect"] = json!({ "verdict": "held", "mood": 1 })), "mood"),
-        (error(|plan| plan["events"][0]["do"] = json!("flood")), "flood"),
-        (error(|plan| plan["events"][0]["sides"] = json!([])), "sides"),
-        (error(|plan| plan["events"][0]["groups"][0][0] = json!("n9")), "n9"),
-        (error(|plan| plan["events"][0]["groups"][0][0] = json!("store")), "store"),
-        (error(|plan| plan["events"][0]["groups"] = json!("n0")), "groups"),
-        (error(|plan| plan["events"][1]["nodes"][0] = json!("c3")), "c3"),
-        (error(|plan| plan["events"][1]["power"] = json!("yes")), "power"),
-        (error(|plan| plan["events"][1]["node"] = json!("n1")), "node"),
-        (error(|plan| plan["events"][1]["id"] = plan["events"][0]["id"].clone()), "two events"),
-        (error(|plan| plan["nodes"] = json!([])), "no nodes"),
-        (error(|plan| plan["nodes"][1] = json!("n0")), "n0 twice"),
-        (error(|plan| plan["nodes"][1] = json!("..")), "\"..\""),
-        (error(|plan| plan["nodes"][1] = json!("a/b")), "\"a/b\""),
-        (error(|plan| plan["nodes"][1] = json!("c1")), "c1"),
-        (error(|plan| plan["nodes"][1] = json!("lin-tso")), "lin-tso"),
-        (error(|plan| plan["ops"]["to"] = json!(u64::MAX)), "18446744073709551615 slots"),
-        (error(|plan| plan["disk"]["sync_us"] = json!([3, 2])), "[3,2]"),
-        (error(|plan| plan["seed"] = json!("0xfast")), "0xfast"),
-        (error(|plan| plan["format"] = json!("squall-map")), "squall-map"),
-        (error(|plan| plan["v"] = json!(2)), "2"),
-        (error(|plan| plan["generator"] = json!(99)), "99"),
-        (error(|plan| drop(plan.as_object_mut().unwrap().remove("ops"))), "ops"),
-        (error(|plan| drop(plan["events"][0].as_object_mut().unwrap().remove("for_us"))), "for_us"),
-        (error(|plan| drop(plan["events"][1].as_object_mut().unwrap().remove("nodes"))), "nodes"),
+        (parse_error_after(|plan| plan["nodez"] = json!(3)), "nodez"),
+        (parse_error_after(|plan| plan["network"]["loss"] = json!(3)), "loss"),
+        (parse_error_after(|plan| plan["ops"]["upto"] = json!(3)), "upto"),
+        (parse_error_after(|plan| plan["phases"]["quiesce_ms"] = json!(3)), "quiesce_ms"),
+        (parse_error_after(|plan| plan["disk"]["tear"] = json!(3)), "tear"),
+        (parse_error_after(|plan| plan["network"]["dist"] = json!("pareto")), "pareto"),
+        (parse_error_after(|plan| plan["clock"] = json!("lunar")), "lunar"),
+        (
+            parse_error_after(|plan| plan["expect"] = json!({ "verdict": "held", "mood": 1 })),
+            "mood",
+        ),
+        (parse_error_after(|plan| plan["events"][0]["do"] = json!("flood")), "flood"),
+        (parse_error_after(|plan| plan["events"][0]["sides"] = json!([])), "sides"),
+        (parse_error_after(|plan| plan["events"][0]["groups"][0][0] = json!("n9")), "n9"),
+        (parse_error_after(|plan| plan["events"][0]["groups"][0][0] = json!("store")), "store"),
+        (parse_error_after(|plan| plan["events"][0]["groups"] = json!("n0")), "groups"),
+        (parse_error_after(|plan| plan["events"][1]["nodes"][0] = json!("c3")), "c3"),
+        (parse_error_after(|plan| plan["events"][1]["power"] = json!("yes")), "power"),
+        (parse_error_after(|plan| plan["events"][1]["node"] = json!("n1")), "node"),
+        (
+            parse_error_after(|plan| plan["events"][1]["id"] = plan["events"][0]["id"].clone()),
+            "two events",
+        ),
+        (parse_error_after(|plan| plan["nodes"] = json!([])), "no nodes"),
+        (parse_error_after(|plan| plan["nodes"][1] = json!("n0")), "n0 twice"),
+        (parse_error_after(|plan| plan["nodes"][1] = json!("..")), "\"..\""),
+        (parse_error_after(|plan| plan["nodes"][1] = json!("a/b")), "\"a/b\""),
+        (parse_error_after(|plan| plan["nodes"][1] = json!("c1")), "c1"),
+        (parse_error_after(|plan| plan["nodes"][1] = json!("lin-tso")), "lin-tso"),
+        (
+            parse_error_after(|plan| plan["ops"]["to"] = json!(u64::MAX)),
+            "18446744073709551615 slots",
+        ),
+        (parse_error_after(|plan| plan["disk"]["sync_us"] = json!([3, 2])), "[3,2]"),
+        (parse_error_after(|plan| plan["seed"] = json!("0xfast")), "0xfast"),
+        (parse_error_after(|plan| plan["format"] = json!("squall-map")), "squall-map"),
+        (parse_error_after(|plan| plan["v"] = json!(2)), "2"),
+        (parse_error_after(|plan| plan["generator"] = json!(99)), "99"),
+        (parse_error_after(|plan| drop(plan.as_object_mut().unwrap().remove("ops"))), "ops"),
+        (
+            parse_error_after(|plan| {
+                drop(plan["events"][0].as_object_mut().unwrap().remove("for_us"));
+            }),
+            "for_us",
+        ),
+        (
+            parse_error_after(|plan| {
+                drop(plan["events"][1].as_object_mut().unwrap().remove("nodes"));
+            }),
+            "nodes",
+        ),
     ] {
         assert!(part.contains(known), "{known:?} is not named in: {part}");
     }
     // An error in an event identifies the event.
-    assert!(error(|plan| plan["events"][1]["node"] = json!("n1")).contains("event 2"));
+    assert!(parse_error_after(|plan| plan["events"][1]["node"] = json!("n1")).contains("event 2"));
     assert!(Plan::parse("{").is_err());
 }
 
 #[test]
 fn impossible_triggers_edits_and_times_are_reported() {
     for (part, known) in [
-        (error(|plan| plan["events"][0]["after_us"] = json!(1)), "\"after_us\""),
-        (error(|plan| drop(begin(plan).remove("at_us"))), "neither"),
-        (waiting(json!({})), "none of them"),
-        (waiting(json!({ "sent": "ping", "note": "woke" })), "sent and note"),
-        (waiting(json!({ "sended": "ping" })), "sended"),
-        (waiting(json!({ "sent": 3 })), "integer"),
-        (waiting(json!({ "sent": "ping", "from": "n7" })), "n7"),
-        (waiting(json!({ "sent": "ping", "node": "n1" })), "\"node\""),
-        (waiting(json!({ "note": "woke", "to": "n1" })), "\"to\""),
-        (waiting(json!({ "note": "woke", "node": "n7" })), "n7"),
-        (waiting(json!({ "sync_end": "n7" })), "n7"),
-        (waiting(json!({ "sync_end": "n1", "node": "n1" })), "\"node\""),
-        (waiting(json!({ "sent": "ping", "nth": 0 })), "from 1"),
-        (edited(json!({ "drip": {} })), "drip"),
-        (edited(json!({ "drop": { "from": "n0", "to": "n1", "k": 0 } })), "name"),
-        (edited(json!({ "drop": { "from": "n0", "to": "n7", "name": "a", "k": 0 } })), "n7"),
-        (edited(json!({ "delay": { "from": "n0", "to": "n1", "name": "a", "k": 0 } })), "by_us"),
-        (edited(json!({ "drop": { "from": "cat", "to": "n1", "name": "a", "k": 0 } })), "\"cat\""),
-        (waiting(json!({ "sent": "ping", "to": "nemesis" })), "nemesis"),
-        (waiting(json!({ "sent": "ping", "to": "" })), "\"\""),
-        (error(|plan| plan["events"][0]["at_us"] = json!(u64::MAX)), "event 1 of the plan: at_us"),
-        (error(|plan| plan["events"][0]["for_us"] = json!(u64::MAX)), "for_us"),
-        (error(|plan| plan["disk"]["read_us"] = json!([3, u64::MAX])), "read_us"),
-        (error(|plan| plan["disk"]["sync_us"] = json!([3, u64::MAX])), "sync_us"),
-        (error(|plan| plan["network"]["latency_us"] = json!(u64::MAX)), "latency_us"),
-        (error(|plan| plan["phases"]["recovery_ms"] = json!(u64::MAX)), "recovery_ms"),
-        (error(|plan| plan["phases"]["main_ms"] = json!(u64::MAX)), "main_ms"),
-        (error(|plan| plan["ops"]["gap_max_ns"] = json!(u64::MAX)), "gap_max_ns"),
-        (error(|plan| plan["disk"]["read_us"] = json!([3, 2])), "[3,2]"),
+        (parse_error_after(|plan| plan["events"][0]["after_us"] = json!(1)), "\"after_us\""),
+        (parse_error_after(|plan| drop(first_event_mut(plan).remove("at_us"))), "neither"),
+        (trigger_parse_error(json!({})), "none of them"),
+        (trigger_parse_error(json!({ "sent": "ping", "note": "woke" })), "sent and note"),
+        (trigger_parse_error(json!({ "sended": "ping" })), "sended"),
+        (trigger_parse_error(json!({ "sent": 3 })), "integer"),
+        (trigger_parse_error(json!({ "sent": "ping", "from": "n7" })), "n7"),
+        (trigger_parse_error(json!({ "sent": "ping", "node": "n1" })), "\"node\""),
+        (trigger_parse_error(json!({ "note": "woke", "to": "n1" })), "\"to\""),
+        (trigger_parse_error(json!({ "note": "woke", "node": "n7" })), "n7"),
+        (trigger_parse_error(json!({ "sync_end": "n7" })), "n7"),
+        (trigger_parse_error(json!({ "sync_end": "n1", "node": "n1" })), "\"node\""),
+        (trigger_parse_error(json!({ "sent": "ping", "nth": 0 })), "from 1"),
+        (edit_parse_error(json!({ "drip": {} })), "drip"),
+        (edit_parse_error(json!({ "drop": { "from": "n0", "to": "n1", "k": 0 } })), "name"),
+        (
+            edit_parse_error(json!({ "drop": { "from": "n0", "to": "n7", "name": "a", "k": 0 } })),
+            "n7",
+        ),
+        (
+            edit_parse_error(json!({ "delay": { "from": "n0", "to": "n1", "name": "a", "k": 0 } })),
+            "by_us",
+        ),
+        (
+            edit_parse_error(json!({ "drop": { "from": "cat", "to": "n1", "name": "a", "k": 0 } })),
+            "\"cat\"",
+        ),
+        (trigger_parse_error(json!({ "sent": "ping", "to": "nemesis" })), "nemesis"),
+        (trigger_parse_error(json!({ "sent": "ping", "to": "" })), "\"\""),
+        (
+            parse_error_after(|plan| plan["events"][0]["at_us"] = json!(u64::MAX)),
+            "event 1 of the plan: at_us",
+        ),
+        (parse_error_after(|plan| plan["events"][0]["for_us"] = json!(u64::MAX)), "for_us"),
+        (parse_error_after(|plan| plan["disk"]["read_us"] = json!([3, u64::MAX])), "read_us"),
+        (parse_error_after(|plan| plan["disk"]["sync_us"] = json!([3, u64::MAX])), "sync_us"),
+        (parse_error_after(|plan| plan["network"]["latency_us"] = json!(u64::MAX)), "latency_us"),
+        (parse_error_after(|plan| plan["phases"]["recovery_ms"] = json!(u64::MAX)), "recovery_ms"),
+        (parse_error_after(|plan| plan["phases"]["main_ms"] = json!(u64::MAX)), "main_ms"),
+        (parse_error_after(|plan| plan["ops"]["gap_max_ns"] = json!(u64::MAX)), "gap_max_ns"),
+        (parse_error_after(|plan| plan["disk"]["read_us"] = json!([3, 2])), "[3,2]"),
     ] {
         assert!(part.contains(known), "{known:?} is not named in: {part}");
     }
@@ -128,7 +162,7 @@ fn duplicate_keys_are_reported() {
         ("\"knobs\":{", "\"knobs\":{\"a\":1,\"a\":1,"),
         ("\"nodes\":", "\"nodes\":[],\"nodes\":"),
     ] {
-        let mut plan = good();
+        let mut plan = valid_plan();
         plan["knobs"] = json!({ "b": 1 });
         let text = plan.to_string();
         assert!(text.contains(old), "{old} is not in {text}");
@@ -141,8 +175,8 @@ fn duplicate_keys_are_reported() {
 fn faults_in_an_unparsed_plan_may_target_only_nodes() {
     // A plan that is built in code has not been validated by `Plan::parse`.
     for stranger in ["store", "nemesis", "n9"] {
-        let events = vec![cut(10, 20, json!([["n0"], ["n1", "n2"]]))];
-        let mut plan = Stage { events, ..Stage::default() }.plan().unwrap();
+        let events = vec![partition_fault(10, 20, json!([["n0"], ["n1", "n2"]]))];
+        let mut plan = Scenario { events, ..Scenario::default() }.plan().unwrap();
         plan.events[0].words["groups"][1][0] = json!(stranger);
         let members = [("n0", Role::Node), ("n1", Role::Node), ("n2", Role::Node)];
         let others = [("store", Role::Service), ("nemesis", Role::Fault)];
@@ -162,19 +196,19 @@ fn seeds_are_parsed_from_strings() {
     }
 }
 
-fn arbitrary() -> impl Strategy<Value = Plan> {
+fn arbitrary_plan() -> impl Strategy<Value = Plan> {
     let event = (0..FAULTS.len(), any::<u64>(), 0_u64..1 << 40, 0_u64..1 << 40);
     let slots = prop::collection::vec(any::<u64>(), 0..4);
     let numbers = (any::<u64>(), any::<u64>(), any::<[u64; 2]>(), 0_usize..3, 1_usize..8);
     (numbers, prop::collection::vec(event, 0..5), slots.clone(), slots).prop_map(
         |((seed, latency, sync, dist, nodes), events, without, only)| {
-            let stage = Stage {
+            let stage = Scenario {
                 nodes,
                 seed,
                 latency_us: latency >> 13,
                 sync_us: [sync[0].min(sync[1]) >> 13, sync[0].max(sync[1]) >> 13],
                 dist: ["constant", "uniform", "exponential"][dist],
-                ..Stage::default()
+                ..Scenario::default()
             };
             let mut plan = stage.plan().unwrap();
             plan.ops.without = without;
@@ -193,16 +227,16 @@ fn arbitrary() -> impl Strategy<Value = Plan> {
     )
 }
 
-fn config() -> ProptestConfig {
+fn proptest_config() -> ProptestConfig {
     ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() }
 }
 
 proptest! {
-    #![proptest_config(config())]
+    #![proptest_config(proptest_config())]
 
     #[test]
-    fn plan_round_trips_through_text(plan in arbitrary()) {
-        let read = Plan::parse(&plan.text()).unwrap();
+    fn plan_round_trips_through_text(plan in arbitrary_plan()) {
+        let read = Plan::parse(&plan.to_json()).unwrap();
         prop_assert_eq!(&read, &plan);
         prop_assert_eq!(read.digest(), plan.digest());
         let mut other = plan.clone();

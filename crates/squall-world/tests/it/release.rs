@@ -1,7 +1,7 @@
 //! The latency cost of the release rule, and how much a node saves by declaring which write a
 //! response depends on.
 
-use crate::stage::{Stage, say};
+use crate::fixture::{Scenario, scripted_request};
 
 /// Returns the p99 read latency in µs, with one node, 10% writes, one operation per ms and 4 ms
 /// syncs.
@@ -11,9 +11,10 @@ fn read_p99(read: &str) -> u64 {
         let is_write = squall_node::mix(i ^ 0x77).is_multiple_of(10);
         (i + 10, if is_write { "put" } else { read }, key)
     });
-    let lines: Vec<_> = words.map(|(at, word, key)| say(at, 0, word, key)).collect();
-    let stage = Stage { nodes: 1, lines: lines.clone(), end_us: 4_000_000, ..Stage::default() };
-    let answers = stage.run().answers();
+    let lines: Vec<_> = words.map(|(at, word, key)| scripted_request(at, 0, word, key)).collect();
+    let stage =
+        Scenario { nodes: 1, requests: lines.clone(), end_us: 4_000_000, ..Scenario::default() };
+    let answers = stage.run().responses();
     let reads = answers.iter().filter_map(|(&line, &(at_us, _))| {
         let line = &lines[usize::try_from(line).unwrap()];
         (line.name == read).then(|| at_us - line.at_us)

@@ -19,14 +19,13 @@ use std::path::Path;
 use goldenscript::{ArgumentConsumer, Command, Context};
 use serde_json::{Value, json};
 
-use crate::stage::{Stage, say};
+use crate::fixture::{Scenario, scripted_request};
 use crate::transcript::transcript;
 
 #[test]
 fn scripts_produce_their_expected_output() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/world");
-    let mut scripts: Vec<_> =
-        std::fs::read_dir(folder).unwrap().map(|f| f.unwrap().path()).collect();
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/world");
+    let mut scripts: Vec<_> = std::fs::read_dir(dir).unwrap().map(|f| f.unwrap().path()).collect();
     scripts.sort();
     assert!(scripts.len() >= 5, "only {} scripts", scripts.len());
     for script in scripts {
@@ -35,7 +34,7 @@ fn scripts_produce_their_expected_output() {
 }
 
 #[derive(Default)]
-struct Runner(Stage);
+struct Runner(Scenario);
 
 type Args<'a> = ArgumentConsumer<'a>;
 
@@ -45,13 +44,13 @@ impl goldenscript::Runner for Runner {
     fn run(&mut self, command: &Command, _: &Context) -> Result<String, Box<dyn Error>> {
         let mut args = command.consume_args();
         let said = match command.name.as_str() {
-            "cluster" => self.cluster(&mut args),
-            "say" => self.say(&mut args),
-            "cut" => self.cut(&mut args),
-            "deaf" => self.deaf(&mut args),
-            "kill" => self.kill(&mut args),
-            "lose" => self.lose(&mut args),
-            "run" => return self.play(&mut args),
+            "cluster" => self.configure_cluster(&mut args),
+            "say" => self.add_request(&mut args),
+            "cut" => self.add_partition(&mut args),
+            "deaf" => self.add_one_way_partition(&mut args),
+            "kill" => self.add_kill(&mut args),
+            "lose" => self.add_drop_edit(&mut args),
+            "run" => return self.run_scenario(&mut args),
             other => Err(format!("there is no command {other}").into()),
         };
         said?;
@@ -61,66 +60,74 @@ impl goldenscript::Runner for Runner {
 }
 
 impl Runner {
-    fn cluster(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
-        self.0.seed = number(args, "seed")?.unwrap_or(1);
-        self.0.nodes = usize::try_from(number(args, "nodes")?.unwrap_or(2))?;
-        self.0.latency_us = 1_000 * number(args, "latency")?.unwrap_or(0);
-        self.0.sync_us = [1_000 * number(args, "sync")?.unwrap_or(4); 2];
-        self.0.read_us = [1_000 * number(args, "read")?.unwrap_or(0); 2];
+    fn configure_cluster(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
+        self.0.seed = parse_number(args, "seed")?.unwrap_or(1);
+        self.0.nodes = usize::try_from(parse_number(args, "nodes")?.unwrap_or(2))?;
+        self.0.latency_us = 1_000 * parse_number(args, "latency")?.unwrap_or(0);
+        self.0.sync_us = [1_000 * parse_number(args, "sync")?.unwrap_or(4); 2];
+        self.0.read_us = [1_000 * parse_number(args, "read")?.unwrap_or(0); 2];
         self.0.rules.release_before_sync = args.take_key("rule") == Some("off");
         Ok(())
     }
 
-    fn say(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
+    fn add_request(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
         let name = args.next_pos().ok_or("say what?")?;
         let n = args.next_pos().unwrap_or("0").parse()?;
-        let node = usize::try_from(number(args, "node")?.unwrap_or(0))?;
-        self.0.lines.push(say(number(args, "at")?.unwrap_or(0), node, name, n));
+        let node = usize::try_from(parse_number(args, "node")?.unwrap_or(0))?;
+        self.0.requests.push(scripted_request(
+            parse_number(args, "at")?.unwrap_or(0),
+            node,
+            name,
+            n,
+        ));
         Ok(())
     }
 
-    fn cut(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
-        let groups = [names(args)?, names(args)?];
-        self.fault(args, json!({ "do": "partition", "kind": "groups", "groups": groups }))
+    fn add_partition(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
+        let groups = [parse_names(args)?, parse_names(args)?];
+        self.add_fault(args, json!({ "do": "partition", "kind": "groups", "groups": groups }))
     }
 
-    fn deaf(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
+    fn add_one_way_partition(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
         let deaf = args.next_pos().ok_or("who?")?.to_owned();
-        let blocked = json!({ deaf: names(args)? });
-        self.fault(args, json!({ "do": "partition-one-way", "kind": "one", "blocked": blocked }))
+        let blocked = json!({ deaf: parse_names(args)? });
+        self.add_fault(
+            args,
+            json!({ "do": "partition-one-way", "kind": "one", "blocked": blocked }),
+        )
     }
 
-    fn kill(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
+    fn add_kill(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
         let power = args.take_key("power") == Some("yes");
-        let nodes = names(args)?;
-        self.fault(args, json!({ "do": "kill", "kind": "one", "nodes": nodes, "power": power }))
+        let nodes = parse_names(args)?;
+        self.add_fault(args, json!({ "do": "kill", "kind": "one", "nodes": nodes, "power": power }))
     }
 
-    fn lose(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
+    fn add_drop_edit(&mut self, args: &mut Args<'_>) -> Result<(), Box<dyn Error>> {
         let mut word = || args.next_pos().map(str::to_owned).ok_or("NAME FROM TO");
         let (name, from, to) = (word()?, word()?, word()?);
-        let k = number(args, "k")?.unwrap_or(0);
+        let k = parse_number(args, "k")?.unwrap_or(0);
         self.0.edits.push(json!({ "drop": { "from": from, "to": to, "name": name, "k": k } }));
         Ok(())
     }
 
-    fn fault(&mut self, args: &mut Args<'_>, mut event: Value) -> Result<(), Box<dyn Error>> {
+    fn add_fault(&mut self, args: &mut Args<'_>, mut event: Value) -> Result<(), Box<dyn Error>> {
         event["id"] = json!(self.0.events.len() + 1);
         if let Some(name) = args.take_key("sent") {
-            event["when"] = json!({ "sent": name, "nth": number(args, "nth")?.unwrap_or(1) });
+            event["when"] = json!({ "sent": name, "nth": parse_number(args, "nth")?.unwrap_or(1) });
         } else {
-            event["at_us"] = json!(1_000 * number(args, "at")?.unwrap_or(0));
+            event["at_us"] = json!(1_000 * parse_number(args, "at")?.unwrap_or(0));
         }
-        event["for_us"] = json!(1_000 * number(args, "for")?.ok_or("for how long?")?);
+        event["for_us"] = json!(1_000 * parse_number(args, "for")?.ok_or("for how long?")?);
         self.0.events.push(event);
         Ok(())
     }
 
-    fn play(&mut self, args: &mut Args<'_>) -> Result<String, Box<dyn Error>> {
-        self.0.end_us = 1_000 * number(args, "end")?.unwrap_or(1_000);
-        let from = 1_000_000 * number(args, "from")?.unwrap_or(0);
+    fn run_scenario(&mut self, args: &mut Args<'_>) -> Result<String, Box<dyn Error>> {
+        self.0.end_us = 1_000 * parse_number(args, "end")?.unwrap_or(1_000);
+        let from = 1_000_000 * parse_number(args, "from")?.unwrap_or(0);
         args.reject_next()?;
-        let mut lines = self.0.run().lines();
+        let mut lines = self.0.run().trace_lines();
         // Earlier lines are hidden rather than removed, because later lines refer to them.
         for line in lines.iter_mut().filter(|line| line["t"].as_u64() < Some(from)) {
             line["k"] = json!("untold");
@@ -129,11 +136,11 @@ impl Runner {
     }
 }
 
-fn names(args: &mut Args<'_>) -> Result<Vec<String>, Box<dyn Error>> {
+fn parse_names(args: &mut Args<'_>) -> Result<Vec<String>, Box<dyn Error>> {
     let names = args.next_pos().ok_or("which nodes?")?;
     Ok(names.split(',').map(str::to_owned).collect())
 }
 
-fn number(args: &mut Args<'_>, key: &str) -> Result<Option<u64>, Box<dyn Error>> {
+fn parse_number(args: &mut Args<'_>, key: &str) -> Result<Option<u64>, Box<dyn Error>> {
     Ok(args.take_key(key).map(str::parse).transpose()?)
 }

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process_group};
-use squall_world::{Births, Guard};
+use squall_world::{Guard, SpawnMode};
 
-use crate::roles::actor;
-use crate::stage::{ECHO, INIT, Stage, marked, sh, wait_for};
+use crate::fixture::{ECHO, INIT, Scenario, marked_pids, shell_node_script, wait_for};
+use crate::roles::helper_command;
 
 /// Starts several children in the node's process group, and one in a new session.
 const CHILDREN: &str = "setsid sh -c 'sleep 60 &'; for n in 1 2 3 4 5; do sleep 60 & done";
@@ -27,59 +27,66 @@ const MARKED: &str =
 #[test]
 fn children_are_killed_with_their_node() {
     let many = "n=0; while [ $n -lt 50 ]; do sleep 60 & n=$((n+1)); done";
-    let outcome = Stage::of(&sh(many, INIT, ECHO)).run();
+    let outcome = Scenario::from_script(&shell_node_script(many, INIT, ECHO)).run();
     outcome.assert_held();
-    assert_eq!(outcome.left, 0, "all of them were in the group");
+    assert_eq!(outcome.escaped_processes, 0, "all of them were in the group");
 }
 
 #[test]
 fn a_child_that_left_the_group_is_found() {
-    let outcome = Stage::of(&sh(CHILDREN, INIT, ECHO)).run();
+    let outcome = Scenario::from_script(&shell_node_script(CHILDREN, INIT, ECHO)).run();
     outcome.assert_held();
-    assert_eq!(outcome.left, 1);
+    assert_eq!(outcome.escaped_processes, 1);
 }
 
 #[test]
 fn a_child_that_left_the_group_with_a_cleared_environment_is_found() {
-    let outcome = Stage::of(&sh(&format!("{MARKED}; {BARE}"), INIT, ECHO)).run();
+    let outcome =
+        Scenario::from_script(&shell_node_script(&format!("{MARKED}; {BARE}"), INIT, ECHO)).run();
     outcome.assert_held();
-    assert!(is_gone(&outcome.logs[0]), "{}", outcome.logs[0]);
-    assert_eq!(outcome.left, 1);
+    assert!(has_exited(&outcome.logs[0]), "{}", outcome.logs[0]);
+    assert_eq!(outcome.escaped_processes, 1);
 }
 
 #[test]
 fn unrelated_children_are_not_killed() {
     let mut of_a_test = Command::new("sleep").arg("60").env_clear().spawn().unwrap();
-    Stage::of(&sh(&format!("{MARKED}; {BARE}"), INIT, ECHO)).run().assert_held();
-    let lives = of_a_test.try_wait().unwrap().is_none();
+    Scenario::from_script(&shell_node_script(&format!("{MARKED}; {BARE}"), INIT, ECHO))
+        .run()
+        .assert_held();
+    let incarnations = of_a_test.try_wait().unwrap().is_none();
     of_a_test.kill().unwrap();
     of_a_test.wait().unwrap();
-    assert!(lives, "it was killed, and is no node's");
+    assert!(incarnations, "it was killed, and is no node's");
 }
 
 #[test]
 fn children_of_an_exited_node_are_killed() {
-    let outcome = Stage::of(&sh("", INIT, &format!("{CHILDREN}; exit 1")));
-    let outcome = Stage { limit: std::time::Duration::from_millis(1_500), ..outcome }.run();
-    assert_eq!(outcome.finding().code, "SQ06");
+    let outcome =
+        Scenario::from_script(&shell_node_script("", INIT, &format!("{CHILDREN}; exit 1")));
+    let outcome = Scenario { time_limit: std::time::Duration::from_millis(1_500), ..outcome }.run();
+    assert_eq!(outcome.single_finding().code, "SQ06");
     outcome.assert_nothing_left();
 }
 
 /// Starts a run whose node prints its marker, and then waits, panics or aborts, depending on
 /// `role`.
-pub(crate) fn squall(role: &str) {
+pub(crate) fn run_as_squall(role: &str) {
     let tell = format!("echo \"$SQUALL_RUN\" > \"$MARK\"; {INIT}");
-    let stage =
-        Stage::of(&sh(&format!("{BARE}; {CHILDREN}"), &tell, &format!("sleep 0.2; {ECHO}")));
+    let stage = Scenario::from_script(&shell_node_script(
+        &format!("{BARE}; {CHILDREN}"),
+        &tell,
+        &format!("sleep 0.2; {ECHO}"),
+    ));
     let panics = role == "panic";
-    let guard = (!panics).then(|| Guard::spawn(actor("guard")).unwrap());
-    let mark = stage.folder.path().join("mark");
-    println!("\nfolder {}", stage.folder.path().display());
-    let limit = std::time::Duration::from_secs(60);
+    let guard = (!panics).then(|| Guard::spawn(helper_command("guard")).unwrap());
+    let mark = stage.dir.path().join("mark");
+    println!("\nfolder {}", stage.dir.path().display());
+    let time_limit = std::time::Duration::from_secs(60);
     let program = std::fs::read_to_string(&stage.programs[0]).unwrap();
     let program = program.replace("$MARK", &mark.display().to_string());
     std::fs::write(&stage.programs[0], program).unwrap();
-    let bare = stage.folder.path().join("data/n0/bare");
+    let bare = stage.dir.path().join("data/n0/bare");
     let seen = mark.clone();
     let role = role.to_owned();
     std::thread::Builder::new()
@@ -95,68 +102,68 @@ pub(crate) fn squall(role: &str) {
         })
         .unwrap();
     // This process spawns nothing else, so even a child that escapes immediately is found.
-    let births = Births::Alone;
-    Stage { guard, limit, panics, births, answers: 2, ..stage }.run();
+    let births = SpawnMode::Alone;
+    Scenario { guard, time_limit, panics, births, expected_responses: 2, ..stage }.run();
 }
 
 /// Returns whether the process with this pid has exited.
-fn is_gone(pid: &str) -> bool {
+fn has_exited(pid: &str) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap_or_default();
     stat.rsplit_once(") ").is_none_or(|(_, fields)| fields.starts_with('Z'))
 }
 
 /// A separate squall process with running nodes.
-struct Squall {
+struct SquallProcess {
     child: Child,
     /// The marker that identifies the processes of its run.
-    mark: String,
+    marker: String,
     /// The pid of a node's child that left the process group with an empty environment.
-    bare: String,
+    detached_pid: String,
     /// Its temporary directory, which the test must remove if the process is killed.
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
-impl Squall {
+impl SquallProcess {
     fn start(role: &str) -> Self {
-        let mut command = actor(role);
+        let mut command = helper_command(role);
         command.process_group(0).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let mut told = |mark: &str| {
+        let mut told = |marker: &str| {
             let mut lines = lines.by_ref().map_while(Result::ok);
-            lines.find_map(|line| line.strip_prefix(mark).map(str::to_owned)).expect("it runs")
+            lines.find_map(|line| line.strip_prefix(marker).map(str::to_owned)).expect("it runs")
         };
-        let (folder, bare, mark) = (told("folder ").into(), told("bare "), told("ready "));
-        Self { child, mark, bare, folder }
+        let (dir, detached_pid, marker) = (told("folder ").into(), told("bare "), told("ready "));
+        Self { child, marker, detached_pid, dir }
     }
 
     /// Waits for squall to exit, and asserts that all its processes exit within the deadline.
     fn assert_nothing_left(&mut self) {
         self.child.wait().unwrap();
-        wait_for("the guard", || marked(&self.mark).is_empty());
-        wait_for("the guard", || is_gone(&self.bare));
+        wait_for("the guard", || marked_pids(&self.marker).is_empty());
+        wait_for("the guard", || has_exited(&self.detached_pid));
     }
 }
 
-impl Drop for Squall {
+impl Drop for SquallProcess {
     fn drop(&mut self) {
         self.child.kill().ok();
         self.child.wait().ok();
-        std::fs::remove_dir_all(&self.folder).ok();
+        std::fs::remove_dir_all(&self.dir).ok();
     }
 }
 
 #[test]
 fn nothing_is_left_when_squall_is_killed() {
-    let mut squall = Squall::start("wait");
-    wait_for("all children", || marked(&squall.mark).len() >= 7);
+    let mut squall = SquallProcess::start("wait");
+    wait_for("all children", || marked_pids(&squall.marker).len() >= 7);
     squall.child.kill().unwrap();
     squall.assert_nothing_left();
 }
 
 #[test]
 fn nothing_is_left_after_ctrl_c() {
-    let mut squall = Squall::start("wait");
+    let mut squall = SquallProcess::start("wait");
     // A terminal signals the whole foreground process group, which includes neither the nodes nor
     // the guard.
     kill_process_group(Pid::from_child(&squall.child), Signal::INT).unwrap();
@@ -166,20 +173,20 @@ fn nothing_is_left_after_ctrl_c() {
 #[test]
 fn nothing_is_left_when_squall_panics() {
     // There is no guard, so the cleanup must happen during unwinding.
-    let mut squall = Squall::start("panic");
+    let mut squall = SquallProcess::start("panic");
     assert_eq!(squall.child.wait().unwrap().code(), Some(101));
-    assert_eq!(marked(&squall.mark), Vec::<u32>::new());
-    assert!(is_gone(&squall.bare));
+    assert_eq!(marked_pids(&squall.marker), Vec::<u32>::new());
+    assert!(has_exited(&squall.detached_pid));
 }
 
 #[test]
 fn nothing_is_left_when_squall_aborts() {
-    Squall::start("abort").assert_nothing_left();
+    SquallProcess::start("abort").assert_nothing_left();
 }
 
 #[test]
 fn guard_exits_after_a_normal_run() {
-    let stage = Stage::of(&sh("", INIT, ECHO));
-    let guard = Some(Guard::spawn(actor("guard")).unwrap());
-    Stage { guard, ..stage }.run().assert_held();
+    let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
+    let guard = Some(Guard::spawn(helper_command("guard")).unwrap());
+    Scenario { guard, ..stage }.run().assert_held();
 }

@@ -4,22 +4,25 @@ use std::time::Duration;
 
 use squall_world::EventPlan;
 
-use crate::stage::{ECHO, INIT, Stage, kill, kill_with_power_loss, sh, spec};
+use crate::fixture::{
+    ECHO, INIT, Scenario, kill_fault, kill_with_power_loss, process_spec, shell_node_script,
+};
 
 #[test]
 fn killed_node_restarts_with_its_data_and_is_reinitialized() {
-    let node = sh(
+    let node = shell_node_script(
         "",
         &format!("echo life >> \"$SQUALL_DATA/lives\"; {INIT}"),
         "wc -l < \"$SQUALL_DATA/lives\" >&2; say echo_ok 2",
     );
-    let stage = Stage::of(&node);
-    let data = spec(&stage.programs[0], &stage.folder, "n0").data;
+    let stage = Scenario::from_script(&node);
+    let data = process_spec(&stage.programs[0], &stage.dir, "n0").data;
     std::fs::create_dir_all(&data).unwrap();
     std::fs::write(data.join("lives"), "of a former run\n").unwrap();
-    let outcome = Stage { events: vec![kill(150, 50)], answers: 2, ..stage }.run();
+    let outcome =
+        Scenario { events: vec![kill_fault(150, 50)], expected_responses: 2, ..stage }.run();
     outcome.assert_held();
-    assert_eq!(outcome.heard.len(), 2);
+    assert_eq!(outcome.responses.len(), 2);
     assert_eq!(outcome.logs, ["1\n2\n"]);
     assert_eq!(outcome.trace.matches(r#""do":"start""#).count(), 2);
     // Faults and timers also have due times, but do not count as deliveries.
@@ -31,11 +34,11 @@ fn killed_node_restarts_with_its_data_and_is_reinitialized() {
 fn sent_message_can_trigger_a_kill() {
     let when = serde_json::json!({ "sent": "echo_ok", "from": "n0" });
     let when = Some(serde_json::from_value(when).unwrap());
-    let event = EventPlan { at_us: None, when, ..kill(0, 50) };
-    let stage = Stage::of(&sh("", INIT, ECHO));
-    let outcome = Stage { events: vec![event], answers: 2, ..stage }.run();
+    let event = EventPlan { at_us: None, when, ..kill_fault(0, 50) };
+    let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
+    let outcome = Scenario { events: vec![event], expected_responses: 2, ..stage }.run();
     outcome.assert_held();
-    assert_eq!(outcome.heard.len(), 2, "it is heard, and asked again when it is back");
+    assert_eq!(outcome.responses.len(), 2, "it is heard, and asked again when it is back");
     let lines: Vec<_> = outcome.trace.lines().collect();
     let begin = lines.iter().find(|line| line.contains(r#""do":"begin""#)).unwrap();
     let begin: serde_json::Value = serde_json::from_str(begin).unwrap();
@@ -51,11 +54,11 @@ fn process_never_loses_power_and_the_trace_agrees() {
     let mut again = kill_with_power_loss(200, 30);
     again.id = 1;
     let events = vec![kill_with_power_loss(150, 100), again];
-    let stage = Stage::of(&sh("", INIT, ECHO));
-    let outcome = Stage { events, answers: 2, ..stage }.run();
+    let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
+    let outcome = Scenario { events, expected_responses: 2, ..stage }.run();
     outcome.assert_held();
-    let lives = outcome.trace.lines().filter(|line| line.contains(r#""k":"life""#));
-    let kills: Vec<_> = lives.filter(|line| line.contains(r#""do":"kill""#)).collect();
+    let incarnations = outcome.trace.lines().filter(|line| line.contains(r#""k":"life""#));
+    let kills: Vec<_> = incarnations.filter(|line| line.contains(r#""do":"kill""#)).collect();
     assert_eq!(kills.len(), 1, "{kills:?}");
     assert!(kills[0].contains(r#""power":false"#), "{kills:?}");
 }
@@ -71,8 +74,12 @@ for line in sys.stdin:
     body = '{"type":"%s","in_reply_to":%d}' % (kind, to)
     print('{"src":"n0","dest":"c0","body":%s}' % body, flush=True)
 "#;
-    let stage = Stage { events: vec![kill(1_500, 1)], answers: 2, ..Stage::of(node) };
-    let outcome = Stage { limit: Duration::from_secs(15), ..stage }.run();
+    let stage = Scenario {
+        events: vec![kill_fault(1_500, 1)],
+        expected_responses: 2,
+        ..Scenario::from_script(node)
+    };
+    let outcome = Scenario { time_limit: Duration::from_secs(15), ..stage }.run();
     outcome.assert_held();
     assert_eq!(outcome.trace.matches(r#""do":"start""#).count(), 2);
 }
@@ -80,10 +87,15 @@ for line in sys.stdin:
 #[test]
 fn complete_lines_printed_before_a_kill_are_delivered() {
     // Half of a message is in the pipe at the time of the kill. It is not reported as an error.
-    let node = sh("", INIT, "say echo_ok 2; printf '{\"src\":'; sleep 60");
-    let outcome = Stage { events: vec![kill(300, 50)], answers: 2, ..Stage::of(&node) }.run();
+    let node = shell_node_script("", INIT, "say echo_ok 2; printf '{\"src\":'; sleep 60");
+    let outcome = Scenario {
+        events: vec![kill_fault(300, 50)],
+        expected_responses: 2,
+        ..Scenario::from_script(&node)
+    }
+    .run();
     outcome.assert_held();
-    assert_eq!(outcome.heard.len(), 2);
+    assert_eq!(outcome.responses.len(), 2);
 }
 
 #[test]
@@ -91,14 +103,14 @@ fn a_paused_node_is_silent_until_it_is_resumed() {
     let ask = |names: &[&str]| {
         names.iter().map(|name| format!(r#"{{"type":"{name}","msg_id":2}}"#)).collect()
     };
-    let stage = Stage::of(&sh("", INIT, ECHO));
-    let limit = Duration::from_millis(400);
-    let outcome = Stage { ask: ask(&["pause", "echo"]), limit, ..stage }.run();
-    assert!(outcome.heard.is_empty(), "{:?}", outcome.heard);
+    let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
+    let time_limit = Duration::from_millis(400);
+    let outcome = Scenario { requests: ask(&["pause", "echo"]), time_limit, ..stage }.run();
+    assert!(outcome.responses.is_empty(), "{:?}", outcome.responses);
     assert!(outcome.findings().is_empty());
     outcome.assert_nothing_left();
-    let stage = Stage::of(&sh("", INIT, ECHO));
-    Stage { ask: ask(&["pause", "echo", "resume"]), ..stage }.run().assert_held();
+    let stage = Scenario::from_script(&shell_node_script("", INIT, ECHO));
+    Scenario { requests: ask(&["pause", "echo", "resume"]), ..stage }.run().assert_held();
 }
 
 #[test]
@@ -107,8 +119,9 @@ fn init_is_the_first_message() {
     let early = "printf '{\"src\":\"n0\",\"dest\":\"n1\",\"body\":{\"type\":\"early\"}}\\n'";
     let later = "#!/bin/sh\nread -r first\nread -r second\n\
                  echo \"$first\" >&2\necho \"$second\" >&2\nsleep 5\n";
-    let stage = Stage::of_all(&[&sh(early, INIT, ECHO), later]);
-    let outcome = Stage { answers: 2, limit: Duration::from_millis(1_500), ..stage }.run();
+    let stage = Scenario::from_scripts(&[&shell_node_script(early, INIT, ECHO), later]);
+    let outcome =
+        Scenario { expected_responses: 2, time_limit: Duration::from_millis(1_500), ..stage }.run();
     let mut lines = outcome.logs[1].lines();
     assert!(lines.next().unwrap().contains("\"init\""), "{}", outcome.logs[1]);
     assert!(lines.next().unwrap().contains("\"early\""), "{}", outcome.logs[1]);

@@ -4,12 +4,12 @@
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 #![allow(clippy::print_stdout, reason = "a test that plays another role tells on its stdout")]
 
+mod fixture;
 mod roles;
-mod stage;
 
 mod exits;
 mod leftovers;
 mod lifecycle;
-mod lines;
 mod memory;
 mod pipes;
+mod trace_format;

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::lines::HOSTILE;
-use crate::roles::actor;
-use crate::stage::{INIT, Stage, sh};
+use crate::fixture::{INIT, Scenario, shell_node_script};
+use crate::roles::helper_command;
+use crate::trace_format::HOSTILE;
 
 #[test]
 fn memory_use_is_bounded_with_hostile_nodes() {
-    let output = actor("glutton").output().unwrap();
+    let output = helper_command("glutton").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     let peak = text.lines().find_map(|line| line.strip_prefix("peak ")).expect("it ran");
     let peak_mib: u64 = peak.parse().unwrap();
@@ -17,20 +17,26 @@ fn memory_use_is_bounded_with_hostile_nodes() {
 }
 
 /// Runs all the hostile nodes together, and prints the peak memory use.
-pub(crate) fn glutton() {
+pub(crate) fn run_hostile_nodes() {
     let endless = "tr '\\0' x < /dev/zero";
     let stderr = "yes 'a line of a log that nobody reads' >&2";
-    let flood = r#"yes '{"src":"n0","dest":"n0","body":{"type":"x"}}'"#;
+    let extra_requests = r#"yes '{"src":"n0","dest":"n0","body":{"type":"x"}}'"#;
     let nodes: [&str; 4] = [
-        &sh("", INIT, "sleep 60"),
+        &shell_node_script("", INIT, "sleep 60"),
         &HOSTILE.replace("n0", "n1"),
-        &sh("", INIT, endless),
-        &sh("", INIT, &format!("{stderr} & {flood}")),
+        &shell_node_script("", INIT, endless),
+        &shell_node_script("", INIT, &format!("{stderr} & {extra_requests}")),
     ];
     let pad = "x".repeat(1 << 20);
-    let flood = vec![format!(r#"{{"type":"echo","msg_id":2,"pad":"{pad}"}}"#); 80];
-    let stage = Stage::of_all(&nodes);
-    let outcome = Stage { flood, limit: Duration::from_secs(8), answers: 9, ..stage }.run();
+    let extra_requests = vec![format!(r#"{{"type":"echo","msg_id":2,"pad":"{pad}"}}"#); 80];
+    let stage = Scenario::from_scripts(&nodes);
+    let outcome = Scenario {
+        extra_requests,
+        time_limit: Duration::from_secs(8),
+        expected_responses: 9,
+        ..stage
+    }
+    .run();
     println!("\npeak {}", outcome.peak_mib);
     outcome.assert_nothing_left();
 }

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::stage::{ECHO, INIT, Stage, sh};
+use crate::fixture::{ECHO, INIT, Scenario, shell_node_script};
 
 #[test]
 fn stderr_flood_is_truncated_at_the_log_limit() {
     let flood =
         format!("yes 'a line of a log that nobody will ever read' | head -c 200000000 >&2; {ECHO}");
-    let outcome = Stage::of(&sh("", INIT, &flood)).run();
+    let outcome = Scenario::from_script(&shell_node_script("", INIT, &flood)).run();
     outcome.assert_held();
     let log = &outcome.logs[0];
     assert!(log.ends_with("squall: log truncated at 64 MiB\n"));
@@ -19,9 +19,13 @@ fn stderr_flood_is_truncated_at_the_log_limit() {
 
 #[test]
 fn closed_stdout_is_a_finding_and_the_node_keeps_running() {
-    let stage = Stage::of(&sh("", &format!("{INIT}; exec >&-"), "echo still here >&2"));
-    let outcome = Stage { limit: Duration::from_secs(2), ..stage }.run();
-    let finding = outcome.finding();
+    let stage = Scenario::from_script(&shell_node_script(
+        "",
+        &format!("{INIT}; exec >&-"),
+        "echo still here >&2",
+    ));
+    let outcome = Scenario { time_limit: Duration::from_secs(2), ..stage }.run();
+    let finding = outcome.single_finding();
     assert_eq!(finding.code, "SQ07");
     assert!(finding.what.contains("closed its stdout"), "{}", finding.what);
     assert!(outcome.report.exits.is_empty());
@@ -31,7 +35,8 @@ fn closed_stdout_is_a_finding_and_the_node_keeps_running() {
 
 #[test]
 fn a_closed_stderr_is_noted() {
-    let stage = Stage::of(&sh("exec 2>&-", INIT, "sleep 0.4; say echo_ok 2"));
+    let stage =
+        Scenario::from_script(&shell_node_script("exec 2>&-", INIT, "sleep 0.4; say echo_ok 2"));
     let outcome = stage.run();
     outcome.assert_held();
     assert!(outcome.trace.contains("closed its stderr"));
@@ -43,10 +48,14 @@ fn a_closed_stdin_is_a_finding() {
         "#!/bin/sh\nread -r line\n{}\nexec <&-\nsleep 5\n",
         r#"printf '{"src":"n0","dest":"c0","body":{"type":"init_ok"}}\n'"#
     );
-    let stage = Stage::of(&node);
-    let ask = vec![r#"{"type":"echo"}"#.to_owned(); 3];
-    let outcome = Stage { limit: Duration::from_secs(2), ask, ..stage }.run();
-    assert!(outcome.finding().what.contains("closed its stdin"), "{}", outcome.finding().what);
+    let stage = Scenario::from_script(&node);
+    let requests = vec![r#"{"type":"echo"}"#.to_owned(); 3];
+    let outcome = Scenario { time_limit: Duration::from_secs(2), requests, ..stage }.run();
+    assert!(
+        outcome.single_finding().what.contains("closed its stdin"),
+        "{}",
+        outcome.single_finding().what
+    );
     outcome.assert_nothing_left();
 }
 
@@ -59,22 +68,26 @@ fn node_that_never_reads_is_reported_and_blocks_no_others() {
         r#"printf '{"src":"n0","dest":"c0","body":{"type":"init_ok"}}\n'"#
     );
     let big = format!(r#"{{"type":"echo","msg_id":2,"pad":"{}"}}"#, "x".repeat(1 << 20));
-    let stage = Stage::of_all(&[&deaf, PYTHON]);
-    let outcome = Stage { flood: vec![big; 90], answers: 1, ..stage }.run();
-    let finding = outcome.finding();
+    let stage = Scenario::from_scripts(&[&deaf, PYTHON]);
+    let outcome = Scenario { extra_requests: vec![big; 90], expected_responses: 1, ..stage }.run();
+    let finding = outcome.single_finding();
     assert_eq!((finding.code, &*finding.node), ("SQ07", "n0"));
     assert!(finding.what.contains("is not reading its stdin"), "{}", finding.what);
-    assert_eq!(outcome.heard.len(), 1);
-    assert!(outcome.heard.iter().all(|(from, _)| from == "n1"));
+    assert_eq!(outcome.responses.len(), 1);
+    assert!(outcome.responses.iter().all(|(from, _)| from == "n1"));
     outcome.assert_nothing_left();
 }
 
 #[test]
 fn flood_of_undeliverable_messages_keeps_findings_and_trace_bounded() {
     let flood = "yes '{\"src\":\"n0\",\"dest\":\"n7\",\"body\":{\"type\":\"x\"}}'";
-    let stage = Stage::of_all(&[&sh("", INIT, flood), &sh("", INIT, ECHO)]);
-    let outcome = Stage { answers: 2, limit: Duration::from_secs(1), ..stage }.run();
-    assert!(outcome.heard.iter().any(|(from, _)| from == "n1"));
+    let stage = Scenario::from_scripts(&[
+        &shell_node_script("", INIT, flood),
+        &shell_node_script("", INIT, ECHO),
+    ]);
+    let outcome =
+        Scenario { expected_responses: 2, time_limit: Duration::from_secs(1), ..stage }.run();
+    assert!(outcome.responses.iter().any(|(from, _)| from == "n1"));
     assert_eq!(outcome.findings().len(), 10_000);
     assert!(outcome.trace.len() < 4 << 20, "{} bytes of trace", outcome.trace.len());
 }
@@ -82,10 +95,14 @@ fn flood_of_undeliverable_messages_keeps_findings_and_trace_bounded() {
 #[test]
 fn message_flood_does_not_starve_other_nodes() {
     let flood = "yes '{\"src\":\"n0\",\"dest\":\"n1\",\"body\":{\"type\":\"x\"}}'";
-    let slow = sh("", INIT, "case \"$line\" in *echo*) say echo_ok 2;; esac");
-    let stage = Stage::of_all(&[&sh("", INIT, flood), &slow, &sh("", INIT, ECHO)]);
-    let outcome = Stage { answers: 1, ..stage }.run();
-    assert!(!outcome.heard.is_empty(), "nobody was heard");
+    let slow = shell_node_script("", INIT, "case \"$line\" in *echo*) say echo_ok 2;; esac");
+    let stage = Scenario::from_scripts(&[
+        &shell_node_script("", INIT, flood),
+        &slow,
+        &shell_node_script("", INIT, ECHO),
+    ]);
+    let outcome = Scenario { expected_responses: 1, ..stage }.run();
+    assert!(!outcome.responses.is_empty(), "nobody was heard");
     assert!(outcome.report.end_ns < 3_000_000_000, "{} ns", outcome.report.end_ns);
     outcome.assert_nothing_left();
 }

@@ -10,7 +10,7 @@ use crate::{leftovers, memory};
 const ROLE: &str = "SQUALL_TEST_ROLE";
 
 /// Returns a command that runs the test binary in the given role.
-pub(crate) fn actor(role: &str) -> Command {
+pub(crate) fn helper_command(role: &str) -> Command {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", "roles::another_role", "--nocapture"]).env(ROLE, role);
     command
@@ -21,8 +21,8 @@ pub(crate) fn actor(role: &str) -> Command {
 fn another_role() {
     match std::env::var(ROLE).as_deref() {
         Ok("guard") => guard_main(std::io::stdin().lock()),
-        Ok("glutton") => memory::glutton(),
-        Ok(role) => leftovers::squall(role),
+        Ok("glutton") => memory::run_hostile_nodes(),
+        Ok(role) => leftovers::run_as_squall(role),
         Err(_) => {}
     }
 }

@@ -5,16 +5,16 @@ use std::sync::{Arc, Barrier};
 
 use serde_json::json;
 
-use super::blocking;
-use super::origin::{Origin, balancer, get, ok, read_head, receive, send};
-use crate::members::until;
+use super::blocking_origin;
+use super::origin::{Origin, get, ok_response, read_head, receive, send, start_balancer};
+use crate::members::wait_until;
 
 const FRESH: &str = "Cache-Control: max-age=1000\r\n";
 
 #[test]
 fn clients_on_a_cold_key_cause_one_fetch() {
-    let (origin, barrier) = blocking("value");
-    let balancer = balancer(&[&origin], "--cache");
+    let (origin, barrier) = blocking_origin("value");
+    let balancer = start_balancer(&[&origin], "--cache");
     let clients: Vec<_> = (0..200).map(|_| send(&balancer, "GET /cold", "")).collect();
     barrier.wait();
     assert!(clients.into_iter().all(|client| receive(client) == (200, "value".into())));
@@ -23,33 +23,35 @@ fn clients_on_a_cold_key_cause_one_fetch() {
 
 #[test]
 fn a_purge_or_a_write_removes_a_response_even_while_it_is_fetched() {
-    let (origin, barrier) = blocking("value");
-    let balancer = balancer(&[&origin], "--cache");
+    let (origin, barrier) = blocking_origin("value");
+    let balancer = start_balancer(&[&origin], "--cache");
     let early = send(&balancer, "GET /a?b", "");
-    until("the fetch has begun", || origin.heads().len() == 1);
-    assert_eq!(balancer.ask("/purge", Some(json!({ "prefix": "/" })))["purged"], 0);
+    wait_until("the fetch has begun", || origin.heads().len() == 1);
+    assert_eq!(balancer.request("/purge", Some(json!({ "prefix": "/" })))["purged"], 0);
     barrier.wait();
     receive(early);
     let keys_after = |line| {
         let request = send(&balancer, line, "");
         barrier.wait();
         receive(request);
-        balancer.ask("/status", None)["cache"]["keys"].take()
+        balancer.request("/status", None)["cache"]["keys"].take()
     };
-    assert_eq!(balancer.ask("/status", None)["cache"]["keys"], 0);
+    assert_eq!(balancer.request("/status", None)["cache"]["keys"], 0);
     assert_eq!(["GET /a?b", "GET /ab", "POST /ab", "GET /abc"].map(keys_after), [1, 2, 1, 2]);
-    assert_eq!(balancer.ask("/purge", Some(json!({ "path": "/a" })))["purged"], 1);
+    assert_eq!(balancer.request("/purge", Some(json!({ "path": "/a" })))["purged"], 1);
 }
 
 #[test]
 fn personal_responses_are_not_shared() {
     let origin = Origin::new(|head| match head.split(' ').nth(1).unwrap() {
-        "/cookie" => ok("Cache-Control: public, max-age=1000\r\nSet-Cookie: a=b\r\n", ""),
-        "/private" => ok("Cache-Control: Private, max-age=1000\r\n", ""),
-        "/varying" => ok(&format!("{FRESH}Vary: X-User\r\n"), &head.contains("ada").to_string()),
-        _ => ok(FRESH, ""),
+        "/cookie" => ok_response("Cache-Control: public, max-age=1000\r\nSet-Cookie: a=b\r\n", ""),
+        "/private" => ok_response("Cache-Control: Private, max-age=1000\r\n", ""),
+        "/varying" => {
+            ok_response(&format!("{FRESH}Vary: X-User\r\n"), &head.contains("ada").to_string())
+        }
+        _ => ok_response(FRESH, ""),
     });
-    let balancer = balancer(&[&origin], "--cache");
+    let balancer = start_balancer(&[&origin], "--cache");
     for _ in 0..2 {
         get(&balancer, "/cookie");
         get(&balancer, "/private");
@@ -64,9 +66,9 @@ fn personal_responses_are_not_shared() {
 fn a_stale_response_is_revalidated() {
     let origin = Origin::new(|head| match head.contains("if-none-match: \"1\"") {
         true => format!("HTTP/1.1 304 Not Modified\r\nConnection: close\r\n{FRESH}\r\n"),
-        false => ok("Cache-Control: max-age=0\r\nETag: \"1\"\r\n", "value"),
+        false => ok_response("Cache-Control: max-age=0\r\nETag: \"1\"\r\n", "value"),
     });
-    let balancer = balancer(&[&origin], "--cache");
+    let balancer = start_balancer(&[&origin], "--cache");
     assert_eq!([(); 3].map(|()| get(&balancer, "/")), ["value"; 3]);
     assert_eq!(receive(send(&balancer, "GET /", "If-None-Match: W/\"1\"\r\n")).0, 304);
     assert_eq!(origin.heads().len(), 2);
@@ -77,14 +79,14 @@ fn memory_is_bounded_and_large_bodies_pass_through() {
     let size = |head: &str| if head.contains("large") { 3_000_000 } else { 100_000 };
     let origin = Origin::new(move |head| match head.contains("unframed") {
         true => format!("HTTP/1.1 200 OK\r\n{FRESH}\r\n{}", "x".repeat(size(head))),
-        false => ok(FRESH, &"x".repeat(size(head))),
+        false => ok_response(FRESH, &"x".repeat(size(head))),
     });
-    let balancer = balancer(&[&origin], "--cache 1MiB");
+    let balancer = start_balancer(&[&origin], "--cache 1MiB");
     let paths = (0..30).map(|at| format!("/{at}"));
     for path in paths.chain(["/large", "/unframed", "/unframed-large"].map(String::from)) {
         assert_eq!(get(&balancer, &path).matches('x').count(), size(&path), "{path}");
     }
-    let bytes = balancer.ask("/status", None)["cache"]["bytes"].as_u64().unwrap();
+    let bytes = balancer.request("/status", None)["cache"]["bytes"].as_u64().unwrap();
     assert!((500_000..=1 << 20).contains(&bytes), "{bytes}");
 }
 
@@ -107,10 +109,12 @@ fn a_stranger_gets_a_users_page_only_if_the_origin_made_it_public() {
         let kind: usize = head.split('/').nth(1).unwrap().parse().unwrap();
         match head.contains("if-none-match") {
             true => "HTTP/1.1 304 Not Modified\r\n\r\n".to_owned(),
-            false => ok(&format!("{}\r\n", RESPONSES[kind]), &head.contains("ada").to_string()),
+            false => {
+                ok_response(&format!("{}\r\n", RESPONSES[kind]), &head.contains("ada").to_string())
+            }
         }
     });
-    let balancer = balancer(&[&origin], "--cache");
+    let balancer = start_balancer(&[&origin], "--cache");
     for (kind, response) in RESPONSES.iter().enumerate() {
         for credential in ["Cookie", "Authorization", "X-Api-Key", "Remote-User"] {
             for (at, directive) in
@@ -137,7 +141,7 @@ fn clients_read_one_body_while_it_arrives_even_if_it_outgrows_the_cache() {
             own.wait();
             stream.write_all("x".repeat(size).as_bytes()).unwrap();
         });
-        let balancer = balancer(&[&origin], "--cache 1MiB");
+        let balancer = start_balancer(&[&origin], "--cache 1MiB");
         let clients = [(); 3].map(|()| {
             let mut client = BufReader::new(send(&balancer, "GET /", ""));
             read_head(&mut client);
@@ -147,15 +151,15 @@ fn clients_read_one_body_while_it_arrives_even_if_it_outgrows_the_cache() {
         barrier.wait();
         assert_eq!(clients.map(|it| it.join().unwrap().matches('x').count()), [size; 3]);
         assert_eq!(origin.heads().len(), 1);
-        let keys = || balancer.ask("/status", None)["cache"]["keys"].take();
-        until("only the small body is stored", || keys() == u8::from(size < 100_000));
+        let keys = || balancer.request("/status", None)["cache"]["keys"].take();
+        wait_until("only the small body is stored", || keys() == u8::from(size < 100_000));
     }
 }
 
 #[test]
 fn a_truncated_body_is_not_stored() {
-    let origin = Origin::new(|_| ok(FRESH, &"x".repeat(100_000))[..90_000].to_owned());
-    let balancer = balancer(&[&origin], "--cache");
+    let origin = Origin::new(|_| ok_response(FRESH, &"x".repeat(100_000))[..90_000].to_owned());
+    let balancer = start_balancer(&[&origin], "--cache");
     for requests in 1..=2 {
         assert!(get(&balancer, "/").len() < 100_000);
         assert_eq!(origin.heads().len(), requests);
@@ -164,8 +168,8 @@ fn a_truncated_body_is_not_stored() {
 
 #[test]
 fn one_client_cannot_choose_the_host_in_anothers_page() {
-    let origin = Origin::new(|head| ok(FRESH, &head.contains("other").to_string()));
-    let balancer = balancer(&[&origin], "--cache");
+    let origin = Origin::new(|head| ok_response(FRESH, &head.contains("other").to_string()));
+    let balancer = start_balancer(&[&origin], "--cache");
     let headers = ["X-Forwarded-Host: other", "X_Forwarded_Host: other", "Forwarded: host=other"];
     for (at, header) in headers.iter().enumerate() {
         receive(send(&balancer, &format!("GET /{at}"), &format!("{header}\r\n")));

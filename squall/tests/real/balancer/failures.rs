@@ -3,19 +3,19 @@
 use std::io::{BufReader, Read, Write};
 use std::net::Shutdown;
 
-use super::origin::{Origin, balancer, get, ok, read_head, receive, send};
-use crate::members::until;
+use super::origin::{Origin, get, ok_response, read_head, receive, send, start_balancer};
+use crate::members::wait_until;
 
 #[test]
 fn failing_back_ends_are_ejected_but_never_the_last() {
-    let failing = [(); 2].map(|()| Origin::new(|_| ok("", "!").replace("200", "500")));
+    let failing = [(); 2].map(|()| Origin::new(|_| ok_response("", "!").replace("200", "500")));
     let good = Origin::named(".");
-    let mixed = balancer(&[&failing[0], &good, &failing[1]], "--policy round-robin");
-    until("both are ejected", || (0..3).all(|_| get(&mixed, "/") == "."));
+    let mixed = start_balancer(&[&failing[0], &good, &failing[1]], "--policy round-robin");
+    wait_until("both are ejected", || (0..3).all(|_| get(&mixed, "/") == "."));
 
-    let broken = balancer(&failing.each_ref(), "--policy round-robin");
+    let broken = start_balancer(&failing.each_ref(), "--policy round-robin");
     assert!((0..30).all(|_| get(&broken, "/") == "!"));
-    let status = broken.ask("/status", None);
+    let status = broken.request("/status", None);
     assert!([0, 1].iter().any(|at| status["backends"][at]["state"] == "up"), "{status}");
 }
 
@@ -26,21 +26,21 @@ fn a_stalled_body_times_out_but_an_event_stream_does_not() {
         write!(stream, "HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\n\r\nbeginning").unwrap();
         stream.read_to_end(&mut Vec::new()).ok();
     });
-    let balancer = balancer(&[&origin], "--timeout 2");
-    let in_flight = || balancer.ask("/status", None)["backends"][0]["in_flight"].take();
+    let balancer = start_balancer(&[&origin], "--timeout 2");
+    let in_flight = || balancer.request("/status", None)["backends"][0]["in_flight"].take();
     let mut events = BufReader::new(send(&balancer, "GET /events", ""));
     assert!(read_head(&mut events).contains("event-stream"));
     assert!(get(&balancer, "/file").contains("beginning"));
-    until("the download has ended", || in_flight() == 1);
-    assert_eq!(balancer.ask("/status", None)["backends"][0]["failures"], 1);
+    wait_until("the download has ended", || in_flight() == 1);
+    assert_eq!(balancer.request("/status", None)["backends"][0]["failures"], 1);
     drop(events);
-    until("the stream ends with its client", || in_flight() == 0);
+    wait_until("the stream ends with its client", || in_flight() == 0);
 }
 
 #[test]
 fn a_half_closed_client_gets_its_response() {
-    let (origin, barrier) = super::blocking("late");
-    let balancer = balancer(&[&origin], "");
+    let (origin, barrier) = super::blocking_origin("late");
+    let balancer = start_balancer(&[&origin], "");
     let client = send(&balancer, "GET /", "");
     client.shutdown(Shutdown::Write).unwrap();
     barrier.wait();
@@ -55,9 +55,9 @@ fn the_back_end_decides_whether_an_upload_starts() {
             stream.write_all(b"HTTP/1.1 100 Continue\r\n\r\n").unwrap();
             stream.read_exact(&mut body).unwrap();
         }
-        stream.write_all(ok("", str::from_utf8(&body).unwrap()).as_bytes()).unwrap();
+        stream.write_all(ok_response("", str::from_utf8(&body).unwrap()).as_bytes()).unwrap();
     });
-    let balancer = balancer(&[&origin], "");
+    let balancer = start_balancer(&[&origin], "");
     let headers = "Content-Length: 4\r\nExpect: 100-continue\r\n";
     let mut client = send(&balancer, "PUT /welcome", headers);
     assert!(read_head(&mut BufReader::new(&client)).contains("100 continue"));

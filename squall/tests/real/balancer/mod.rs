@@ -11,23 +11,23 @@ use std::sync::{Arc, Barrier};
 
 use serde_json::json;
 
-use self::origin::{Origin, balancer, get, ok, open, receive, send};
-use crate::members::until;
-use crate::running::Running;
+use self::origin::{Origin, connect_and_write, get, ok_response, receive, send, start_balancer};
+use crate::members::wait_until;
+use crate::process::RunningCommand;
 use crate::service::Service;
 use crate::shell::Shell;
 
-fn served(balancer: &Service, path: impl Fn(u32) -> String) -> String {
+fn collect_responses(balancer: &Service, path: impl Fn(u32) -> String) -> String {
     (0..12).map(|at| get(balancer, &path(at))).collect()
 }
 
 /// An origin that responds only after the test has waited at the barrier.
-fn blocking(name: &'static str) -> (Origin, Arc<Barrier>) {
+fn blocking_origin(name: &'static str) -> (Origin, Arc<Barrier>) {
     let barrier = Arc::new(Barrier::new(2));
     let own = Arc::clone(&barrier);
     let respond = move |_: &str| {
         own.wait();
-        ok("Cache-Control: max-age=1000\r\n", name)
+        ok_response("Cache-Control: max-age=1000\r\n", name)
     };
     (Origin::new(respond), barrier)
 }
@@ -35,22 +35,26 @@ fn blocking(name: &'static str) -> (Origin, Arc<Barrier>) {
 #[test]
 fn policies_take_turns_or_follow_the_key() {
     let origins = ["a", "b", "c"].map(Origin::named);
-    let turns = balancer(&origins.each_ref(), "--policy round-robin");
-    assert_eq!(served(&turns, |_| "/".into()), "bca".repeat(4));
-    let hashes = [(); 2].map(|()| balancer(&origins.each_ref(), "--policy hash"));
-    let spread = hashes.each_ref().map(|it| served(it, |at| format!("/{at}?{}", it.addresses[0])));
+    let turns = start_balancer(&origins.each_ref(), "--policy round-robin");
+    assert_eq!(collect_responses(&turns, |_| "/".into()), "bca".repeat(4));
+    let hashes = [(); 2].map(|()| start_balancer(&origins.each_ref(), "--policy hash"));
+    let spread = hashes
+        .each_ref()
+        .map(|it| collect_responses(it, |at| format!("/{at}?{}", it.addresses[0])));
     assert_eq!(spread[0], spread[1]);
 }
 
 #[test]
 fn a_busy_back_end_is_avoided_and_finishes_its_request_at_shutdown() {
-    let ((slow, barrier), fast) = (blocking("slow"), Origin::named("."));
-    let mut balancer = balancer(&[&fast, &slow], "");
+    let ((slow, barrier), fast) = (blocking_origin("slow"), Origin::named("."));
+    let mut balancer = start_balancer(&[&fast, &slow], "");
     let waiting = send(&balancer, "GET /", "");
-    until("the request has arrived", || slow.heads().len() == 1);
-    assert_eq!(served(&balancer, |_| "/".into()), ".".repeat(12));
+    wait_until("the request has arrived", || slow.heads().len() == 1);
+    assert_eq!(collect_responses(&balancer, |_| "/".into()), ".".repeat(12));
     balancer.terminate();
-    until("the port is closed", || std::net::TcpStream::connect(&balancer.addresses[0]).is_err());
+    wait_until("the port is closed", || {
+        std::net::TcpStream::connect(&balancer.addresses[0]).is_err()
+    });
     barrier.wait();
     assert_eq!((receive(waiting), balancer.exit_code()), ((200, "slow".into()), Some(0)));
 }
@@ -58,8 +62,8 @@ fn a_busy_back_end_is_avoided_and_finishes_its_request_at_shutdown() {
 #[test]
 fn only_idempotent_requests_are_repeated_after_a_broken_response() {
     let (crashing, good) =
-        (Origin::new(|_| ok("", "complete").replace("plete", "")), Origin::named("."));
-    let balancer = balancer(&[&crashing, &good], "--policy round-robin");
+        (Origin::new(|_| ok_response("", "complete").replace("plete", "")), Origin::named("."));
+    let balancer = start_balancer(&[&crashing, &good], "--policy round-robin");
     assert_eq!([(); 3].map(|()| get(&balancer, "/")), ["."; 3]);
     let posts = [(); 2].map(|()| receive(send(&balancer, "POST /", "")));
     assert!(
@@ -72,13 +76,14 @@ fn only_idempotent_requests_are_repeated_after_a_broken_response() {
 
 #[test]
 fn any_request_is_repeated_if_it_was_not_sent_and_none_after_a_timeout() {
-    let ((stuck, barrier), closed) = (blocking(""), squall_cluster::Reserved::new(0).unwrap());
+    let ((stuck, barrier), closed) =
+        (blocking_origin(""), squall_cluster::ReservedPort::new(0).unwrap());
     let to = format!("--to {} --timeout 100ms --policy round-robin", closed.address);
-    let balancer = balancer(&[&stuck], &to);
+    let balancer = start_balancer(&[&stuck], &to);
     assert_eq!(receive(send(&balancer, "POST /", "")).0, 504);
     barrier.wait();
     assert_eq!(stuck.heads().len(), 1);
-    assert_eq!(balancer.ask("/status", None)["backends"][1]["state"], "down");
+    assert_eq!(balancer.request("/status", None)["backends"][1]["state"], "down");
 }
 
 #[test]
@@ -86,36 +91,38 @@ fn unhealthy_and_draining_back_ends_get_no_requests() {
     let is_healthy = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&is_healthy);
     let a = Origin::new(move |_| {
-        ok("", "a").replace("200", if flag.load(SeqCst) { "200" } else { "500" })
+        ok_response("", "a").replace("200", if flag.load(SeqCst) { "200" } else { "500" })
     });
-    let balancer = balancer(&[&a, &Origin::named("b")], "--health /healthz");
-    let state = || balancer.ask("/status", None)["backends"][0]["state"].take();
-    until("a is down", || state() == "down" && served(&balancer, |_| "/".into()) == "b".repeat(12));
+    let balancer = start_balancer(&[&a, &Origin::named("b")], "--health /healthz");
+    let state = || balancer.request("/status", None)["backends"][0]["state"].take();
+    wait_until("a is down", || {
+        state() == "down" && collect_responses(&balancer, |_| "/".into()) == "b".repeat(12)
+    });
     is_healthy.store(true, SeqCst);
-    until("a is up", || get(&balancer, "/") == "a");
-    balancer.ask(&format!("/drain/{}", a.address), Some(json!({})));
-    assert_eq!(served(&balancer, |_| "/".into()), "b".repeat(12));
-    balancer.ask(&format!("/resume/{}", a.address), Some(json!({})));
-    until("a is back", || get(&balancer, "/") == "a");
+    wait_until("a is up", || get(&balancer, "/") == "a");
+    balancer.request(&format!("/drain/{}", a.address), Some(json!({})));
+    assert_eq!(collect_responses(&balancer, |_| "/".into()), "b".repeat(12));
+    balancer.request(&format!("/resume/{}", a.address), Some(json!({})));
+    wait_until("a is back", || get(&balancer, "/") == "a");
 }
 
 #[test]
 fn back_ends_follow_a_gossip_group() {
     let origins = ["a", "b"].map(Origin::named);
     let flags = origins.each_ref().map(|it| format!("--service-port {}", it.address.port()));
-    let a = crate::gossip::agent("a", None, &flags[0]);
+    let a = crate::gossip::start_agent("a", None, &flags[0]);
     let balancer =
         Service::start(&format!("run balancer --port 0 --members-from {}", a.addresses[0]));
-    let b = crate::gossip::agent("b", Some(&a), &flags[1]);
-    until("b is used", || get(&balancer, "/") == "b");
+    let b = crate::gossip::start_agent("b", Some(&a), &flags[1]);
+    wait_until("b is used", || get(&balancer, "/") == "b");
     b.terminate();
-    until("b is gone", || served(&balancer, |_| "/".into()) == "a".repeat(12));
+    wait_until("b is gone", || collect_responses(&balancer, |_| "/".into()) == "a".repeat(12));
 }
 
 #[test]
 fn malformed_requests_get_an_error_and_reach_no_back_end() {
     let origin = Origin::named("fine");
-    let balancer = balancer(&[&origin], "");
+    let balancer = start_balancer(&[&origin], "");
     let huge = format!("X: {}\r\n", "x".repeat(1 << 20));
     for (headers, status) in [
         ("Host: another\r\n", 400),
@@ -128,7 +135,7 @@ fn malformed_requests_get_an_error_and_reach_no_back_end() {
     ] {
         assert_eq!(receive(send(&balancer, "POST /", headers)).0, status, "{headers:.80}");
     }
-    assert_eq!(receive(open(&balancer, "\u{16}\u{3}\u{1}\r\n\r\n")).0, 400);
+    assert_eq!(receive(connect_and_write(&balancer, "\u{16}\u{3}\u{1}\r\n\r\n")).0, 400);
     assert_eq!(origin.heads(), [""; 0]);
     assert_eq!(get(&balancer, "/"), "fine");
 }
@@ -136,7 +143,7 @@ fn malformed_requests_get_an_error_and_reach_no_back_end() {
 #[test]
 fn hop_by_hop_headers_and_contradictory_lengths_are_not_passed_on() {
     let origin = Origin::named("");
-    let balancer = balancer(&[&origin], "");
+    let balancer = start_balancer(&[&origin], "");
     let headers = "Connection: x-hop, host\r\nX-Hop: 1\r\nUpgrade: h2c\r\nX-Forwarded-For: a\r\n\
                    Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n";
     receive(send(&balancer, "POST http://other/path?query", headers));
@@ -154,8 +161,13 @@ fn hop_by_hop_headers_and_contradictory_lengths_are_not_passed_on() {
 fn the_demonstration_serves_through_a_kill() {
     let shell = Shell::new();
     let script = "slow 50 at b1\nkill b2\nkill b3\nget x at lb\nstatus\nexit\n";
-    let ended = Running::typed(&shell, "run balancer --port 0 --no-page", script).finish(60).ended;
-    ended.assert_code(0).assert_says("got /x from b1").assert_says("b2  not running");
+    let ended = RunningCommand::start_with_stdin(&shell, "run balancer --port 0 --no-page", script)
+        .finish(60)
+        .output;
+    ended
+        .assert_code(0)
+        .assert_stdout_contains("got /x from b1")
+        .assert_stdout_contains("b2  not running");
 }
 
 #[test]
@@ -172,6 +184,6 @@ fn unusable_flags_are_refused() {
         ("--cache 10", 64, "at least 1MiB"),
     ] {
         let ended = shell.run(&format!("run balancer --port 0 {flags}"));
-        assert!(ended.assert_code(code).err.contains(says), "{ended:?}");
+        assert!(ended.assert_code(code).stderr.contains(says), "{ended:?}");
     }
 }

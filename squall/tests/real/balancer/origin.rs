@@ -48,7 +48,7 @@ impl Origin {
     }
 
     pub(super) fn named(name: &'static str) -> Self {
-        Self::new(move |_| ok("", name))
+        Self::new(move |_| ok_response("", name))
     }
 
     pub(super) fn heads(&self) -> Vec<String> {
@@ -57,19 +57,19 @@ impl Origin {
 }
 
 /// Returns a response. Each of `headers` ends with a line break.
-pub(super) fn ok(headers: &str, body: &str) -> String {
+pub(super) fn ok_response(headers: &str, body: &str) -> String {
     let length = body.len();
     format!(
         "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {length}\r\n{headers}\r\n{body}"
     )
 }
 
-pub(super) fn balancer(origins: &[&Origin], flags: &str) -> Service {
+pub(super) fn start_balancer(origins: &[&Origin], flags: &str) -> Service {
     let to: Vec<_> = origins.iter().map(|origin| origin.address.to_string()).collect();
     Service::start(&format!("run balancer --port 0 --to {} {flags}", to.join(",")))
 }
 
-pub(super) fn open(balancer: &Service, bytes: &str) -> TcpStream {
+pub(super) fn connect_and_write(balancer: &Service, bytes: &str) -> TcpStream {
     let mut stream = TcpStream::connect(&balancer.addresses[0]).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
     // The balancer may refuse a request before it has all of it.
@@ -79,7 +79,10 @@ pub(super) fn open(balancer: &Service, bytes: &str) -> TcpStream {
 
 /// Sends a request such as `GET /`, without waiting for the response.
 pub(super) fn send(balancer: &Service, line: &str, headers: &str) -> TcpStream {
-    open(balancer, &format!("{line} HTTP/1.1\r\nHost: site\r\nConnection: close\r\n{headers}\r\n"))
+    connect_and_write(
+        balancer,
+        &format!("{line} HTTP/1.1\r\nHost: site\r\nConnection: close\r\n{headers}\r\n"),
+    )
 }
 
 /// Returns the status and the body.

@@ -4,9 +4,9 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{ChildStdout, Command, Stdio};
 
-use super::origin::{Origin, balancer, ok, read_head};
-use crate::members::until;
-use crate::queue::{Program, sign};
+use super::origin::{Origin, ok_response, read_head, start_balancer};
+use crate::members::wait_until;
+use crate::queue::{ChildGuard, create_certificates};
 use crate::service::Service;
 use crate::shell::Shell;
 
@@ -20,10 +20,10 @@ struct Site {
 impl Site {
     fn start(origin: &Origin) -> Self {
         let shell = Shell::new();
-        sign(&shell.path("tls"));
+        create_certificates(&shell.path("tls"));
         let name = shell.path("tls/n1").display().to_string();
         let flags = format!("--cache --tls-cert {name}.pem --tls-key {name}.key");
-        let balancer = balancer(&[origin], &flags);
+        let balancer = start_balancer(&[origin], &flags);
         let (_, rest) = balancer.line.split_once("https://").unwrap();
         let address = rest.split(';').next().unwrap().to_owned();
         Self { balancer, address, shell }
@@ -40,11 +40,11 @@ impl Site {
     }
 
     /// Sends a request with these headers. The client closes the session when its input ends.
-    fn open(&self, headers: &str) -> (Program, BufReader<ChildStdout>) {
+    fn open(&self, headers: &str) -> (ChildGuard, BufReader<ChildStdout>) {
         let mut openssl = Command::new("openssl");
         openssl.args(["s_client", "-quiet", "-no_ign_eof", "-connect", &self.address]);
         openssl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut client = Program(openssl.spawn().unwrap());
+        let mut client = ChildGuard(openssl.spawn().unwrap());
         let request = format!("GET / HTTP/1.1\r\nHost: site\r\n{headers}\r\n");
         client.0.stdin.as_mut().unwrap().write_all(request.as_bytes()).unwrap();
         let output = BufReader::new(client.0.stdout.take().unwrap());
@@ -55,7 +55,7 @@ impl Site {
 #[test]
 #[ignore = "needs curl and openssl"]
 fn back_ends_and_the_cache_see_https_whatever_the_client_claims() {
-    let origin = Origin::new(|_| ok("Cache-Control: max-age=1000\r\n", "page"));
+    let origin = Origin::new(|_| ok_response("Cache-Control: max-age=1000\r\n", "page"));
     let site = Site::start(&origin);
     assert!(site.curl("X-Forwarded-Proto: http").ends_with("page"));
     assert!(site.curl("Accept: */*").contains("squall; hit"));
@@ -102,10 +102,10 @@ fn a_silent_event_stream_ends_when_its_client_closes_the_session() {
         stream.read_to_end(&mut Vec::new()).ok();
     });
     let site = Site::start(&origin);
-    let in_flight = || site.balancer.ask("/status", None)["backends"][0]["in_flight"].take();
+    let in_flight = || site.balancer.request("/status", None)["backends"][0]["in_flight"].take();
     let (mut client, mut output) = site.open("");
     assert!(read_head(&mut output).starts_with("http/1.1 200"));
     assert_eq!(in_flight(), 1);
     drop(client.0.stdin.take());
-    until("the back end is released", || in_flight() == 0);
+    wait_until("the back end is released", || in_flight() == 0);
 }

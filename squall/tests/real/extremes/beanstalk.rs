@@ -1,9 +1,9 @@
 //! Extreme arguments for the queue's beanstalkd protocol.
 
-use super::{Extremes, assert_alive, restart, samples, start_confined};
-use crate::http_requests::ready;
+use super::{ExtremeArgs, assert_alive, restart, sample_count, start_with_memory_limit};
+use crate::http_requests::wait_until_ready;
 use crate::members::{Cluster, free_port};
-use crate::robustness::talk;
+use crate::robustness::exchange_bytes;
 
 /// Command templates. `ID` is replaced by the id of a job that the connection has reserved.
 const COMMANDS: &[&str] = &[
@@ -26,26 +26,27 @@ const COMMANDS: &[&str] = &[
 
 #[test]
 fn the_queue_survives() {
-    let mut cluster = Cluster::of("queue", 1);
+    let mut cluster = Cluster::for_system("queue", 1);
     let (http, beanstalk) = (cluster.addresses()[0], format!("127.0.0.1:{}", free_port()));
     let flags = format!("--listen {beanstalk}");
-    start_confined(&mut cluster, &flags);
-    ready(http, "/stats");
+    start_with_memory_limit(&mut cluster, &flags);
+    wait_until_ready(http, "/stats");
     let say = |text: &str| {
-        String::from_utf8(talk(beanstalk.parse().unwrap(), text.as_bytes(), true)).unwrap()
+        String::from_utf8(exchange_bytes(beanstalk.parse().unwrap(), text.as_bytes(), true))
+            .unwrap()
     };
-    let mut draw = Extremes::new("beanstalk");
-    for (turn, command) in (0..samples(6)).flat_map(|_| COMMANDS).enumerate() {
+    let mut draw = ExtremeArgs::new("beanstalk");
+    for (turn, command) in (0..sample_count(6)).flat_map(|_| COMMANDS).enumerate() {
         let put = say(&format!("use t{turn}\r\nput 0 0 9 1\r\nx\r\n"));
         let id = put.split_once("INSERTED ").expect(&put).1.trim();
         let command = command.replace("ID", id).replace("tube t", &format!("tube t{turn}"));
-        let command = draw.fill(&command, |draw| draw.number().to_owned());
+        let command = draw.fill_template(&command, |draw| draw.number().to_owned());
         let tube = format!("use t{turn}\r\nwatch t{turn}\r\nignore default");
         let heard = say(&format!("{tube}\r\nreserve\r\n{command}\r\nstats-job {id}\r\n"));
         assert_alive(&mut cluster, &command);
         assert!(heard.contains("RESERVED") && !heard.contains("INTERNAL"), "{command}: {heard}");
     }
     restart(&mut cluster, &flags);
-    ready(http, "/stats");
+    wait_until_ready(http, "/stats");
     assert!(say("put 0 0 9 1\r\nx\r\n").starts_with("INSERTED"));
 }

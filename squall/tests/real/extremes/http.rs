@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::{Extremes, assert_alive, restart, samples, start_confined};
-use crate::http_requests::{ready, send};
+use super::{ExtremeArgs, assert_alive, restart, sample_count, start_with_memory_limit};
+use crate::http_requests::{send, wait_until_ready};
 use crate::members::Cluster;
 
 /// Request templates for the queue. `ID` and `TOKEN` refer to the most recently dequeued task. A
@@ -43,22 +43,22 @@ const KEYS: &[&str] = &[
 ];
 const POLL: &[&str] = &["POST /vote/<tea>", "GET /votes"];
 
-fn survives(system: &'static str, templates: &[&str], probe: &str) {
-    let mut cluster = Cluster::of(system, 1);
+fn assert_survives(system: &'static str, templates: &[&str], probe: &str) {
+    let mut cluster = Cluster::for_system(system, 1);
     // `raft-kv` serves HTTP on its second address.
     let second = format!("127.0.0.1:{}", crate::members::free_port());
     let flags = if system == "raft-kv" { format!("--listen {second}") } else { String::new() };
     let address = if flags.is_empty() { cluster.addresses()[0] } else { second.parse().unwrap() };
-    start_confined(&mut cluster, &flags);
-    ready(address, probe);
-    let (mut draw, mut taken) = (Extremes::new(system), Value::Null);
-    for template in (0..samples(20)).flat_map(|_| templates) {
+    start_with_memory_limit(&mut cluster, &flags);
+    wait_until_ready(address, probe);
+    let (mut draw, mut taken) = (ExtremeArgs::new(system), Value::Null);
+    for template in (0..sample_count(20)).flat_map(|_| templates) {
         let template = template.replace("ID", taken["id"].as_str().unwrap_or("task-1"));
         let template = template.replace("TOKEN", &taken["lease"]["token"].to_string());
         let mut parts = template.splitn(3, ' ');
         let method = parts.next().unwrap();
-        let path = draw.fill(parts.next().unwrap(), |draw| draw.number().to_owned());
-        let body = draw.fill(parts.next().unwrap_or(""), Extremes::json);
+        let path = draw.fill_template(parts.next().unwrap(), |draw| draw.number().to_owned());
+        let body = draw.fill_template(parts.next().unwrap_or(""), ExtremeArgs::json);
         let request = format!("{method} {path} {body}");
         let (status, answer) = send(address, &request, "").unwrap_or_default();
         assert_alive(&mut cluster, &request);
@@ -68,26 +68,26 @@ fn survives(system: &'static str, templates: &[&str], probe: &str) {
         }
     }
     restart(&mut cluster, &flags);
-    ready(address, probe);
+    wait_until_ready(address, probe);
     assert_alive(&mut cluster, "a restart");
 }
 
 #[test]
 fn the_queue_survives() {
-    survives("queue", QUEUE, "/stats");
+    assert_survives("queue", QUEUE, "/stats");
 }
 
 #[test]
 fn the_chat_survives() {
-    survives("chat", CHAT, "/rooms");
+    assert_survives("chat", CHAT, "/rooms");
 }
 
 #[test]
 fn raft_kv_survives() {
-    survives("raft-kv", KEYS, "/key/a");
+    assert_survives("raft-kv", KEYS, "/key/a");
 }
 
 #[test]
 fn the_poll_survives() {
-    survives("poll", POLL, "/votes");
+    assert_survives("poll", POLL, "/votes");
 }

@@ -12,7 +12,7 @@ use std::process::Command;
 
 use squall_node::{Random, draw_key, hash_text};
 
-use crate::members::{Cluster, rounds};
+use crate::members::{Cluster, round_count};
 use crate::shell::SQUALL;
 
 /// The boundary values of every integer and floating-point type, and a few ordinary numbers.
@@ -23,20 +23,20 @@ const NUMBERS: &str = "0 1 -1 2 -2 65536 2147483647 2147483648 -2147483648 42949
     1e308 -1e308 1e999 5e-324 -0 0.5";
 
 /// A random generator of extreme arguments.
-struct Extremes(Random);
+struct ExtremeArgs(Random);
 
-impl Extremes {
+impl ExtremeArgs {
     fn new(name: &str) -> Self {
         let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().unwrap());
         Self(Random::new(draw_key(seed, hash_text(name), 0, 0)))
     }
 
-    fn word(&mut self, words: &'static str) -> &'static str {
+    fn choose(&mut self, words: &'static str) -> &'static str {
         self.0.pick(&words.split_whitespace().collect::<Vec<_>>()).unwrap()
     }
 
     fn number(&mut self) -> &'static str {
-        self.word(NUMBERS)
+        self.choose(NUMBERS)
     }
 
     /// Returns a random JSON value, usually a number.
@@ -44,14 +44,16 @@ impl Extremes {
         match self.0.below(12) {
             0 => format!("\"{}\"", "é".repeat(20_000)),
             1 => "[".repeat(1_000) + &"]".repeat(1_000),
-            2..=4 => self.word(r#"null true "" "\u0000" "\ud83d" "-1" "a" [] {} [[0]]"#).to_owned(),
+            2..=4 => {
+                self.choose(r#"null true "" "\u0000" "\ud83d" "-1" "a" [] {} [[0]]"#).to_owned()
+            }
             _ => self.number().to_owned(),
         }
     }
 
     /// Fills a template's slots, such as `<1>`. Each of n slots gets an extreme value with
     /// probability 1/n, but at most 1/2. The others keep their default values.
-    fn fill(&mut self, template: &str, draw: fn(&mut Self) -> String) -> String {
+    fn fill_template(&mut self, template: &str, draw: fn(&mut Self) -> String) -> String {
         let slots = template.matches('<').count().max(2) as u64;
         let mut parts = template.split('<');
         let mut filled = parts.next().unwrap().to_owned();
@@ -65,16 +67,16 @@ impl Extremes {
 }
 
 /// Returns the number of samples per command.
-fn samples(usual: u64) -> u64 {
-    usual * rounds(1)
+fn sample_count(usual: u64) -> u64 {
+    usual * round_count(1)
 }
 
 /// Starts all members with a 4 GB address-space limit, so that a runaway allocation kills only the
 /// member.
-fn start_confined(cluster: &mut Cluster, flags: &str) {
+fn start_with_memory_limit(cluster: &mut Cluster, flags: &str) {
     for at in 0..cluster.members.len() {
         let mut command = Command::new("sh");
-        let line = cluster.line(at, flags);
+        let line = cluster.command_line(at, flags);
         command.args(["-c", "ulimit -v 4000000; exec \"$0\" $1", SQUALL, &line]);
         command.current_dir(cluster.shell.path(""));
         cluster.start_logged(at, command);
@@ -83,14 +85,14 @@ fn start_confined(cluster: &mut Cluster, flags: &str) {
 
 fn restart(cluster: &mut Cluster, flags: &str) {
     (0..cluster.members.len()).for_each(|at| cluster.kill(at));
-    start_confined(cluster, flags);
+    start_with_memory_limit(cluster, flags);
 }
 
 #[track_caller]
 fn assert_alive(cluster: &mut Cluster, after: &str) {
     for at in 0..cluster.members.len() {
         let ended = cluster.members[at].child.as_mut().unwrap().try_wait().unwrap();
-        let log = cluster.reported(at);
+        let log = cluster.read_log(at);
         let is_well = ended.is_none() && !log.contains("panicked");
         assert!(is_well, "after {after:.500}: {ended:?}\n{log}");
     }

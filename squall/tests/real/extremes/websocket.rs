@@ -1,7 +1,7 @@
 //! Extreme values in the chat's WebSocket frames.
 
-use super::{Extremes, assert_alive, restart, samples, start_confined};
-use crate::http_requests::{chat, ready};
+use super::{ExtremeArgs, assert_alive, restart, sample_count, start_with_memory_limit};
+use crate::http_requests::{exchange_frames, wait_until_ready};
 use crate::members::Cluster;
 
 const FRAMES: &[&str] = &[
@@ -25,20 +25,20 @@ const LAST: [&str; 2] = [
 
 #[test]
 fn the_chat_survives() {
-    let mut cluster = Cluster::of("chat", 1);
+    let mut cluster = Cluster::for_system("chat", 1);
     let address = cluster.addresses()[0];
-    start_confined(&mut cluster, "");
-    ready(address, "/rooms");
-    let mut draw = Extremes::new("websocket");
-    for _ in 0..samples(20) {
+    start_with_memory_limit(&mut cluster, "");
+    wait_until_ready(address, "/rooms");
+    let mut draw = ExtremeArgs::new("websocket");
+    for _ in 0..sample_count(20) {
         // Skip oversized frames, which would just close the connection.
-        let frames = FRAMES.iter().map(|frame| draw.fill(frame, Extremes::json));
+        let frames = FRAMES.iter().map(|frame| draw.fill_template(frame, ExtremeArgs::json));
         let frames: Vec<_> = frames.filter(|frame| frame.len() < 65_536).collect();
         let frames: Vec<_> = frames.iter().map(String::as_str).chain(LAST).collect();
-        let heard = chat(address, &frames, "farewell");
+        let heard = exchange_frames(address, &frames, "farewell");
         assert_alive(&mut cluster, &frames.join("\n"));
         assert!(heard.contains("farewell"), "{:.2000}\n{heard:.2000}", frames.join("\n"));
     }
     restart(&mut cluster, "");
-    ready(address, "/rooms");
+    wait_until_ready(address, "/rooms");
 }

@@ -3,20 +3,20 @@
 use std::fs;
 use std::process::Command;
 
-use super::{BRIEF, example, test};
-use crate::running::{each, results};
+use super::{BRIEF, example_shell, run_cluster_test};
+use crate::process::{for_each_parallel, latest_results};
 use crate::shell::Shell;
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn own_systems_hold_under_all_faults() {
-    each(&["queue", "chat", "chat-websocket", "raft-kv", "store"], |system| {
+    for_each_parallel(&["queue", "chat", "chat-websocket", "raft-kv", "store"], |system| {
         let shell = Shell::new();
         shell.run("new cluster squall --dir .").assert_code(0);
         let file = system.trim_end_matches("-websocket");
         let args = format!("{file}.toml --client {system} --time-limit 10 --rate 60");
-        test(&shell, &args).assert_code(0);
-        let struck = &results(&shell)["faults"]["struck"];
+        run_cluster_test(&shell, &args).assert_code(0);
+        let struck = &latest_results(&shell)["faults"]["struck"];
         assert!(["kill", "power", "pause"].iter().all(|it| struck[it].is_u64()), "{struck}");
     });
 }
@@ -30,7 +30,7 @@ fn the_generated_adapters_hold_and_find_stale_reads() {
         ("go", &["go", "build", "-o", "adapter", "."], "proxies"),
         ("ts", &tsc, "namespaces"),
     ];
-    each(&builds, |(language, build, network)| {
+    for_each_parallel(&builds, |(language, build, network)| {
         let shell = Shell::new();
         shell.run(&format!("new {language} adapter --dir .")).assert_code(0);
         let built = Command::new(build[0])
@@ -42,10 +42,10 @@ fn the_generated_adapters_hold_and_find_stale_reads() {
         let args = format!(
             "cluster.toml --nemesis partition --time-limit 5 --recovery 1 --network {network}"
         );
-        test(&shell, &args).assert_code(0);
+        run_cluster_test(&shell, &args).assert_code(0);
         let stale = shell.read("cluster.toml").replace("env = { ", "env = { READS = \"local\", ");
         fs::write(shell.path("cluster.toml"), stale).unwrap();
-        test(&shell, &format!("{args} --rate 200")).assert_code(1);
+        run_cluster_test(&shell, &format!("{args} --rate 200")).assert_code(1);
     });
 }
 
@@ -65,9 +65,9 @@ fn an_adapter_that_fails_is_reported_with_its_output() {
     for (command, message) in cases {
         fs::write(shell.path("cluster.toml"), original.replace("python3 adapter.py", command))
             .unwrap();
-        let ended = test(&shell, &format!("cluster.toml {BRIEF}"));
+        let ended = run_cluster_test(&shell, &format!("cluster.toml {BRIEF}"));
         assert!(
-            ended.assert_code(69).err.contains(&format!("cluster.toml:3: {message}")),
+            ended.assert_code(69).stderr.contains(&format!("cluster.toml:3: {message}")),
             "{ended:?}"
         );
     }
@@ -75,5 +75,9 @@ fn an_adapter_that_fails_is_reported_with_its_output() {
 
 #[test]
 fn an_http_service_holds_behind_proxies() {
-    test(&example(), "strong.toml --network proxies --nemesis none --time-limit 3").assert_code(0);
+    run_cluster_test(
+        &example_shell(),
+        "strong.toml --network proxies --nemesis none --time-limit 3",
+    )
+    .assert_code(0);
 }

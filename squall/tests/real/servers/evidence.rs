@@ -3,29 +3,31 @@
 
 use std::fs;
 
-use super::{set_servers, test};
-use crate::running::{Running, results, wait_for};
+use super::{run_cluster_test, set_server_shell};
+use crate::process::{RunningCommand, latest_results, wait_for};
 
 const KILL: &str = r#"faults = [{ do = "kill", nodes = ["n1"], at = "2s", for = "0.2s" }]"#;
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn followers_may_refuse_requests() {
-    test(&set_servers(3, "append refuse", KILL), "test.toml")
+    run_cluster_test(&set_server_shell(3, "append refuse", KILL), "test.toml")
         .assert_code(0)
-        .assert_says("n2, n3 refused requests from the start");
-    let lossy = set_servers(2, "unsynced refuse", &KILL.replace("kill", "power"));
-    test(&lossy, "test.toml").assert_code(1).assert_says("from n2: HTTP 421 ask the leader");
+        .assert_stdout_contains("n2, n3 refused requests from the start");
+    let lossy = set_server_shell(2, "unsynced refuse", &KILL.replace("kill", "power"));
+    run_cluster_test(&lossy, "test.toml")
+        .assert_code(1)
+        .assert_stdout_contains("from n2: HTTP 421 ask the leader");
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn redirects_are_followed_only_to_nodes() {
-    let shell = set_servers(2, "append http://n1:8000", "");
-    let ended = test(&shell, "test.toml");
-    assert!(ended.assert_code(0).out.contains(" 0 failed, 0 unknown"), "{}", ended.out);
-    let shell = set_servers(2, "append http://elsewhere.invalid", "");
-    test(&shell, "test.toml").assert_says("n2 refused requests");
+    let shell = set_server_shell(2, "append http://n1:8000", "");
+    let ended = run_cluster_test(&shell, "test.toml");
+    assert!(ended.assert_code(0).stdout.contains(" 0 failed, 0 unknown"), "{}", ended.stdout);
+    let shell = set_server_shell(2, "append http://elsewhere.invalid", "");
+    run_cluster_test(&shell, "test.toml").assert_stdout_contains("n2 refused requests");
     assert!(shell.read("store/latest/history.txt").contains("it is not a node of the cluster"));
 }
 
@@ -33,25 +35,27 @@ fn redirects_are_followed_only_to_nodes() {
 #[ignore = "needs namespaces and FUSE"]
 fn a_mapping_can_branch_on_the_body() {
     // The error is a status 200, so an add that it rejects would otherwise look lost.
-    let shell = set_servers(1, "append odd-only", "init_timeout = 5");
-    test(&shell, "test.toml").assert_says("no add succeeded after the final reads").assert_code(2);
-    assert_eq!(results(&shell)["workload"]["lost-count"], 0);
+    let shell = set_server_shell(1, "append odd-only", "init_timeout = 5");
+    run_cluster_test(&shell, "test.toml")
+        .assert_stdout_contains("no add succeeded after the final reads")
+        .assert_code(2);
+    assert_eq!(latest_results(&shell)["workload"]["lost-count"], 0);
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn data_from_an_earlier_run_is_refused() {
-    let shell = set_servers(1, "outside plain", "");
+    let shell = set_server_shell(1, "outside plain", "");
     fs::write(shell.path("shared"), "5\n").unwrap();
-    let ended = test(&shell, "test.toml");
-    assert!(ended.assert_code(69).err.contains("n1 has data before the test"), "{ended:?}");
+    let ended = run_cluster_test(&shell, "test.toml");
+    assert!(ended.assert_code(69).stderr.contains("n1 has data before the test"), "{ended:?}");
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn logs_share_a_clock_with_faults_and_operations() {
-    let shell = set_servers(1, "append plain", KILL);
-    test(&shell, "test.toml").assert_code(0);
+    let shell = set_server_shell(1, "append plain", KILL);
+    run_cluster_test(&shell, "test.toml").assert_code(0);
     let log = shell.read("store/latest/node-logs/n1.log");
     let events: Vec<_> = log.lines().map(|line| line.rsplit(": ").next().unwrap()).collect();
     assert_eq!(events[..5], ["started", "the load begins", "killed", "restarted", "started"]);
@@ -67,8 +71,8 @@ fn after_a_stall_timeouts_are_unknown_but_lost_data_is_still_broken() {
     // Two nodes that never replicate do not converge, which a stall could explain.
     let power = KILL.replace("kill", "power");
     for (count, storage, faults, code) in [(2, "append", "", 2), (1, "unsynced", &*power, 1)] {
-        let shell = set_servers(count, &format!("{storage} plain"), faults);
-        let running = Running::start(&shell, "test --seed 1 --cluster test.toml");
+        let shell = set_server_shell(count, &format!("{storage} plain"), faults);
+        let running = RunningCommand::start(&shell, "test --seed 1 --cluster test.toml");
         let log = |name: &str| {
             let run = fs::read_dir(shell.path("store/g-set")).ok()?.next()?.ok()?.path();
             fs::read_to_string(run.join("node-logs").join(name)).ok()
@@ -78,21 +82,25 @@ fn after_a_stall_timeouts_are_unknown_but_lost_data_is_still_broken() {
         let stopped = std::time::Instant::now();
         wait_for("the stall to be long enough", || stopped.elapsed().as_millis() > 600);
         running.signal("CONT");
-        running.finish(120).ended.assert_code(code).assert_says("this computer paused the test");
+        running
+            .finish(120)
+            .output
+            .assert_code(code)
+            .assert_stdout_contains("this computer paused the test");
     }
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_hunt_finds_the_fault_that_is_needed_and_repeats_it() {
-    let shell = set_servers(1, "unsynced plain", "");
+    let shell = set_server_shell(1, "unsynced plain", "");
     let line = "hunt --cluster test.toml --seed 1 --time-limit 3 --nemesis pause,power";
-    let ended = Running::start(&shell, line).finish(200).ended;
+    let ended = RunningCommand::start(&shell, line).finish(200).output;
     ended
         .assert_code(1)
-        .assert_says("needs      power 1")
-        .assert_says("reproduces in 3 of 3 repeats");
-    assert_eq!(results(&shell)["verdict"], "broken");
+        .assert_stdout_contains("needs      power 1")
+        .assert_stdout_contains("reproduces in 3 of 3 repeats");
+    assert_eq!(latest_results(&shell)["verdict"], "broken");
     let runs = fs::read_dir(shell.path("store/g-set")).unwrap().count();
     assert_eq!(runs, 2, "only the finding and the link to it remain");
 }

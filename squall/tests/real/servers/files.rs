@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{RUN, edit, example, test};
+use super::{RUN, example_shell, run_cluster_test, write_cluster_file};
 
 /// A part of `strong.toml`, its replacement, the exit code, and the expected message. The message
 /// must name the line of the replacement.
@@ -32,14 +32,14 @@ const MISTAKES: &[(&str, &str, i32, &str)] = &[
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_mistake_is_reported_with_its_line() {
-    let shell = example();
+    let shell = example_shell();
     let original = shell.read("strong.toml");
     for (old, new, code, message) in MISTAKES {
-        edit(&shell, &[(old, new)]);
+        write_cluster_file(&shell, &[(old, new)]);
         let line = original[..original.find(old).unwrap()].split('\n').count();
-        let ended = test(&shell, "test.toml");
+        let ended = run_cluster_test(&shell, "test.toml");
         let is_reported =
-            ended.err.contains(&format!("test.toml:{line}: ")) && ended.err.contains(message);
+            ended.stderr.contains(&format!("test.toml:{line}: ")) && ended.stderr.contains(message);
         assert!(is_reported && ended.code == Some(*code), "{new}, line {line}: {ended:#?}");
     }
     assert!(!shell.path("store/latest").exists());
@@ -48,10 +48,10 @@ fn a_mistake_is_reported_with_its_line() {
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_port_that_never_opens_is_reported_with_the_end_of_the_log() {
-    let shell = example();
-    edit(&shell, &[(RUN, "run = \"seq 100; echo still loading; sleep 600\"")]);
-    let ended = test(&shell, "test.toml --init-timeout 3");
-    let err = &ended.assert_code(69).err;
+    let shell = example_shell();
+    write_cluster_file(&shell, &[(RUN, "run = \"seq 100; echo still loading; sleep 600\"")]);
+    let ended = run_cluster_test(&shell, "test.toml --init-timeout 3");
+    let err = &ended.assert_code(69).stderr;
     assert!(err.contains("test.toml:9: n1 did not open port 8000 within 3 s"), "{err}");
     assert!(err.ends_with("  100\n  still loading\n") && !err.contains("  50\n"), "{err}");
 }
@@ -59,37 +59,41 @@ fn a_port_that_never_opens_is_reported_with_the_end_of_the_log() {
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_byte_order_mark_and_crlf_are_accepted_and_utf16_is_named() {
-    let shell = example();
-    edit(&shell, &[(RUN, "run = '''\npython3 \\\n  server.py\n'''")]);
+    let shell = example_shell();
+    write_cluster_file(&shell, &[(RUN, "run = '''\npython3 \\\n  server.py\n'''")]);
     let text = format!("\u{feff}{}", shell.read("test.toml").replace('\n', "\r\n"));
     fs::write(shell.path("test.toml"), &text).unwrap();
-    test(&shell, "test.toml --nemesis none --time-limit 3").assert_code(0);
+    run_cluster_test(&shell, "test.toml --nemesis none --time-limit 3").assert_code(0);
     fs::write(
         shell.path("test.toml"),
         text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>(),
     )
     .unwrap();
-    assert!(test(&shell, "test.toml").assert_code(65).err.contains("save it as UTF-8"));
-    assert!(test(&shell, "missing.toml").assert_code(66).err.contains("missing.toml"));
+    assert!(
+        run_cluster_test(&shell, "test.toml").assert_code(65).stderr.contains("save it as UTF-8")
+    );
+    assert!(
+        run_cluster_test(&shell, "missing.toml").assert_code(66).stderr.contains("missing.toml")
+    );
 }
 
 #[test]
 fn proxies_refuse_a_server_with_a_fixed_port() {
-    let shell = example();
-    edit(&shell, &[("\"{port}\"", "8000")]);
-    let ended = test(&shell, "test.toml --network proxies");
-    assert!(ended.assert_code(69).err.contains("test.toml:9: with proxies"), "{ended:?}");
+    let shell = example_shell();
+    write_cluster_file(&shell, &[("\"{port}\"", "8000")]);
+    let ended = run_cluster_test(&shell, "test.toml --network proxies");
+    assert!(ended.assert_code(69).stderr.contains("test.toml:9: with proxies"), "{ended:?}");
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn every_node_needs_a_client() {
-    let shell = example();
+    let shell = example_shell();
     fs::write(
         shell.path("test.toml"),
         "client = 'redis'\n[nodes.n]\ncount = 3\nport = 1\nrun = 'true'",
     )
     .unwrap();
-    let ended = test(&shell, "test.toml --concurrency 2");
-    assert!(ended.assert_code(64).err.contains("each of the 3 nodes"), "{ended:?}");
+    let ended = run_cluster_test(&shell, "test.toml --concurrency 2");
+    assert!(ended.assert_code(64).stderr.contains("each of the 3 nodes"), "{ended:?}");
 }

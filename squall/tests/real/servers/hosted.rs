@@ -2,14 +2,14 @@
 
 use std::fs;
 
-use super::{example, test};
-use crate::running::{Running, results};
+use super::{example_shell, run_cluster_test};
+use crate::process::{RunningCommand, latest_results};
 use crate::shell::Shell;
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_lessons_node_is_judged_on_real_sockets() {
-    let shell = example();
+    let shell = example_shell();
     shell.run("learn start 7 --lang python --dir lesson").assert_code(0);
     let file = r#"
         workload = "broadcast"
@@ -24,10 +24,10 @@ fn a_lessons_node_is_judged_on_real_sockets() {
     "#;
     fs::write(shell.path("node.toml"), file).unwrap();
     let args = "node.toml --time-limit 4 --recovery 5 --rate 20";
-    test(&shell, args).assert_code(1);
-    fs::write(shell.path("lesson/node.py"), shell.run("learn solution 7 --anyway").out).unwrap();
-    test(&shell, args).assert_code(0);
-    assert_eq!(results(&shell)["faults"]["struck"]["kill"], 1);
+    run_cluster_test(&shell, args).assert_code(1);
+    fs::write(shell.path("lesson/node.py"), shell.run("learn solution 7 --anyway").stdout).unwrap();
+    run_cluster_test(&shell, args).assert_code(0);
+    assert_eq!(latest_results(&shell)["faults"]["struck"]["kill"], 1);
 }
 
 #[test]
@@ -35,9 +35,12 @@ fn local_members_share_the_services_and_end_without_a_verdict() {
     let shell = Shell::new();
     let line = "run --bin squall -w lin-kv --port 0 --no-page -- node lin-kv";
     let script = "write x 7 at n1\nkill n1\nread x at n3\n";
-    let ended = Running::typed(&shell, line, script).finish(60).ended;
-    ended.assert_code(0).assert_says("You read x = 7 at n3").assert_says("have stopped");
-    assert!(ended.err.contains("n3 listens on 127.0.0.1:"), "{ended:?}");
+    let ended = RunningCommand::start_with_stdin(&shell, line, script).finish(60).output;
+    ended
+        .assert_code(0)
+        .assert_stdout_contains("You read x = 7 at n3")
+        .assert_stdout_contains("have stopped");
+    assert!(ended.stderr.contains("n3 listens on 127.0.0.1:"), "{ended:?}");
 }
 
 #[test]
@@ -45,16 +48,16 @@ fn a_member_refuses_other_machines_and_reports_a_program_that_exits() {
     let shell = Shell::new();
     let member = "run --bin false -w echo --me n1 --listen 127.0.0.1:0 --members";
     let open = shell.run(&format!("{member} n1=0.0.0.0:0"));
-    assert!(open.assert_code(64).err.contains("--insecure"), "{open:?}");
+    assert!(open.assert_code(64).stderr.contains("--insecure"), "{open:?}");
     let ended = shell.run(&format!("{member} n1=127.0.0.1:0"));
-    assert!(ended.assert_code(65).err.contains("exit status: 1"), "{ended:?}");
+    assert!(ended.assert_code(65).stderr.contains("exit status: 1"), "{ended:?}");
 }
 
 #[test]
 fn the_compose_file_is_valid_yaml() {
     let shell = Shell::new();
     shell.run("new python g-set --dir mine").assert_code(0);
-    let file = shell.run("run --bin mine/node.py -w g-set --print-compose").out;
+    let file = shell.run("run --bin mine/node.py -w g-set --print-compose").stdout;
     let nodes = &yaml_rust2::YamlLoader::load_from_str(&file).unwrap()[0]["services"];
     assert!(["n1", "n3"].iter().all(|name| nodes[*name]["command"].is_array()), "{file}");
 }

@@ -14,8 +14,8 @@ use std::fs;
 
 use serde_json::Value;
 
-use crate::running::Running;
-use crate::shell::{Ended, Shell};
+use crate::process::RunningCommand;
+use crate::shell::{CommandOutput, Shell};
 
 /// The `run` line of the `http` example.
 const RUN: &str = "run = \"python3 server.py\"";
@@ -23,14 +23,14 @@ const RUN: &str = "run = \"python3 server.py\"";
 const BRIEF: &str = "--nemesis none --time-limit 1 --recovery 0";
 
 /// Returns a shell in a copy of the `http` example.
-fn example() -> Shell {
+fn example_shell() -> Shell {
     let shell = Shell::new();
     shell.run("new cluster http --dir .").assert_code(0);
     shell
 }
 
 /// Returns a shell with a `test.toml` for `count` copies of `set_server.py`, which get `arguments`.
-fn set_servers(count: usize, arguments: &str, settings: &str) -> Shell {
+fn set_server_shell(count: usize, arguments: &str, settings: &str) -> Shell {
     let shell = Shell::new();
     fs::write(shell.path("server.py"), include_str!("set_server.py")).unwrap();
     let file = format!(
@@ -57,7 +57,7 @@ ask = "GET /"
 }
 
 /// Writes `test.toml`, a copy of `strong.toml` with these replacements.
-fn edit(shell: &Shell, replacements: &[(&str, &str)]) {
+fn write_cluster_file(shell: &Shell, replacements: &[(&str, &str)]) {
     let mut text = shell.read("strong.toml");
     for (old, new) in replacements {
         assert!(text.contains(old), "{old:?} is not in {text}");
@@ -67,21 +67,25 @@ fn edit(shell: &Shell, replacements: &[(&str, &str)]) {
 }
 
 /// Writes `test.toml`, a copy of `strong.toml` with this schedule and these other replacements.
-fn schedule(shell: &Shell, faults: &str, others: &[(&str, &str)]) {
+fn write_fault_schedule(shell: &Shell, faults: &str, others: &[(&str, &str)]) {
     let original = shell.read("strong.toml");
     let old = original.lines().find(|line| line.starts_with("faults")).unwrap();
-    edit(shell, &[&[(old, format!("faults = [{faults}]").as_str())], others].concat());
+    write_cluster_file(
+        shell,
+        &[&[(old, format!("faults = [{faults}]").as_str())], others].concat(),
+    );
 }
 
 /// Runs `squall test --cluster` with these arguments, and checks that it leaves nothing behind.
 #[track_caller]
-fn test(shell: &Shell, args: &str) -> Ended {
-    let ended = Running::start(shell, &format!("test --seed 1 --cluster {args}")).finish(120).ended;
-    assert_eq!(data_directories(shell), 0);
+fn run_cluster_test(shell: &Shell, args: &str) -> CommandOutput {
+    let ended =
+        RunningCommand::start(shell, &format!("test --seed 1 --cluster {args}")).finish(120).output;
+    assert_eq!(count_data_directories(shell), 0);
     ended
 }
 
-fn data_directories(shell: &Shell) -> usize {
+fn count_data_directories(shell: &Shell) -> usize {
     let entries = fs::read_dir(shell.path("")).unwrap().flatten();
     entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("squall-")).count()
 }

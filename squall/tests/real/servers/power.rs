@@ -1,7 +1,7 @@
 //! What a power loss does to files and connections.
 
-use super::{set_servers, test};
-use crate::running::each;
+use super::{run_cluster_test, set_server_shell};
+use crate::process::for_each_parallel;
 
 const TWICE: &str = r#"faults = [
     { do = "power", at = "1s", for = "0.1s" }, { do = "power", at = "3s", for = "0.1s" },
@@ -19,35 +19,38 @@ fn only_what_a_real_file_system_would_keep_survives() {
         ("syncfs", 0),
         ("sync", 0),
     ];
-    each(&cases, |(storage, code)| {
-        test(&set_servers(1, &format!("{storage} plain"), TWICE), "test.toml").assert_code(*code);
+    for_each_parallel(&cases, |(storage, code)| {
+        run_cluster_test(&set_server_shell(1, &format!("{storage} plain"), TWICE), "test.toml")
+            .assert_code(*code);
     });
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_power_loss_on_an_unused_disk_does_not_count() {
-    test(&set_servers(1, "outside plain", TWICE), "test.toml")
+    run_cluster_test(&set_server_shell(1, "outside plain", TWICE), "test.toml")
         .assert_code(2)
-        .assert_says("power tested nothing: the servers wrote nothing to {dir}");
+        .assert_stdout_contains("power tested nothing: the servers wrote nothing to {dir}");
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_torn_write_leaves_a_partial_record_even_if_every_write_is_synced() {
-    let shell = set_servers(1, "append plain", &TWICE.replace("power", "torn-write"));
-    test(&shell, "test.toml --init-timeout 10").assert_code(76).assert_says("the partial record");
-    test(&shell, "test.toml --nemesis power").assert_code(0);
+    let shell = set_server_shell(1, "append plain", &TWICE.replace("power", "torn-write"));
+    run_cluster_test(&shell, "test.toml --init-timeout 10")
+        .assert_code(76)
+        .assert_stdout_contains("the partial record");
+    run_cluster_test(&shell, "test.toml --nemesis power").assert_code(0);
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_peer_notices_a_kill_but_not_a_power_loss() {
-    each(&[("kill", true), ("power", false)], |(fault, is_noticed)| {
+    for_each_parallel(&[("kill", true), ("power", false)], |(fault, is_noticed)| {
         let faults =
             format!(r#"faults = [{{ do = "{fault}", nodes = "n1", at = "1s", for = "0.3s" }}]"#);
-        let shell = set_servers(2, "shared watch", &faults);
-        test(&shell, "test.toml");
+        let shell = set_server_shell(2, "shared watch", &faults);
+        run_cluster_test(&shell, "test.toml");
         let log = shell.read("store/latest/node-logs/n2.log");
         assert!(log.contains("connected"), "{log}");
         assert_eq!(log.contains("disconnected"), *is_noticed, "{log}");

@@ -3,8 +3,11 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use super::{BRIEF, RUN, edit, example, operations, schedule, test};
-use crate::running::results;
+use super::{
+    BRIEF, RUN, example_shell, operations, run_cluster_test, write_cluster_file,
+    write_fault_schedule,
+};
+use crate::process::latest_results;
 
 const KILL: &str = r#"{ do = "kill", nodes = ["n3"], at = "0.5s", for = "0.3s" }"#;
 
@@ -40,11 +43,11 @@ body = { lease = "{token}" }
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn only_what_the_client_passes_on_is_promised() {
-    let shell = example();
+    let shell = example_shell();
     fs::write(shell.path("test.toml"), PLAIN_QUEUE).unwrap();
-    test(&shell, "test.toml --time-limit 4 --recovery 1 --rpc-timeout 0.5")
+    run_cluster_test(&shell, "test.toml --time-limit 4 --recovery 1 --rpc-timeout 0.5")
         .assert_code(0)
-        .assert_says("not tested fail, heartbeat, dead_letters");
+        .assert_stdout_contains("not tested fail, heartbeat, dead_letters");
     let is_enqueue = |op: &serde_json::Value| op["f"] == "enqueue" && op["do"] == "invoke";
     let enqueued: Vec<_> = operations(&shell).into_iter().filter(is_enqueue).collect();
     assert!(enqueued.len() > 16, "{enqueued:?}");
@@ -57,21 +60,21 @@ fn only_what_the_client_passes_on_is_promised() {
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_node_that_never_comes_back_is_not_held() {
-    let shell = example();
+    let shell = example_shell();
     let once = r#"run = "mkdir {dir}/started || exec sleep 600; python3 server.py""#;
-    schedule(&shell, KILL, &[(RUN, once)]);
-    test(&shell, "test.toml --time-limit 3 --recovery 0")
+    write_fault_schedule(&shell, KILL, &[(RUN, once)]);
+    run_cluster_test(&shell, "test.toml --time-limit 3 --recovery 0")
         .assert_code(2)
-        .assert_says("no final request succeeded on n3");
+        .assert_stdout_contains("no final request succeeded on n3");
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn final_requests_go_to_every_node_and_are_retried() {
-    let shell = example();
+    let shell = example_shell();
     let slow = r#"run = "mkdir {dir}/started || sleep 6; python3 server.py""#;
-    schedule(&shell, KILL, &[(RUN, slow)]);
-    test(&shell, "test.toml --time-limit 3 --recovery 0").assert_code(0);
+    write_fault_schedule(&shell, KILL, &[(RUN, slow)]);
+    run_cluster_test(&shell, "test.toml --time-limit 3 --recovery 0").assert_code(0);
     let last: Vec<_> = operations(&shell).into_iter().filter(|op| op["final?"] == true).collect();
     let nodes = |outcome: &str| {
         let ended = last.iter().filter(|op| op["do"] == outcome);
@@ -84,77 +87,83 @@ fn final_requests_go_to_every_node_and_are_retried() {
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn data_that_is_lost_in_a_long_outage_is_read_back() {
-    let shell = example();
+    let shell = example_shell();
     // Timeouts during the pause make the clients move on to new keys.
     let faults =
         r#"{ do = "pause", at = "2s", for = "3s" }, { do = "kill", at = "5s", for = "9s" }"#;
-    schedule(&shell, faults, &[(RUN, r#"run = "rm -f {dir}/*; python3 server.py""#)]);
-    test(&shell, "test.toml --time-limit 6 --rpc-timeout 0.2")
+    write_fault_schedule(&shell, faults, &[(RUN, r#"run = "rm -f {dir}/*; python3 server.py""#)]);
+    run_cluster_test(&shell, "test.toml --time-limit 6 --rpc-timeout 0.2")
         .assert_code(1)
-        .assert_says("read nil");
+        .assert_stdout_contains("read nil");
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_store_that_answers_404_after_losing_its_data_is_broken() {
-    let shell = example();
+    let shell = example_shell();
     let forgetful = r#"run = "rm -f {dir}/*; python3 server.py""#;
     let changes = [(RUN, forgetful), ("count = 3", "count = 1"), ("lin-kv", "store")];
-    schedule(&shell, r#"{ do = "kill", at = "1s", for = "9s" }"#, &changes);
+    write_fault_schedule(&shell, r#"{ do = "kill", at = "1s", for = "9s" }"#, &changes);
     let text = shell.read("test.toml");
     fs::write(shell.path("test.toml"), text.split("[http.cas]").next().unwrap()).unwrap();
-    test(&shell, "test.toml --consistency durable --time-limit 3 --recovery 0")
+    run_cluster_test(&shell, "test.toml --consistency durable --time-limit 3 --recovery 0")
         .assert_code(1)
-        .assert_says("forgotten-write");
+        .assert_stdout_contains("forgotten-write");
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn a_partition_that_drops_no_packet_does_not_count() {
-    let shell = example();
+    let shell = example_shell();
     // The backups talk only to the primary.
     let idle = r#"{ do = "partition", nodes = ["n2"], from = ["n3"], at = "0.5s", for = "1s" }"#;
-    schedule(&shell, idle, &[]);
+    write_fault_schedule(&shell, idle, &[]);
     for network in ["namespaces", "proxies"] {
-        test(&shell, &format!("test.toml --time-limit 3 --recovery 0 --network {network}"))
-            .assert_code(2)
-            .assert_says("no fault took effect: partition");
-        assert_eq!(results(&shell)["faults"]["in-force"], serde_json::json!([]));
+        run_cluster_test(
+            &shell,
+            &format!("test.toml --time-limit 3 --recovery 0 --network {network}"),
+        )
+        .assert_code(2)
+        .assert_stdout_contains("no fault took effect: partition");
+        assert_eq!(latest_results(&shell)["faults"]["in-force"], serde_json::json!([]));
     }
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn short_partitions_get_a_warning_about_longer_timeouts() {
-    let shell = example();
-    let ended = test(&shell, "strong.toml --nemesis partition --time-limit 5");
-    ended.assert_code(0).assert_says("the longest partition or pause took 0.");
-    assert!(!test(&shell, &format!("strong.toml {BRIEF}")).out.contains("longest"));
+    let shell = example_shell();
+    let ended = run_cluster_test(&shell, "strong.toml --nemesis partition --time-limit 5");
+    ended.assert_code(0).assert_stdout_contains("the longest partition or pause took 0.");
+    assert!(!run_cluster_test(&shell, &format!("strong.toml {BRIEF}")).stdout.contains("longest"));
 }
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn there_is_no_advice_about_messages_that_squall_cannot_see() {
-    let shell = example();
-    let ended = test(&shell, "weak.toml");
-    ended.assert_code(1).assert_says("not-linearizable");
-    assert!(!ended.out.replace("messages.svg", "").contains("message"), "{}", ended.out);
-    assert!(results(&shell)["advice"].is_null());
+    let shell = example_shell();
+    let ended = run_cluster_test(&shell, "weak.toml");
+    ended.assert_code(1).assert_stdout_contains("not-linearizable");
+    assert!(!ended.stdout.replace("messages.svg", "").contains("message"), "{}", ended.stdout);
+    assert!(latest_results(&shell)["advice"].is_null());
 }
 
 #[test]
 fn a_connection_that_bypasses_the_proxies_makes_the_verdict_unknown() {
-    let shell = example();
+    let shell = example_shell();
     // The backups learn the primary's real port from a file.
     let direct = r#"run = """
 echo {port} > {name}.port; until [ -s n1.port ]; do sleep 0.1; done
 MEMBERS=n1=127.0.0.1:$(cat n1.port) python3 server.py
 """
 "#;
-    edit(&shell, &[(RUN, direct)]);
-    test(&shell, "test.toml --nemesis none --time-limit 3 --recovery 0 --network proxies")
-        .assert_code(2)
-        .assert_says("? unknown")
-        .assert_says("bypassed the proxies");
-    shell.run("analyze latest").assert_code(2).assert_says("bypassed the proxies");
+    write_cluster_file(&shell, &[(RUN, direct)]);
+    run_cluster_test(
+        &shell,
+        "test.toml --nemesis none --time-limit 3 --recovery 0 --network proxies",
+    )
+    .assert_code(2)
+    .assert_stdout_contains("? unknown")
+    .assert_stdout_contains("bypassed the proxies");
+    shell.run("analyze latest").assert_code(2).assert_stdout_contains("bypassed the proxies");
 }

@@ -31,7 +31,7 @@ pub struct Candidate {
 #[derive(Clone, Debug)]
 pub struct Picker {
     policy: Policy,
-    turn: usize,
+    cursor: usize,
     random: Random,
 }
 
@@ -39,29 +39,29 @@ impl Picker {
     /// Creates a picker. `seed` should differ between balancers.
     #[must_use]
     pub const fn new(policy: Policy, seed: u64) -> Self {
-        Self { policy, turn: 0, random: Random::new(seed) }
+        Self { policy, cursor: 0, random: Random::new(seed) }
     }
 
     /// Returns the position of the chosen server, or `None` if there is none. Only
     /// [`Policy::Hash`] uses the request's `key`.
     pub fn pick(&mut self, servers: &[Candidate], key: u64) -> Option<usize> {
         let count = servers.len();
-        self.turn = self.turn.wrapping_add(1);
-        let turn = self.turn.checked_rem(count)?;
+        self.cursor = self.cursor.wrapping_add(1);
+        let turn = self.cursor.checked_rem(count)?;
         let load = |at: &usize| servers[*at].load;
         match self.policy {
             Policy::RoundRobin => Some(turn),
             Policy::LeastLoaded => (turn..count).chain(0..turn).min_by_key(load),
             Policy::TwoChoices => {
-                let first = self.below(count);
-                let second = (first + 1 + self.below((count - 1).max(1))) % count;
+                let first = self.random_below(count);
+                let second = (first + 1 + self.random_below((count - 1).max(1))) % count;
                 [first, second].into_iter().min_by_key(load)
             }
             Policy::Hash => (0..count).max_by_key(|at| mix(mix(servers[*at].id) ^ key)),
         }
     }
 
-    fn below(&mut self, bound: usize) -> usize {
+    fn random_below(&mut self, bound: usize) -> usize {
         usize::try_from(self.random.below(bound as u64)).expect("it is below a usize")
     }
 }

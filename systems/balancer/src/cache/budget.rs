@@ -44,7 +44,7 @@ impl Budget {
 
     /// Copies bytes from a connection, since the original keeps its whole buffer alive. The copy
     /// counts until its last clone is dropped.
-    pub(super) fn copy(&self, bytes: &[u8]) -> Bytes {
+    pub(super) fn copy_charged(&self, bytes: &[u8]) -> Bytes {
         let charge = self.charge(bytes.len() + CHUNK_OVERHEAD);
         Bytes::from_owner(Chunk { bytes: bytes.into(), _charge: charge })
     }

@@ -22,7 +22,7 @@ use crate::body::{Body, BoxError, NextFrame};
 const LAG_TIME_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
-pub(super) struct Content {
+pub(super) struct SharedBody {
     state: Mutex<State>,
     /// Signals that a reader has left, or has advanced in a window.
     readers_changed: Notify,
@@ -64,12 +64,12 @@ impl State {
     }
 
     /// Returns the positions of the readers that have not been cut off.
-    fn positions(&self) -> impl Iterator<Item = usize> {
+    fn reader_positions(&self) -> impl Iterator<Item = usize> {
         self.readers.values().map(|cursor| cursor.position).filter(|at| *at >= self.first)
     }
 }
 
-impl Content {
+impl SharedBody {
     pub(super) fn new(length: Option<u64>) -> Self {
         let state = Mutex::new(State { length, ..State::default() });
         Self { state, readers_changed: Notify::new() }
@@ -85,7 +85,7 @@ impl Content {
     }
 
     /// Returns the body for one more client, unless its beginning is gone or its end never came.
-    pub(super) fn open(self: &Arc<Self>) -> Option<Body> {
+    pub(super) fn open_reader(self: &Arc<Self>) -> Option<Body> {
         let mut state = lock(&self.state);
         if state.is_window || state.has_failed {
             return None;
@@ -93,7 +93,7 @@ impl Content {
         state.readers_opened += 1;
         let (id, length) = (state.readers_opened, state.length);
         state.readers.insert(id, Cursor::default());
-        Some(Body::stream(Reader { content: Arc::clone(self), id, remaining: length }))
+        Some(Body::from_stream(Reader { content: Arc::clone(self), id, remaining: length }))
     }
 
     /// Receives the body, and returns true if it is complete, or false if it broke off or lost all
@@ -108,10 +108,10 @@ impl Content {
         loop {
             let frame = tokio::select! {
                 frame = source.frame() => frame,
-                () = self.abandoned() => return false,
+                () = self.wait_until_abandoned() => return false,
             };
             let chunk = match frame.map(|frame| frame.map(Frame::into_data)) {
-                Some(Ok(Ok(data))) => Some(budget.copy(&data)),
+                Some(Ok(Ok(data))) => Some(budget.copy_charged(&data)),
                 Some(Ok(Err(_trailers))) => continue,
                 Some(Err(_)) => {
                     let mut state = lock(&self.state);
@@ -133,7 +133,7 @@ impl Content {
                     lock(&self.state).is_window = true;
                     on_overflow();
                 }
-                self.wait_for_room(budget, bytes_max).await;
+                self.wait_for_capacity(budget, bytes_max).await;
             }
         }
     }
@@ -150,11 +150,11 @@ impl Content {
     }
 
     /// Completes when no reader is left, and admits no further ones.
-    async fn abandoned(&self) {
+    async fn wait_until_abandoned(&self) {
         loop {
             {
                 let mut state = lock(&self.state);
-                if state.positions().next().is_none() {
+                if state.reader_positions().next().is_none() {
                     state.has_failed = true;
                     return;
                 }
@@ -164,14 +164,14 @@ impl Content {
     }
 
     /// Waits until the window may grow. It reads ahead only for a reader that has caught up.
-    async fn wait_for_room(&self, budget: &Budget, bytes_max: usize) {
+    async fn wait_for_capacity(&self, budget: &Budget, bytes_max: usize) {
         loop {
             let (slowest, is_awaited) = {
                 let mut state = lock(&self.state);
                 let end = state.first + state.chunks.len();
-                let slowest = state.positions().min().unwrap_or(end);
+                let slowest = state.reader_positions().min().unwrap_or(end);
                 state.discard_before(slowest);
-                let is_awaited = state.positions().any(|position| position == end);
+                let is_awaited = state.reader_positions().any(|position| position == end);
                 if slowest == end || is_awaited && state.bytes < bytes_max && budget.has_room() {
                     return;
                 }
@@ -185,7 +185,7 @@ impl Content {
 }
 
 struct Reader {
-    content: Arc<Content>,
+    content: Arc<SharedBody>,
     id: u64,
     remaining: Option<u64>,
 }

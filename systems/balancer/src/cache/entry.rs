@@ -13,10 +13,10 @@ use hyper::http::request::Parts;
 use hyper::{Request, Response, StatusCode};
 
 use super::budget::{Budget, CHUNK_OVERHEAD, Charge};
-use super::content::Content;
-use super::rules::{self, date};
+use super::content::SharedBody;
+use super::rules::{self, parse_date};
 use crate::body::Body;
-use crate::headers::elements;
+use crate::headers::list_elements;
 
 /// The approximate memory that an entry and each of its headers need beyond their text.
 const ENTRY_OVERHEAD: usize = 1_024;
@@ -28,7 +28,7 @@ pub(super) struct Entry {
     status: StatusCode,
     headers: HeaderMap,
     /// The headers of the request that fetched it.
-    asked: HeaderMap,
+    request_headers: HeaderMap,
     pub(super) body: StoredBody,
     _charge: Charge,
 }
@@ -36,11 +36,11 @@ pub(super) struct Entry {
 #[derive(Clone, Debug)]
 pub(super) enum StoredBody {
     Small(Bytes),
-    Streamed(Arc<Content>),
+    Streamed(Arc<SharedBody>),
 }
 
 /// The head of a response from the origin.
-pub(super) struct Arrival<'a> {
+pub(super) struct OriginResponse<'a> {
     pub(super) request: &'a Parts,
     pub(super) status: StatusCode,
     pub(super) headers: &'a HeaderMap,
@@ -56,15 +56,15 @@ fn head_bytes(response: &HeaderMap, request: &HeaderMap) -> usize {
 }
 
 /// Copies headers. The originals keep the connection's whole buffer alive.
-fn detached(headers: &HeaderMap) -> HeaderMap {
+fn copy_headers(headers: &HeaderMap) -> HeaderMap {
     let copy = |value: &HeaderValue| HeaderValue::from_bytes(value.as_bytes()).ok();
     headers.iter().filter_map(|(name, value)| Some((name.clone(), copy(value)?))).collect()
 }
 
 /// Lowercases `Cache-Control`. Its directives are case-insensitive (RFC 9111 §5.2), but the policy
 /// recognizes only lowercase ones.
-fn normalized(headers: &HeaderMap) -> HeaderMap {
-    let mut headers = detached(headers);
+fn normalize_cache_control(headers: &HeaderMap) -> HeaderMap {
+    let mut headers = copy_headers(headers);
     for (_, value) in headers.iter_mut().filter(|(name, _)| **name == CACHE_CONTROL) {
         let lower = HeaderValue::from_bytes(&value.as_bytes().to_ascii_lowercase());
         *value = lower.unwrap_or(HeaderValue::from_static("no-store"));
@@ -74,12 +74,13 @@ fn normalized(headers: &HeaderMap) -> HeaderMap {
 
 impl Entry {
     /// Creates an entry with an empty body.
-    pub(super) fn new(arrival: &Arrival<'_>, budget: &Budget) -> Self {
-        let &Arrival { request: head, status, headers, delay } = arrival;
+    pub(super) fn new(arrival: &OriginResponse<'_>, budget: &Budget) -> Self {
+        let &OriginResponse { request: head, status, headers, delay } = arrival;
         let (mut request, mut response) = (Request::new(()), Response::new(()));
         *request.uri_mut() = head.uri.to_string().parse().unwrap_or_default();
-        *request.headers_mut() = normalized(&head.headers);
-        (*response.status_mut(), *response.headers_mut()) = (status, normalized(headers));
+        *request.headers_mut() = normalize_cache_control(&head.headers);
+        (*response.status_mut(), *response.headers_mut()) =
+            (status, normalize_cache_control(headers));
         // The policy's own age would ignore `Date` and the delay.
         response.headers_mut().remove(AGE);
         let created = SystemTime::now().checked_sub(rules::initial_age(headers, delay));
@@ -93,40 +94,45 @@ impl Entry {
         Self {
             policy: CachePolicy::new_options(&request, &response, created, options),
             status,
-            headers: detached(headers),
-            asked: detached(&head.headers),
+            headers: copy_headers(headers),
+            request_headers: copy_headers(&head.headers),
             body: StoredBody::Small(Bytes::new()),
             _charge: budget.charge(head_bytes(headers, &head.headers)),
         }
     }
 
     /// Returns this entry with the headers of a 304 (RFC 9111 §3.2).
-    pub(super) fn refreshed(&self, arrival: &Arrival<'_>, budget: &Budget) -> Self {
+    pub(super) fn with_refreshed_headers(
+        &self,
+        arrival: &OriginResponse<'_>,
+        budget: &Budget,
+    ) -> Self {
         let (mut headers, mut news) = (self.headers.clone(), arrival.headers.clone());
         headers.remove(AGE);
         headers.remove(DATE);
         news.remove(CONTENT_LENGTH);
         headers.extend(news);
-        let merged = Arrival { status: self.status, headers: &headers, ..*arrival };
+        let merged = OriginResponse { status: self.status, headers: &headers, ..*arrival };
         Self { body: self.body.clone(), ..Self::new(&merged, budget) }
     }
 
     /// Returns whether the response may be stored, and could ever be reused.
-    pub(super) fn is_worth_storing(&self) -> bool {
+    pub(super) fn is_cacheable(&self) -> bool {
         // Validators do not tell one user's version of a page from another's.
-        let can_be_revalidated = !rules::has_credentials(&self.asked)
+        let can_be_revalidated = !rules::has_credentials(&self.request_headers)
             && [ETAG, LAST_MODIFIED].iter().any(|name| self.headers.contains_key(name));
         self.policy.is_storable()
             && rules::is_shareable(&self.headers)
-            && rules::allows_credentials(&self.headers, &self.asked)
+            && rules::allows_credentials(&self.headers, &self.request_headers)
             && (self.is_fresh() || can_be_revalidated)
     }
 
     /// Returns whether a request selects this variant.
     pub(super) fn matches(&self, request: &Parts) -> bool {
-        let mut names = elements(&self.headers, &VARY);
-        names.all(|name| request.headers.get_all(name) == self.asked.get_all(name))
-            && rules::routing(&request.headers) == rules::routing(&self.asked)
+        let mut names = list_elements(&self.headers, &VARY);
+        names.all(|name| request.headers.get_all(name) == self.request_headers.get_all(name))
+            && rules::routing_headers(&request.headers)
+                == rules::routing_headers(&self.request_headers)
             && rules::allows_credentials(&self.headers, &request.headers)
     }
 
@@ -153,27 +159,28 @@ impl Entry {
         let mut response = Response::new(Body::default());
         *response.headers_mut() = self.headers.clone();
         response.headers_mut().insert(AGE, self.policy.age(SystemTime::now()).as_secs().into());
-        if self.status == StatusCode::OK && self.is_known_to(&request.headers) {
+        if self.status == StatusCode::OK && self.is_not_modified(&request.headers) {
             *response.status_mut() = StatusCode::NOT_MODIFIED;
             response.headers_mut().remove(CONTENT_LENGTH);
         } else {
             *response.status_mut() = self.status;
             *response.body_mut() = match &self.body {
-                StoredBody::Small(bytes) => Body::whole(bytes.clone()),
-                StoredBody::Streamed(content) => content.open()?,
+                StoredBody::Small(bytes) => Body::from_bytes(bytes.clone()),
+                StoredBody::Streamed(content) => content.open_reader()?,
             };
         }
         Some(response)
     }
 
-    fn is_known_to(&self, request: &HeaderMap) -> bool {
+    fn is_not_modified(&self, request: &HeaderMap) -> bool {
         if request.contains_key(IF_NONE_MATCH) {
             let own = self.headers.get(ETAG).and_then(|tag| tag.to_str().ok());
             let own = own.map(|tag| tag.trim_start_matches("W/"));
-            let mut tags = elements(request, &IF_NONE_MATCH);
+            let mut tags = list_elements(request, &IF_NONE_MATCH);
             return tags.any(|tag| tag == "*" || Some(tag.trim_start_matches("W/")) == own);
         }
-        let dates = date(self.headers.get(LAST_MODIFIED)).zip(date(request.get(IF_MODIFIED_SINCE)));
+        let dates = parse_date(self.headers.get(LAST_MODIFIED))
+            .zip(parse_date(request.get(IF_MODIFIED_SINCE)));
         dates.is_some_and(|(modified, since)| modified <= since)
     }
 
@@ -183,7 +190,7 @@ impl Entry {
             StoredBody::Small(bytes) => bytes.len() + CHUNK_OVERHEAD,
             StoredBody::Streamed(content) => content.bytes(),
         };
-        head_bytes(&self.headers, &self.asked) + body
+        head_bytes(&self.headers, &self.request_headers) + body
     }
 
     /// Replaces a client's validators with this response's. The origin then sends either a complete

@@ -29,11 +29,11 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use self::budget::Budget;
-use self::content::Content;
-use self::entry::{Arrival, Entry, StoredBody, has_validators};
+use self::content::SharedBody;
+use self::entry::{Entry, OriginResponse, StoredBody, has_validators};
 use self::store::{Key, Store};
-use crate::body::{Body, error};
-use crate::proxy::{Outbound, Proxy};
+use crate::body::{Body, error_response};
+use crate::proxy::{OutboundRequest, Proxy};
 
 /// Maximum size of a stored body. A larger one, or one above an eighth of the cache, is passed on.
 const BODY_BYTES_MAX: usize = 16 << 20;
@@ -45,7 +45,7 @@ const CACHE_STATUS: HeaderName = HeaderName::from_static("cache-status");
 
 /// A hash of a key and of whether the request has credentials. Only requests that agree in both
 /// wait for each other.
-type Flight = u64;
+type FetchKey = u64;
 
 #[derive(Debug)]
 pub(crate) struct Cache {
@@ -53,9 +53,9 @@ pub(crate) struct Cache {
     budget: Budget,
     /// The fetches in progress. Each channel gets a value when the head of its response has
     /// arrived.
-    fetches: Mutex<HashMap<Flight, watch::Receiver<()>>>,
+    fetches: Mutex<HashMap<FetchKey, watch::Receiver<()>>>,
     /// The flights whose last response could not be reused.
-    uncacheable: quick_cache::sync::Cache<Flight, ()>,
+    uncacheable: quick_cache::sync::Cache<FetchKey, ()>,
     hasher: RandomState,
     body_bytes_max: usize,
     hits: AtomicU64,
@@ -63,25 +63,25 @@ pub(crate) struct Cache {
 }
 
 /// The right to fetch a key. If it is dropped without a signal, a waiting request takes over.
-struct Fetch<'c> {
+struct FetchGuard<'c> {
     cache: &'c Cache,
-    flight: Flight,
+    fetch_key: FetchKey,
     done: watch::Sender<()>,
 }
 
-impl Drop for Fetch<'_> {
+impl Drop for FetchGuard<'_> {
     fn drop(&mut self) {
-        lock(&self.cache.fetches).remove(&self.flight);
+        lock(&self.cache.fetches).remove(&self.fetch_key);
     }
 }
 
-fn key_of(head: &Parts, uri: &Uri) -> Key {
+fn cache_key(head: &Parts, uri: &Uri) -> Key {
     let host = head.headers.get(HOST).map(|host| host.as_bytes().to_ascii_lowercase());
     (host.unwrap_or_default(), uri.path_and_query().map_or("/", |it| it.as_str()).to_owned())
 }
 
 /// Adds the header of RFC 9211.
-fn labeled(mut response: Response<Body>, status: &'static str) -> Response<Body> {
+fn with_cache_status(mut response: Response<Body>, status: &'static str) -> Response<Body> {
     response.headers_mut().append(CACHE_STATUS, HeaderValue::from_static(status));
     response
 }
@@ -105,9 +105,9 @@ impl Cache {
     pub(crate) async fn respond(
         self: &Arc<Self>,
         proxy: &Proxy,
-        mut request: Outbound<'_>,
+        mut request: OutboundRequest<'_>,
     ) -> Response<Body> {
-        let key = key_of(&request.head, &request.head.uri);
+        let key = cache_key(&request.head, &request.head.uri);
         let head = &request.head;
         if head.method != Method::GET
             || [RANGE, IF_MATCH, IF_UNMODIFIED_SINCE].iter().any(|it| head.headers.contains_key(it))
@@ -115,7 +115,7 @@ impl Cache {
         {
             let response = proxy.forward(&mut request).await;
             self.invalidate(&request.head, key, &response);
-            return labeled(response, "squall; fwd=bypass");
+            return with_cache_status(response, "squall; fwd=bypass");
         }
         let (mut fetch, mut has_waited) = (None, false);
         let stale = loop {
@@ -123,9 +123,9 @@ impl Cache {
             let fresh = entry.as_ref().filter(|entry| entry.is_fresh_for(head));
             if let Some(response) = fresh.and_then(|entry| entry.response(head)) {
                 self.hits.fetch_add(1, Relaxed);
-                return labeled(response, "squall; hit");
+                return with_cache_status(response, "squall; hit");
             }
-            let flight = self.flight(&key, head);
+            let flight = self.fetch_key(&key, head);
             // If the other request's response was not stored, waiting again is pointless.
             if fetch.is_some() || has_waited || self.uncacheable.get(&flight).is_some() {
                 break entry;
@@ -149,24 +149,24 @@ impl Cache {
         response
     }
 
-    fn flight(&self, key: &Key, request: &Parts) -> Flight {
+    fn fetch_key(&self, key: &Key, request: &Parts) -> FetchKey {
         self.hasher.hash_one((key, rules::has_credentials(&request.headers)))
     }
 
-    fn begin_fetch(&self, flight: Flight) -> Result<Fetch<'_>, watch::Receiver<()>> {
+    fn begin_fetch(&self, fetch_key: FetchKey) -> Result<FetchGuard<'_>, watch::Receiver<()>> {
         let mut fetches = lock(&self.fetches);
-        if let Some(other) = fetches.get(&flight) {
+        if let Some(other) = fetches.get(&fetch_key) {
             return Err(other.clone());
         }
         let (done, waiting) = watch::channel(());
-        fetches.insert(flight, waiting);
-        Ok(Fetch { cache: self, flight, done })
+        fetches.insert(fetch_key, waiting);
+        Ok(FetchGuard { cache: self, fetch_key, done })
     }
 
     async fn fetch(
         self: &Arc<Self>,
         proxy: &Proxy,
-        mut request: Outbound<'_>,
+        mut request: OutboundRequest<'_>,
         key: Key,
         stale: Option<Arc<Entry>>,
     ) -> Response<Body> {
@@ -179,16 +179,16 @@ impl Cache {
         }
         let (head, body) = proxy.forward(&mut request).await.into_parts();
         let (status, headers) = (head.status, &head.headers);
-        let arrival = Arrival { request: &asked, status, headers, delay: sent.elapsed() };
+        let arrival = OriginResponse { request: &asked, status, headers, delay: sent.elapsed() };
         let refreshed = stale.filter(|_| status == StatusCode::NOT_MODIFIED);
         let mut entry = match &refreshed {
-            Some(stale) => stale.refreshed(&arrival, &self.budget),
+            Some(stale) => stale.with_refreshed_headers(&arrival, &self.budget),
             None => Entry::new(&arrival, &self.budget),
         };
         let length = body.size_hint().exact();
-        let is_storable = entry.is_worth_storing()
+        let is_storable = entry.is_cacheable()
             && length.is_none_or(|length| length <= self.body_bytes_max as u64);
-        let flight = self.flight(&key, &asked);
+        let flight = self.fetch_key(&key, &asked);
         if is_storable && entry.is_fresh() {
             self.uncacheable.remove(&flight);
         } else if !status.is_server_error() && !rules::has_directive(&asked.headers, &["no-store"])
@@ -202,11 +202,11 @@ impl Cache {
                 if !status.is_server_error() && status != StatusCode::NOT_MODIFIED {
                     self.store.replace(&key, version, &asked, None);
                 }
-                return labeled(Response::from_parts(head, body), "squall; fwd=miss");
+                return with_cache_status(Response::from_parts(head, body), "squall; fwd=miss");
             } else if body.rest.is_none() {
-                entry.body = StoredBody::Small(self.budget.copy(&body.received));
+                entry.body = StoredBody::Small(self.budget.copy_charged(&body.received));
             } else {
-                let content = Arc::new(Content::new(length));
+                let content = Arc::new(SharedBody::new(length));
                 entry.body = StoredBody::Streamed(Arc::clone(&content));
                 source = Some((content, body));
             }
@@ -217,26 +217,30 @@ impl Cache {
             tokio::spawn(Arc::clone(self).fill((key, flight), entry, content, body));
         }
         match (response, refreshed) {
-            (Some(response), Some(_)) => labeled(response, "squall; fwd=stale; fwd-status=304"),
-            (Some(response), None) => labeled(response, "squall; fwd=miss; stored"),
-            (None, _) => error(StatusCode::BAD_GATEWAY, "The response is incomplete", false),
+            (Some(response), Some(_)) => {
+                with_cache_status(response, "squall; fwd=stale; fwd-status=304")
+            }
+            (Some(response), None) => with_cache_status(response, "squall; fwd=miss; stored"),
+            (None, _) => {
+                error_response(StatusCode::BAD_GATEWAY, "The response is incomplete", false)
+            }
         }
     }
 
     /// Receives a body in a task of its own, so that no client's pace holds back the others.
     async fn fill(
         self: Arc<Self>,
-        (key, flight): (Key, Flight),
+        (key, flight): (Key, FetchKey),
         entry: Arc<Entry>,
-        content: Arc<Content>,
+        content: Arc<SharedBody>,
         source: Body,
     ) {
         let on_overflow = || {
             self.uncacheable.insert(flight, ());
-            self.store.settle(&key, &entry, false);
+            self.store.finish_entry(&key, &entry, false);
         };
         let is_whole = content.fill(source, (&self.budget, self.body_bytes_max), on_overflow).await;
-        self.store.settle(&key, &entry, is_whole);
+        self.store.finish_entry(&key, &entry, is_whole);
     }
 
     /// Removes the responses that a successful unsafe request may have changed (RFC 9111 §4.4).
@@ -245,7 +249,7 @@ impl Cache {
             return;
         }
         let related = [LOCATION, CONTENT_LOCATION].into_iter().filter_map(|name| {
-            Some(key_of(request, &response.headers().get(name)?.to_str().ok()?.parse().ok()?))
+            Some(cache_key(request, &response.headers().get(name)?.to_str().ok()?.parse().ok()?))
         });
         related.chain([key]).for_each(|key| self.store.remove(&key));
     }

@@ -9,7 +9,7 @@ use hyper::header::{
 };
 use hyper::http::request::Parts;
 
-use crate::headers::{elements, is_event_stream};
+use crate::headers::{is_event_stream, list_elements};
 
 /// A request header whose name contains one of these is taken for a credential, or for an identity
 /// that an authenticating proxy has added.
@@ -49,7 +49,7 @@ const DIRECTIVES: [HeaderName; 3] = [
 ];
 
 fn has_directive_in(headers: &HeaderMap, header: &HeaderName, names: &[&str]) -> bool {
-    let mut found = elements(headers, header).filter_map(|it| it.split(['=', ';']).next());
+    let mut found = list_elements(headers, header).filter_map(|it| it.split(['=', ';']).next());
     found.any(|found| names.iter().any(|name| found.trim().eq_ignore_ascii_case(name)))
 }
 
@@ -57,14 +57,14 @@ pub(super) fn has_directive(headers: &HeaderMap, names: &[&str]) -> bool {
     has_directive_in(headers, &CACHE_CONTROL, names)
 }
 
-fn credentials(request: &HeaderMap) -> impl Iterator<Item = &HeaderName> {
+fn credential_headers(request: &HeaderMap) -> impl Iterator<Item = &HeaderName> {
     let names = request.keys().filter(|name| !NOT_CREDENTIALS.contains(&name.as_str()));
     names.filter(|name| CREDENTIAL_WORDS.iter().any(|word| name.as_str().contains(word)))
 }
 
 /// Returns what a request says about the URL that its client used, apart from who that client is.
 /// It selects a variant, or else one client could choose what the others get.
-pub(super) fn routing(request: &HeaderMap) -> Vec<(&str, &[u8])> {
+pub(super) fn routing_headers(request: &HeaderMap) -> Vec<(&str, &[u8])> {
     let is_routing = |name: &str| {
         // CGI and its descendants do not tell an underscore from a hyphen.
         let name = name.replace('_', "-");
@@ -82,7 +82,7 @@ pub(super) fn routing(request: &HeaderMap) -> Vec<(&str, &[u8])> {
 }
 
 pub(super) fn has_credentials(request: &HeaderMap) -> bool {
-    credentials(request).next().is_some()
+    credential_headers(request).next().is_some()
 }
 
 /// Returns whether a signature may cover the request's headers, so that they must not change.
@@ -97,9 +97,9 @@ pub(super) fn may_be_signed(request: &Parts) -> bool {
 pub(super) fn allows_credentials(response: &HeaderMap, request: &HeaderMap) -> bool {
     let varies = |name: &HeaderName| {
         name != AUTHORIZATION
-            && elements(response, &VARY).any(|it| it.eq_ignore_ascii_case(name.as_str()))
+            && list_elements(response, &VARY).any(|it| it.eq_ignore_ascii_case(name.as_str()))
     };
-    credentials(request).all(varies) || has_directive(response, &["public", "s-maxage"])
+    credential_headers(request).all(varies) || has_directive(response, &["public", "s-maxage"])
 }
 
 /// Returns whether a response states its own lifetime, and nothing in it forbids sharing. A cookie
@@ -109,10 +109,10 @@ pub(super) fn is_shareable(response: &HeaderMap) -> bool {
     (response.contains_key(EXPIRES) || has_directive(response, &["max-age", "s-maxage"]))
         && lines.all(|line| line.to_str().is_ok())
         // A comma within quotes could make part of a string look like a directive.
-        && elements(response, &CACHE_CONTROL).all(|it| it.matches('"').count() % 2 == 0)
+        && list_elements(response, &CACHE_CONTROL).all(|it| it.matches('"').count() % 2 == 0)
         && !DIRECTIVES.iter().any(|it| has_directive_in(response, it, &["private", "no-store"]))
         && !response.contains_key(SET_COOKIE)
-        && elements(response, &VARY).all(|it| it.is_empty() || is_header_name(it))
+        && list_elements(response, &VARY).all(|it| it.is_empty() || is_header_name(it))
         && !is_event_stream(response)
 }
 
@@ -120,17 +120,17 @@ fn is_header_name(text: &str) -> bool {
     text != "*" && text.parse::<HeaderName>().is_ok()
 }
 
-pub(super) fn date(value: Option<&HeaderValue>) -> Option<SystemTime> {
+pub(super) fn parse_date(value: Option<&HeaderValue>) -> Option<SystemTime> {
     httpdate::parse_http_date(value?.to_str().ok()?).ok()
 }
 
 /// Returns the age of a response that has just arrived after `delay` (RFC 9111 §4.2.3).
 pub(super) fn initial_age(response: &HeaderMap, delay: Duration) -> Duration {
-    let digits = elements(response, &AGE).next().filter(|it| !it.is_empty());
+    let digits = list_elements(response, &AGE).next().filter(|it| !it.is_empty());
     let digits = digits.filter(|it| it.bytes().all(|byte| byte.is_ascii_digit()));
     let stated = digits.map_or(0, |digits| digits.parse().unwrap_or(u32::MAX));
     // `Date` is rounded down to a second, so a fraction of one is no evidence of age.
-    let apparent = date(response.get(DATE)).and_then(|date| date.elapsed().ok());
+    let apparent = parse_date(response.get(DATE)).and_then(|date| date.elapsed().ok());
     let apparent = Duration::from_secs(apparent.unwrap_or_default().as_secs());
     apparent.max(Duration::from_secs(stated.into()) + delay)
 }

@@ -27,9 +27,9 @@ struct Variants {
 }
 
 #[derive(Clone, Debug)]
-struct BySize;
+struct SizeWeighter;
 
-impl quick_cache::Weighter<Key, Variants> for BySize {
+impl quick_cache::Weighter<Key, Variants> for SizeWeighter {
     fn weight(&self, (host, target): &Key, variants: &Variants) -> u64 {
         (host.len() + target.len() + variants.bytes) as u64
     }
@@ -37,7 +37,7 @@ impl quick_cache::Weighter<Key, Variants> for BySize {
 
 #[derive(Debug)]
 pub(super) struct Store {
-    keys: quick_cache::sync::Cache<Key, Variants, BySize>,
+    keys: quick_cache::sync::Cache<Key, Variants, SizeWeighter>,
     /// The number of purges that may have affected each stripe of the keys. Every change to `keys`
     /// holds this lock.
     purges: Mutex<Vec<u64>>,
@@ -52,7 +52,7 @@ impl Store {
         let options = options.build().expect("both capacities are set");
         let (hasher, lifecycle) = Default::default();
         Self {
-            keys: quick_cache::sync::Cache::with_options(options, BySize, hasher, lifecycle),
+            keys: quick_cache::sync::Cache::with_options(options, SizeWeighter, hasher, lifecycle),
             purges: Mutex::new(vec![0; STRIPES]),
             hasher: RandomState::new(),
         }
@@ -78,17 +78,22 @@ impl Store {
     ) {
         let purges = lock(&self.purges);
         if purges[self.stripe(key)] == version {
-            self.rewrite(key, new, |old| !old.matches(request));
+            self.update_variants(key, new, |old| !old.matches(request));
         }
     }
 
     /// Accounts for an entry's body once it has stopped arriving, or removes it if it is not whole.
-    pub(super) fn settle(&self, key: &Key, entry: &Arc<Entry>, is_whole: bool) {
+    pub(super) fn finish_entry(&self, key: &Key, entry: &Arc<Entry>, is_whole: bool) {
         let _purges = lock(&self.purges);
-        self.rewrite(key, None, |old| is_whole || !Arc::ptr_eq(old, entry));
+        self.update_variants(key, None, |old| is_whole || !Arc::ptr_eq(old, entry));
     }
 
-    fn rewrite(&self, key: &Key, new: Option<Arc<Entry>>, keeps: impl Fn(&Arc<Entry>) -> bool) {
+    fn update_variants(
+        &self,
+        key: &Key,
+        new: Option<Arc<Entry>>,
+        keeps: impl Fn(&Arc<Entry>) -> bool,
+    ) {
         let old = self.keys.peek(key).unwrap_or_default();
         let kept = old.entries.iter().filter(|old| keeps(old)).cloned();
         let entries: Arc<[_]> = new.into_iter().chain(kept).take(VARIANTS_MAX).collect();

@@ -13,7 +13,7 @@ use axum::routing::get;
 use axum::{Json, Router};
 use serde_json::json;
 use squall_cluster::{ChildArgs, Failure, Supervised, stop};
-use squall_web::Entry;
+use squall_web::AccessControl;
 use tokio::time::sleep;
 
 pub(super) const DELAY_PATH: &str = "/delay";
@@ -29,7 +29,7 @@ struct Backend {
 }
 
 impl Backend {
-    async fn reachable(&self) {
+    async fn wait_until_reachable(&self) {
         while self.is_cut.load(Relaxed) {
             sleep(Duration::from_millis(50)).await;
         }
@@ -42,7 +42,7 @@ pub(crate) fn run(name: &str, listener: TcpListener, child: &ChildArgs) -> Resul
     let (delay_ms, (served, is_cut)) = (AtomicU64::new(USUAL_DELAY_MS), Default::default());
     let backend = Arc::new(Backend { name: name.to_owned(), delay_ms, served, is_cut });
     let serve = async |State(backend): Shared, uri: Uri| {
-        backend.reachable().await;
+        backend.wait_until_reachable().await;
         sleep(Duration::from_millis(backend.delay_ms.load(Relaxed))).await;
         backend.served.fetch_add(1, Relaxed);
         ([(CACHE_CONTROL, "max-age=10")], Json(json!({"server": backend.name, "path": uri.path()})))
@@ -52,12 +52,13 @@ pub(crate) fn run(name: &str, listener: TcpListener, child: &ChildArgs) -> Resul
         backend.delay_ms.store(ms.min(DELAY_MS_MAX), Relaxed);
     };
     let router = Router::new()
-        .route("/healthz", get(async |State(backend): Shared| backend.reachable().await))
+        .route("/healthz", get(async |State(backend): Shared| backend.wait_until_reachable().await))
         .route(DELAY_PATH, get(delay).post(set_delay))
         .route("/", get(serve))
         .route("/{*path}", get(serve))
         .with_state(Arc::clone(&backend));
-    let _server = squall_web::start_api(listener, router, crate::admin::LIMITS, Entry::default())?;
+    let _server =
+        squall_web::start_api(listener, router, crate::admin::LIMITS, AccessControl::default())?;
     child.attach(Box::new(Child(backend)));
     stop::wait();
     Ok(0)

@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use serde_json::{Value, json};
-use squall_cluster::{Client, Failure, Launch, Panel, Profile, Reserved, Supervised, supervise};
+use squall_cluster::{
+    Client, Failure, Launch, Panel, Profile, ReservedPort, Supervised, supervise,
+};
 
 use crate::BalancerArgs;
 use crate::proxy::Proxy;
@@ -31,13 +33,14 @@ const PROFILE: Profile = Profile {
         name: "backends",
         script: include_str!("../../panel/panel.js"),
         style: include_str!("../../panel/panel.css"),
-        fetch: backends,
+        fetch: fetch_backends,
     }),
 };
 
 /// Returns the balancer's list of back ends, each with its own delay if it responds.
-fn backends(members: &mut Client) -> Option<Value> {
-    let get = |url: &String, path| Client::new(vec![url.clone()]).ask(path, None, PATIENCE).ok();
+fn fetch_backends(members: &mut Client) -> Option<Value> {
+    let get =
+        |url: &String, path| Client::new(vec![url.clone()]).request(path, None, PATIENCE).ok();
     let mut backends = get(ADMIN.get()?, "/status")?.body["backends"].take();
     for (backend, url) in backends.as_array_mut()?.iter_mut().zip(&members.members()[1..]) {
         backend["delay_ms"] = get(url, backend::DELAY_PATH).map_or(Value::Null, |reply| reply.body);
@@ -50,8 +53,8 @@ pub(crate) fn run(args: &BalancerArgs, listen: SocketAddr) -> Result<u8, Failure
     if !listen.ip().is_loopback() || !admin.ip().is_loopback() {
         return Err(Failure::usage("the demonstration is local; name your back ends with --to"));
     }
-    let (own, admin) = (Reserved::new(listen.port())?, Reserved::new(admin.port())?);
-    let ports = BACKENDS.iter().map(|_| Reserved::new(0)).collect::<Result<Vec<_>, _>>()?;
+    let (own, admin) = (ReservedPort::new(listen.port())?, ReservedPort::new(admin.port())?);
+    let ports = BACKENDS.iter().map(|_| ReservedPort::new(0)).collect::<Result<Vec<_>, _>>()?;
     let policy = args.policy.to_possible_value().map(|name| name.get_name().to_owned());
     let policy = policy.unwrap_or_default();
     let mut flags = vec![
@@ -66,7 +69,7 @@ pub(crate) fn run(args: &BalancerArgs, listen: SocketAddr) -> Result<u8, Failure
     let mut listing = format!("balancer: {policy}, with three demo back ends\n\n");
     writeln!(listing, "  {BALANCER}  http://{}    status: {admin}/status", own.address).ok();
     let mut launches = Vec::new();
-    for (name, Reserved { address, .. }) in BACKENDS.iter().zip(&ports) {
+    for (name, ReservedPort { address, .. }) in BACKENDS.iter().zip(&ports) {
         flags.push(format!("--to={name}={address}"));
         let own = [format!("--demo-backend={name}"), format!("--listen={address}")];
         launches.push(Launch::new(PROFILE.name, name, *address, &own)?);

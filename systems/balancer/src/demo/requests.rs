@@ -40,25 +40,27 @@ pub(super) const CLIENTS: ClientProfile = ClientProfile {
 const PATHS: u64 = 100;
 
 #[derive(Debug)]
-enum Demo {
+enum DemoRequest {
     Get(String),
     Slow(u64),
 }
 
 fn parse(f: &str, args: &[String]) -> Result<Box<dyn Request>, String> {
     match (f, args) {
-        ("get", [key]) => Ok(Box::new(Demo::Get(format!("/{}", key.trim_start_matches('/'))))),
+        ("get", [key]) => {
+            Ok(Box::new(DemoRequest::Get(format!("/{}", key.trim_start_matches('/')))))
+        }
         (_, [ms]) => match ms.trim_end_matches("ms").parse() {
-            Ok(ms @ ..=DELAY_MS_MAX) => Ok(Box::new(Demo::Slow(ms))),
+            Ok(ms @ ..=DELAY_MS_MAX) => Ok(Box::new(DemoRequest::Slow(ms))),
             _ => Err(format!("expected up to {DELAY_MS_MAX} milliseconds, as in: slow 1000 at b1")),
         },
         _ => Err("try: get x at lb, or slow 1000 at b1".to_owned()),
     }
 }
 
-impl Request for Demo {
-    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
-        self.ask_by(&mut Client::new(vec![format!("http://{at}")]), patience)
+impl Request for DemoRequest {
+    fn ask(&self, at: SocketAddr, timeout: Duration) -> RequestOutcome {
+        self.ask_by(&mut Client::new(vec![format!("http://{at}")]), timeout)
     }
 
     fn event(&self, found: Option<&str>) -> (&'static str, Value) {
@@ -72,13 +74,13 @@ impl Request for Demo {
     }
 }
 
-impl WebRequest for Demo {
-    fn ask_by(&self, client: &mut Client, patience: Duration) -> RequestOutcome {
+impl WebRequest for DemoRequest {
+    fn ask_by(&self, client: &mut Client, timeout: Duration) -> RequestOutcome {
         let reply = match self {
-            Self::Get(path) => client.ask(path, None, patience),
-            Self::Slow(ms) => client.ask(DELAY_PATH, Some(&json!(ms)), patience),
+            Self::Get(path) => client.request(path, None, timeout),
+            Self::Slow(ms) => client.request(DELAY_PATH, Some(&json!(ms)), timeout),
         };
-        RequestOutcome::of(reply, false, |body| Some(body.to_string()))
+        RequestOutcome::from_reply(reply, false, |body| Some(body.to_string()))
     }
 }
 
@@ -88,10 +90,11 @@ struct Load(Arc<Tally>);
 impl Load {
     fn get(tally: &Tally, user: &mut squall_cluster::load::User, slot: squall_cluster::load::Slot) {
         let path = format!("/{}", slot.number % PATHS);
-        if let RequestOutcome::Done(Some(body)) = user.change(&Demo::Get(path.clone()), 0, slot)
+        if let RequestOutcome::Done(Some(body)) =
+            user.send_write(&DemoRequest::Get(path.clone()), 0, slot)
             && body.parse::<Value>().is_ok_and(|body| body["path"] != path)
         {
-            tally.lose(&[format!("A request for {path} got the response {body}.")]);
+            tally.report_losses(&[format!("A request for {path} got the response {body}.")]);
         }
     }
 }
@@ -101,7 +104,7 @@ impl Clients for Load {
         while self.0.is_busy() {
             thread::sleep(RETRY_DELAY);
         }
-        self.0.tell_now();
+        self.0.publish_counts();
         true
     }
 }

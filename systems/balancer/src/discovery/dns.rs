@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
-use squall_cluster::out::remark;
+use squall_cluster::out::print_stderr;
 
 use crate::args::Target;
 use crate::backend::Endpoint;
@@ -17,20 +17,20 @@ const BACKENDS_MAX: usize = 1_000;
 #[derive(Debug, Default)]
 pub(super) struct Resolver {
     /// For each `HOST:PORT`, its sorted addresses and when they were looked up.
-    known: HashMap<String, (Vec<SocketAddr>, Instant)>,
+    cache: HashMap<String, (Vec<SocketAddr>, Instant)>,
     has_warned: bool,
 }
 
 impl Resolver {
     pub(super) fn endpoints(&mut self, targets: &[Target]) -> Vec<Endpoint> {
-        self.known.retain(|name, _| targets.iter().any(|target| target.address == *name));
+        self.cache.retain(|name, _| targets.iter().any(|target| target.address == *name));
         let mut endpoints = Vec::new();
         for target in targets {
-            endpoints.extend(split(target, self.resolve(&target.address)));
+            endpoints.extend(split_into_endpoints(target, self.resolve(&target.address)));
         }
         let is_too_many = endpoints.len() > BACKENDS_MAX;
         if !std::mem::replace(&mut self.has_warned, is_too_many) && is_too_many {
-            remark(&format!("squall: only the first {BACKENDS_MAX} back ends are used"));
+            print_stderr(&format!("squall: only the first {BACKENDS_MAX} back ends are used"));
         }
         endpoints.truncate(BACKENDS_MAX);
         endpoints
@@ -38,7 +38,7 @@ impl Resolver {
 
     /// While a name does not resolve, its last addresses stay in use.
     fn resolve(&mut self, name: &str) -> Vec<SocketAddr> {
-        let old = match self.known.get(name) {
+        let old = match self.cache.get(name) {
             Some((old, at)) if !old.is_empty() && at.elapsed() < TIME_TO_LIVE => {
                 return old.clone();
             }
@@ -51,16 +51,16 @@ impl Resolver {
             new = old.unwrap_or_default();
         } else if old.is_some_and(|old| old != new) {
             let list: Vec<_> = new.iter().map(|address| address.ip().to_string()).collect();
-            remark(&format!("{name} now resolves to {}.", list.join(", ")));
+            print_stderr(&format!("{name} now resolves to {}.", list.join(", ")));
         }
-        self.known.insert(name.to_owned(), (new.clone(), Instant::now()));
+        self.cache.insert(name.to_owned(), (new.clone(), Instant::now()));
         new
     }
 }
 
 /// Counts only the addresses of one family, IPv4 if there are any, since a server may have both. A
 /// single server, such as `localhost`, is tried at all its addresses.
-fn split(target: &Target, addresses: Vec<SocketAddr>) -> Vec<Endpoint> {
+fn split_into_endpoints(target: &Target, addresses: Vec<SocketAddr>) -> Vec<Endpoint> {
     let has_ipv4 = addresses.iter().any(SocketAddr::is_ipv4);
     let servers: Vec<_> = addresses.iter().filter(|it| it.is_ipv4() == has_ipv4).copied().collect();
     let endpoint = |label, addresses| Endpoint { target: target.clone(), label, addresses };

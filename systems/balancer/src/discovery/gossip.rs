@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use serde::Deserialize;
 use squall_cluster::Client;
-use squall_cluster::out::remark;
+use squall_cluster::out::print_stderr;
 
 use crate::args::Target;
 use crate::backend::Backend;
@@ -46,11 +46,13 @@ impl Group {
 
     /// Returns the services. While the agent does not respond, the last list stays in use.
     pub(super) fn poll(&mut self, backends: &[Arc<Backend>]) -> Vec<Target> {
-        let reply = self.client.ask("/members", None, REQUEST_TIMEOUT).ok();
+        let reply = self.client.request("/members", None, REQUEST_TIMEOUT).ok();
         let members = reply.and_then(|reply| Vec::deserialize(&reply.body["members"]).ok());
         if std::mem::replace(&mut self.was_reached, members.is_some()) && members.is_none() {
             let url = &self.url;
-            remark(&format!("squall: {url}/members is unavailable; the back ends stay unchanged"));
+            print_stderr(&format!(
+                "squall: {url}/members is unavailable; the back ends stay unchanged"
+            ));
         }
         let before = self.targets();
         if let Some(members) = members {
@@ -58,7 +60,7 @@ impl Group {
         }
         let targets = self.targets();
         if targets != before {
-            remark(&format!("Back ends in the group: {}.", targets.len()));
+            print_stderr(&format!("Back ends in the group: {}.", targets.len()));
         }
         targets
     }
@@ -75,7 +77,7 @@ impl Group {
         let (is_alone, now) = (live().count() <= 1, Instant::now());
         let has_services = live().any(|member| member.service.is_some());
         self.services.retain(|name, (_, confirmed)| {
-            let is_up = backends.iter().any(|it| it.is_called(name) && it.is_up.load(Relaxed));
+            let is_up = backends.iter().any(|it| it.matches_name(name) && it.is_up.load(Relaxed));
             if is_alone {
                 *confirmed = now;
             }

@@ -22,7 +22,7 @@ pub(crate) fn start(proxy: Arc<Proxy>, args: &BalancerArgs) {
         if let Some(group) = &mut group {
             targets = group.poll(&proxy.pool.backends());
         }
-        proxy.pool.set(resolver.endpoints(&targets));
+        proxy.pool.set_endpoints(resolver.endpoints(&targets));
     };
     update();
     thread::spawn(move || {

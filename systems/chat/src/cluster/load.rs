@@ -1,7 +1,7 @@
 //! Background load for a chat server. Each client posts messages in sequence, rotating through the
 //! members and retrying unacknowledged ones. Every member's history is read and checked.
 
-mod judge;
+mod checker;
 
 use std::sync::{Arc, Mutex};
 use std::thread;
@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use squall_cluster::Client;
 
-use self::judge::{Judge, Page};
+use self::checker::{Page, RoomChecker};
 use crate::cluster::requests::{LOAD_ROOM, RoomRequest};
 use squall_cluster::Cluster;
 use squall_cluster::RequestOutcome;
@@ -32,25 +32,25 @@ struct Shared {
     tally: Arc<Tally>,
     /// The members' names, by index.
     names: Vec<String>,
-    judge: Mutex<Judge>,
+    checker: Mutex<RoomChecker>,
     /// The prefix of this run's message ids.
-    run: u128,
+    run_id: u128,
 }
 
 /// Starts the clients of a chat server.
-pub(super) fn rooms(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
+pub(super) fn start_clients(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
     let names = lock(&cluster).names.clone();
     let tally = Arc::new(Tally::new(cluster, pacer, PROMISE));
-    let (judge, run) = (Mutex::default(), now_ms());
-    let shared = Arc::new(Shared { tally: Arc::clone(&tally), names, judge, run });
+    let (checker, run_id) = (Mutex::default(), now_ms());
+    let shared = Arc::new(Shared { tally: Arc::clone(&tally), names, checker, run_id });
     tally.start_clients(|| {
         let (shared, mut unsaid) = (Arc::clone(&shared), None);
-        move |user, slot| shared.say(user, slot, &mut unsaid)
+        move |user, slot| shared.post_message(user, slot, &mut unsaid)
     });
     // Use one reader per member, so that an unresponsive member does not block the others.
     for (at, client) in tally.clients().into_iter().enumerate() {
         let shared = Arc::clone(&shared);
-        thread::spawn(move || shared.follow(at, client));
+        thread::spawn(move || shared.poll_member(at, client));
     }
     shared
 }
@@ -73,49 +73,50 @@ impl Clients for Shared {
             }
             true
         });
-        self.tally.tell(0);
+        self.tally.publish_verdict(0);
         is_whole
     }
 }
 
 impl Shared {
     /// Posts a new message or retries an unacknowledged one, which is deduplicated by its id.
-    fn say(&self, user: &mut User, slot: Slot, unsaid: &mut Option<u64>) {
-        if lock(&self.judge).unread() >= UNREAD_MAX {
+    fn post_message(&self, user: &mut User, slot: Slot, unsaid: &mut Option<u64>) {
+        if lock(&self.checker).unread_count() >= UNREAD_MAX {
             return;
         }
         let number = unsaid.take().unwrap_or(slot.number);
-        let id = format!("{}-{number}", self.run);
+        let id = format!("{}-{number}", self.run_id);
         let request = RoomRequest::Say {
             room: LOAD_ROOM.to_owned(),
             sender: LOAD_ROOM,
             text: format!("message {number}"),
             id: id.clone(),
         };
-        let RequestOutcome::Done(found) = user.change(&request, slot.number, slot) else {
+        let RequestOutcome::Done(found) = user.send_write(&request, slot.number, slot) else {
             *unsaid = Some(number);
             return;
         };
         if let Some(place) = found.and_then(|place| place.parse().ok()) {
-            let key = judge::key(LOAD_ROOM, &id);
-            self.judge(|judge| judge.acknowledge(place, &key).into_iter().collect());
+            let key = checker::message_key(LOAD_ROOM, &id);
+            self.run_check(|judge| judge.acknowledge(place, &key).into_iter().collect());
         }
     }
 
     /// Runs a check and counts its violations while still holding the lock, since each is reported
     /// only once.
-    fn judge(&self, find: impl FnOnce(&mut Judge) -> Vec<String>) {
-        let mut judge = lock(&self.judge);
+    fn run_check(&self, find: impl FnOnce(&mut RoomChecker) -> Vec<String>) {
+        let mut judge = lock(&self.checker);
         let faults = find(&mut judge);
-        self.tally.lose(&faults);
+        self.tally.report_losses(&faults);
     }
 
     /// Keeps reading new messages from a member, and sleeps while there are none.
-    fn follow(&self, at: usize, mut client: Client) {
+    fn poll_member(&self, at: usize, mut client: Client) {
         let mut cursor = 0;
         loop {
-            let is_read = || !self.tally.is_busy() && lock(&self.judge).newest() <= cursor;
-            self.tally.pacer.rest(JUDGED_EVERY, is_read);
+            let is_read =
+                || !self.tally.is_busy() && lock(&self.checker).newest_acknowledged() <= cursor;
+            self.tally.pacer.wait_for_change(JUDGED_EVERY, is_read);
             self.read(at, &mut client, &mut cursor);
         }
     }
@@ -123,13 +124,13 @@ impl Shared {
     /// Reads from a member, starting at `cursor`, up to the newest acknowledged message. Returns
     /// whether the member responded.
     fn read(&self, at: usize, client: &mut Client, cursor: &mut u64) -> bool {
-        let newest = lock(&self.judge).newest();
+        let newest = lock(&self.checker).newest_acknowledged();
         loop {
             let path = format!("/rooms/{LOAD_ROOM}/messages?since={cursor}");
-            let reply = client.ask(&path, None, TIMEOUT).ok().filter(|it| it.status == 200);
-            let Some(page) = reply.and_then(|it| Page::of(&it.body)) else { return false };
-            self.judge(|judge| judge.read(&self.names[at], *cursor, newest, &page));
-            let before = std::mem::replace(cursor, page.end());
+            let reply = client.request(&path, None, TIMEOUT).ok().filter(|it| it.status == 200);
+            let Some(page) = reply.and_then(|it| Page::from_json(&it.body)) else { return false };
+            self.run_check(|judge| judge.check_page(&self.names[at], *cursor, newest, &page));
+            let before = std::mem::replace(cursor, page.end_sequence());
             if *cursor >= newest.min(page.last) || *cursor <= before {
                 return true;
             }

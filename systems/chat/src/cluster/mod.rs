@@ -9,14 +9,14 @@ use self::requests::RoomRequest;
 
 use squall_cluster::Failure;
 use squall_cluster::stop;
-use squall_cluster::{ClientProfile, Descriptor, Door, Start, serve_failure};
+use squall_cluster::{ClientProfile, Descriptor, Endpoint, StartConfig, serve_failure};
 
 /// The system's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     clients: ClientProfile {
         functions: &[("say", &["room", "text"]), ("history", &["room"])],
         parse: RoomRequest::parse,
-        load: Some(load::rooms),
+        load: Some(load::start_clients),
         // No default load, since its room would be visible to users.
         page_rate: 0,
         things: "messages",
@@ -26,14 +26,14 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     },
     announces: true,
     accepts_tokens: true,
-    ..Descriptor::new("chat", "chat rooms over WebSockets", &[Door::http(8_081)], serve)
+    ..Descriptor::new("chat", "chat rooms over WebSockets", &[Endpoint::http(8_081)], serve)
 };
 
 /// Runs a member.
-fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
+fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let address = start.doors[0];
     let announced = start.announced.unwrap_or_else(|| address.to_string());
-    let place = crate::server::Place { address, announced };
+    let place = crate::server::ClientAddresses { address, announced };
     let access = (start.entry, &start.jwt_secrets[..]);
     crate::server::run(start.options, place, access, stop::flag(), ready).map_err(serve_failure)
 }

@@ -52,23 +52,27 @@ impl RoomRequest {
 }
 
 /// Returns the URL path of a room's messages.
-fn path(room: &str) -> String {
+fn messages_path(room: &str) -> String {
     format!("/rooms/{}/messages", utf8_percent_encode(room, NON_ALPHANUMERIC))
 }
 
 impl WebRequest for RoomRequest {
     /// Sends the request. The result is the new message's sequence number, or the history as JSON.
-    fn ask_by(&self, client: &mut Client, patience: Duration) -> RequestOutcome {
+    fn ask_by(&self, client: &mut Client, timeout: Duration) -> RequestOutcome {
         match self {
             Self::Say { room, sender, text, id } => {
                 let message = json!({ "sender": sender, "content": text, "clientMsgId": id });
-                let reply = client.ask(&path(room), Some(&message), patience);
-                RequestOutcome::of(reply, true, |body| Some(body["sequence"].to_string()))
+                let reply = client.request(&messages_path(room), Some(&message), timeout);
+                RequestOutcome::from_reply(reply, true, |body| Some(body["sequence"].to_string()))
             }
             Self::History { room } => {
-                let reply = client.ask(&format!("{}?limit={SHOWN}", path(room)), None, patience);
+                let reply = client.request(
+                    &format!("{}?limit={SHOWN}", messages_path(room)),
+                    None,
+                    timeout,
+                );
                 let shown = |it: &Value| json!([it["sequence"], it["user"], it["content"]]);
-                RequestOutcome::of(reply, false, |body| {
+                RequestOutcome::from_reply(reply, false, |body| {
                     let messages = body["messages"].as_array()?.iter().map(shown);
                     Some(messages.collect::<Value>().to_string())
                 })
@@ -78,8 +82,8 @@ impl WebRequest for RoomRequest {
 }
 
 impl Request for RoomRequest {
-    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
-        self.ask_by(&mut Client::new(vec![format!("http://{at}")]), patience)
+    fn ask(&self, at: SocketAddr, timeout: Duration) -> RequestOutcome {
+        self.ask_by(&mut Client::new(vec![format!("http://{at}")]), timeout)
     }
 
     fn event(&self, found: Option<&str>) -> (&'static str, Value) {

@@ -14,7 +14,7 @@ use jsonwebtoken::{Algorithm, DecodingKey, Validation};
 use ring::hmac;
 use serde::Deserialize;
 use squall_cluster::RequiredClaims;
-use squall_web::{Error, Knows};
+use squall_web::{Error, PasswordValidator};
 
 use super::frames;
 use super::hub::now_ms;
@@ -41,10 +41,10 @@ impl User {
 }
 
 /// The passwords, and the keys that verify tokens.
-pub(super) struct Gate {
-    knows: Option<Arc<Knows>>,
+pub(super) struct Authenticator {
+    password_check: Option<Arc<PasswordValidator>>,
     keys: Vec<DecodingKey>,
-    rules: Validation,
+    validation: Validation,
 }
 
 /// HS256 from `ring`, which TLS needs anyway. The built-in providers take minutes to compile.
@@ -73,36 +73,37 @@ static PROVIDER: CryptoProvider = CryptoProvider {
     key_utils: KeyUtils::new_unimplemented(),
 };
 
-impl Gate {
-    pub(super) fn new(knows: Option<Arc<Knows>>, secrets: &[String]) -> Self {
+impl Authenticator {
+    pub(super) fn new(password_check: Option<Arc<PasswordValidator>>, secrets: &[String]) -> Self {
         // This fails only if a provider is already installed.
         PROVIDER.install_default().ok();
         let keys = secrets.iter().filter_map(|it| DecodingKey::from_secret(it.as_bytes()).ok());
         let RequiredClaims { audience, issuer, .. } = RequiredClaims::get();
-        let mut rules = Validation::new(Algorithm::HS256);
-        rules.validate_nbf = true;
+        let mut validation = Validation::new(Algorithm::HS256);
+        validation.validate_nbf = true;
         // A token that names another audience must not open the chat.
-        rules.set_audience(&[audience.as_deref().unwrap_or("chat")]);
-        issuer.iter().for_each(|issuer| rules.set_issuer(&[issuer]));
+        validation.set_audience(&[audience.as_deref().unwrap_or("chat")]);
+        issuer.iter().for_each(|issuer| validation.set_issuer(&[issuer]));
         let required = [audience.map(|_| "aud"), issuer.map(|_| "iss")];
-        rules.required_spec_claims.extend(required.into_iter().flatten().map(str::to_owned));
-        Self { knows, keys: keys.collect(), rules }
+        validation.required_spec_claims.extend(required.into_iter().flatten().map(str::to_owned));
+        Self { password_check, keys: keys.collect(), validation }
     }
 
     fn verify(&self, token: &str) -> Result<User, String> {
         let mut why = "the password or the signature is wrong".to_owned();
         for key in &self.keys {
-            let decoded = jsonwebtoken::decode::<User>(token, key, &self.rules);
+            let decoded = jsonwebtoken::decode::<User>(token, key, &self.validation);
             match decoded.map_err(|it| it.into_kind()) {
                 Ok(token) if token.claims.exp > EXP_MAX => {
                     return Err("exp must be in seconds, not milliseconds".to_owned());
                 }
                 Ok(token) if !token.claims.has_expired() => {
                     let name = &token.claims.name;
-                    frames::name(name, true).map_err(|why| format!("invalid sub: {why}"))?;
+                    frames::validate_name(name, true)
+                        .map_err(|why| format!("invalid sub: {why}"))?;
                     // Subjects are compared exactly (RFC 7519, section 2), so normalizing one would
                     // merge two users.
-                    if frames::composed(name) != *name {
+                    if frames::normalize_nfc(name) != *name {
                         return Err("sub must be in Unicode NFC, without surrounding spaces".into());
                     }
                     return Ok(token.claims);
@@ -113,7 +114,7 @@ impl Gate {
                 Err(ErrorKind::InvalidSignature | ErrorKind::InvalidToken) => {}
                 Err(ErrorKind::InvalidAlgorithm) => why = "tokens must use HS256".to_owned(),
                 Err(ErrorKind::InvalidAudience) => {
-                    let audience = self.rules.aud.iter().flatten().next();
+                    let audience = self.validation.aud.iter().flatten().next();
                     why = format!("aud must be {:?}", audience.map_or("", String::as_str));
                 }
                 Err(other) => {
@@ -126,14 +127,14 @@ impl Gate {
 }
 
 #[derive(Deserialize)]
-struct Parameters {
+struct AuthParams {
     access_token: String,
 }
 
 /// Admits a request with a password or a token, and attaches a token's [`User`] to it. Browsers
 /// cannot add headers to a WebSocket handshake, so a token may also be in the query.
-pub(super) async fn admit(
-    State(gate): State<Arc<Gate>>,
+pub(super) async fn authenticate(
+    State(gate): State<Arc<Authenticator>>,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -141,11 +142,15 @@ pub(super) async fn admit(
     let bearer =
         header.and_then(|it| it.split_once(' ')).filter(|it| it.0.eq_ignore_ascii_case("bearer"));
     let bearer = bearer.map(|(_, credential)| credential.to_owned());
-    if bearer.as_ref().zip(gate.knows.as_ref()).is_some_and(|(it, knows)| knows(it.as_bytes())) {
+    if bearer
+        .as_ref()
+        .zip(gate.password_check.as_ref())
+        .is_some_and(|(it, knows)| knows(it.as_bytes()))
+    {
         return next.run(request).await;
     }
     let in_query =
-        || Query::<Parameters>::try_from_uri(request.uri()).ok().map(|it| it.0.access_token);
+        || Query::<AuthParams>::try_from_uri(request.uri()).ok().map(|it| it.0.access_token);
     let missing = || "a password or a token is required".to_owned();
     match bearer.or_else(in_query).ok_or_else(missing).and_then(|token| gate.verify(&token)) {
         Ok(user) => {
@@ -153,7 +158,8 @@ pub(super) async fn admit(
             next.run(request).await
         }
         Err(why) => {
-            let error = Error::new(StatusCode::UNAUTHORIZED, "Unauthorized").with("detail", why);
+            let error =
+                Error::new(StatusCode::UNAUTHORIZED, "Unauthorized").with_field("detail", why);
             ([(WWW_AUTHENTICATE, "Bearer")], error).into_response()
         }
     }

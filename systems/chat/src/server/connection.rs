@@ -1,8 +1,8 @@
 //! One WebSocket client. Forwards its requests to the group, and sends it the messages after its
 //! cursors.
 
+mod deferred;
 mod delivery;
-mod due;
 mod session;
 
 use std::sync::Arc;
@@ -15,12 +15,12 @@ use tokio::sync::{Notify, mpsc};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
-use self::due::Deferred;
+use self::deferred::DeferredRequests;
 use super::access::User;
-use super::frames::{self, Dialect, GUEST, PRIVATE, People, Request};
+use super::frames::{self, Dialect, GUEST, PRIVATE, PresenceList, Request};
 use super::hub::{Feed, Hub, PEOPLE_FEW, now_ms};
-use crate::door::Word;
-use crate::{Answer, Command, Query, Say};
+use crate::service::ServiceMessage;
+use crate::{ChatResponse, Command, NewMessage, Query};
 
 /// Number of recent messages fetched when a client joins a room.
 const NEWEST: u64 = 50;
@@ -43,9 +43,9 @@ const TYPING_MAX: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// The client has disconnected, or must be disconnected.
-struct Gone;
+struct Disconnected;
 
-type Done = Result<(), Gone>;
+type ConnectionResult = Result<(), Disconnected>;
 
 /// A client's subscription to a room.
 struct Subscription {
@@ -53,7 +53,7 @@ struct Subscription {
     /// Sequence number of the last message sent to the client.
     cursor: u64,
     /// The presence list last sent to the client.
-    people: Arc<People>,
+    presence: Arc<PresenceList>,
     /// The task that clears the typing indicator if the client does not.
     typing: Option<AbortHandle>,
     /// Number of the feed's deletions that the client has been sent.
@@ -61,10 +61,10 @@ struct Subscription {
 }
 
 /// The outcome of posting a message.
-struct Said {
+struct PostResult {
     room: String,
     id: String,
-    outcome: Result<Answer, Refusal>,
+    outcome: Result<ChatResponse, Refusal>,
 }
 
 struct Client {
@@ -73,20 +73,20 @@ struct Client {
     user: Arc<str>,
     /// The user that the client's token names, if it has one.
     signed_in: Option<Box<User>>,
-    due: Deferred,
-    way: Dialect,
+    deferred: DeferredRequests,
+    dialect: Dialect,
     subscriptions: Vec<Subscription>,
     /// Notified when there may be updates to send.
     update_notify: Arc<Notify>,
     /// Number of messages awaiting a result. The results arrive through `post_results`.
     pending_posts: usize,
     /// Results are boxed because a channel preallocates 32 slots, and most clients are idle.
-    post_results: mpsc::UnboundedSender<Box<Said>>,
+    post_results: mpsc::UnboundedSender<Box<PostResult>>,
 }
 
 /// Returns the close code and reason for a protocol error, or `None` if the client simply
 /// disconnected.
-fn why(error: axum::Error) -> Option<(u16, &'static str)> {
+fn close_reason(error: axum::Error) -> Option<(u16, &'static str)> {
     match *error.into_inner().downcast().ok()? {
         tungstenite::Error::Capacity(_) => Some((close_code::SIZE, "message exceeds 64 KiB")),
         tungstenite::Error::Utf8(_) => Some((close_code::INVALID, "invalid UTF-8")),
@@ -115,8 +115,8 @@ pub(super) fn run(
             .map_or_else(|| format!("{GUEST}{}", &id[..8]), |it| it.name.clone())
             .into(),
         signed_in: user.map(Box::new),
-        due: Deferred::default(),
-        way: Dialect::default(),
+        deferred: DeferredRequests::default(),
+        dialect: Dialect::default(),
         subscriptions: Vec::new(),
         update_notify: Arc::default(),
         pending_posts: 0,
@@ -126,7 +126,7 @@ pub(super) fn run(
         "clientId": id, "user": client.user, "servers": client.hub.servers(),
     }});
     async move {
-        let mut done = Box::pin(client.say(&greeting)).await;
+        let mut done = Box::pin(client.send_json(&greeting)).await;
         drop(greeting);
         let mut beat = interval_at(Instant::now() + HELLO_TIMEOUT, IDLE_TIMEOUT);
         // A slow client cannot answer pings while a write to it is in progress.
@@ -134,19 +134,20 @@ pub(super) fn run(
         let (mut is_heard, mut is_new) = (false, true);
         while done.is_ok() {
             let may_say = client.pending_posts < UNACKNOWLEDGED_MAX;
-            let Client { socket, update_notify, due, .. } = &mut client;
+            let Client { socket, update_notify, deferred, .. } = &mut client;
             done = tokio::select! {
                 message = socket.recv(), if may_say => {
                     is_heard = true;
                     Box::pin(client.receive(message)).await
                 }
                 Some(said) = said.recv() => Box::pin(client.acknowledge(*said)).await,
-                () = due.wait() => Box::pin(client.retry_deferred()).await,
-                () = update_notify.notified() => Box::pin(client.send_news()).await,
+                () = deferred.wait() => Box::pin(client.retry_deferred()).await,
+                () = update_notify.notified() => Box::pin(client.send_updates()).await,
                 _ = beat.tick() => {
                     // A new client has not been pinged yet.
                     let was_heard = std::mem::replace(&mut is_heard, is_new);
-                    Box::pin(client.beat(was_heard, std::mem::replace(&mut is_new, false))).await
+                    let was_new = std::mem::replace(&mut is_new, false);
+                    Box::pin(client.send_heartbeat(was_heard, was_new)).await
                 }
             };
         }
@@ -157,122 +158,125 @@ pub(super) fn run(
 }
 
 impl Client {
-    async fn send(&mut self, message: Message) -> Done {
+    async fn send(&mut self, message: Message) -> ConnectionResult {
         match timeout(WRITE_TIMEOUT, self.socket.send(message)).await {
             Ok(Ok(())) => Ok(()),
-            _ => Err(Gone),
+            _ => Err(Disconnected),
         }
     }
 
-    async fn say(&mut self, value: &Value) -> Done {
+    async fn send_json(&mut self, value: &Value) -> ConnectionResult {
         self.send(Message::Text(value.to_string().into())).await
     }
 
-    async fn receive(&mut self, message: Option<Result<Message, axum::Error>>) -> Done {
+    async fn receive(&mut self, message: Option<Result<Message, axum::Error>>) -> ConnectionResult {
         match message {
-            Some(Ok(Message::Text(text))) => self.hear(&text).await,
+            Some(Ok(Message::Text(text))) => self.handle_text(&text).await,
             Some(Ok(Message::Binary(_))) => {
                 self.close(close_code::UNSUPPORTED, "only text frames are supported").await
             }
             // The stream ends once the close handshake completes.
             Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Close(_))) => Ok(()),
-            Some(Err(error)) => match why(error) {
+            Some(Err(error)) => match close_reason(error) {
                 Some((code, reason)) => self.close(code, reason).await,
-                None => Err(Gone),
+                None => Err(Disconnected),
             },
-            None => Err(Gone),
+            None => Err(Disconnected),
         }
     }
 
     /// Pings the client and sends it a heartbeat.
-    async fn beat(&mut self, was_heard: bool, is_new: bool) -> Done {
+    async fn send_heartbeat(&mut self, was_heard: bool, is_new: bool) -> ConnectionResult {
         if self.signed_in.as_ref().is_some_and(|user| user.has_expired()) {
             return self.close(close_code::POLICY, "the token has expired").await;
         }
         match (is_new, was_heard) {
             (true, _) if was_heard || self.signed_in.is_some() => return Ok(()),
-            (true, _) => return self.say(&frames::question(now_ms())).await,
+            (true, _) => return self.send_json(&frames::name_prompt(now_ms())).await,
             (false, true) => {}
-            (false, false) => return Err(Gone),
+            (false, false) => return Err(Disconnected),
         }
-        if self.way == Dialect::Third {
-            self.say(&json!({ "type": "heartbeat" })).await?;
+        if self.dialect == Dialect::Third {
+            self.send_json(&json!({ "type": "heartbeat" })).await?;
         }
         self.send(Message::Ping(Default::default())).await
     }
 
-    async fn close(&mut self, code: u16, reason: &'static str) -> Done {
+    async fn close(&mut self, code: u16, reason: &'static str) -> ConnectionResult {
         let reason = Utf8Bytes::from_static(reason);
         self.send(Message::Close(Some(CloseFrame { code, reason }))).await?;
-        Err(Gone)
+        Err(Disconnected)
     }
 
     /// Sends an error. `code` is machine-readable.
-    async fn refuse(&mut self, text: &str, code: &str) -> Done {
+    async fn refuse(&mut self, text: &str, code: &str) -> ConnectionResult {
         self.refuse_message(text, code, "").await
     }
 
     /// Sends an error about the message with this id.
-    async fn refuse_message(&mut self, text: &str, code: &str, id: &str) -> Done {
-        let error = frames::error(text, code, id, self.way);
-        self.say(&error).await
+    async fn refuse_message(&mut self, text: &str, code: &str, id: &str) -> ConnectionResult {
+        let error = frames::error_frame(text, code, id, self.dialect);
+        self.send_json(&error).await
     }
 
-    async fn hear(&mut self, text: &str) -> Done {
-        let requests = match frames::read(text, &mut self.way) {
+    async fn handle_text(&mut self, text: &str) -> ConnectionResult {
+        let requests = match frames::parse_requests(text, &mut self.dialect) {
             Ok(requests) => requests,
-            Err(why) => return self.refuse_message(why, "bad_message", &frames::id(text)).await,
+            Err(why) => {
+                return self.refuse_message(why, "bad_message", &frames::extract_id(text)).await;
+            }
         };
         let mut name: Option<String> = None;
         let is_alone = requests.len() == 1;
-        for wish in requests {
+        for request in requests {
             // A client that joins a room under its current name does not need a new token.
-            if !is_alone && matches!(&wish, Request::Hello { user, .. } if **user == *self.user) {
+            if !is_alone && matches!(&request, Request::Hello { user, .. } if **user == *self.user)
+            {
                 continue;
             }
             // If the name was refused, do not post the message under a different name.
-            let speaks = matches!(wish, Request::Say { .. });
+            let speaks = matches!(request, Request::Say { .. });
             if speaks && name.take().is_some_and(|name| *self.user != *name) {
                 return Ok(());
             }
-            if let Request::Hello { user, .. } = &wish {
+            if let Request::Hello { user, .. } = &request {
                 name = Some(user.clone());
             }
-            self.grant(wish).await?;
+            self.handle_request(request).await?;
         }
         Ok(())
     }
 
-    async fn grant(&mut self, mut wish: Request) -> Done {
-        let secret = self.due.replace(&wish);
-        if let (Request::Hello { token, .. }, Some(secret)) = (&mut wish, secret)
+    async fn handle_request(&mut self, mut request: Request) -> ConnectionResult {
+        let secret = self.deferred.drop_superseded(&request);
+        if let (Request::Hello { token, .. }, Some(secret)) = (&mut request, secret)
             && token.is_empty()
         {
             *token = secret;
         }
-        match wish {
-            Request::Hello { user, token, last } => self.greet(user, token, last).await,
+        match request {
+            Request::Hello { user, token, last } => self.handle_hello(user, token, last).await,
             Request::Join { room } => self.join(&room).await,
             Request::Leave { room } => {
-                if let Some(at) = self.seat(&room) {
+                if let Some(at) = self.subscription_index(&room) {
                     let seat = self.subscriptions.swap_remove(at);
                     self.leave(&seat).await;
                 }
                 Ok(())
             }
             Request::Say { room, content, id } => self.post_message(room, content, id).await,
-            Request::History { room, since } => self.show_history(&room, since).await,
+            Request::History { room, since } => self.send_history(&room, since).await,
             Request::Resume { room, last } => self.resume(&room, last).await,
-            Request::People { room } => self.show_people(&room).await,
+            Request::People { room } => self.send_user_list(&room).await,
             Request::Type { room, begins } => {
-                self.type_in(room, begins).await;
+                self.set_typing(room, begins).await;
                 Ok(())
             }
             Request::Clear { room } => self.clear(room).await,
             Request::Ping => {
                 let query = Query::Servers { known: Vec::new() };
-                match self.hub.ask(Word::Query(query)).await {
-                    Ok(_) => self.say(&json!({ "type": "heartbeat" })).await,
+                match self.hub.call(ServiceMessage::Query(query)).await {
+                    Ok(_) => self.send_json(&json!({ "type": "heartbeat" })).await,
                     Err(refusal) => self.refuse(&refusal.text, "unavailable").await,
                 }
             }
@@ -280,12 +284,20 @@ impl Client {
         }
     }
 
-    async fn post_message(&mut self, room: String, content: String, id: String) -> Done {
+    async fn post_message(
+        &mut self,
+        room: String,
+        content: String,
+        id: String,
+    ) -> ConnectionResult {
         // Complete any deferred name claim first: a retry under another name would be stored twice.
         self.retry_deferred().await?;
-        if self.due.is_empty() && !room.starts_with(PRIVATE) && self.seat(&room).is_none() {
-            match self.way {
-                Dialect::First => self.join_unasked().await?,
+        if self.deferred.is_empty()
+            && !room.starts_with(PRIVATE)
+            && self.subscription_index(&room).is_none()
+        {
+            match self.dialect {
+                Dialect::First => self.auto_join_lobby().await?,
                 // This dialect allows publishing without subscribing.
                 Dialect::Second => {}
                 Dialect::Third => {
@@ -294,7 +306,7 @@ impl Client {
                 }
             }
         }
-        if !self.due.is_empty() {
+        if !self.deferred.is_empty() {
             let text = "This member cannot reach the rest of the cluster";
             return self.refuse_message(text, "unavailable", &id).await;
         }
@@ -302,56 +314,56 @@ impl Client {
         Ok(())
     }
 
-    async fn show_history(&mut self, room: &str, since: Option<u64>) -> Done {
-        match self.hub.part(room, since, HISTORY).await {
+    async fn send_history(&mut self, room: &str, since: Option<u64>) -> ConnectionResult {
+        match self.hub.read_page(room, since, HISTORY).await {
             Ok(part) => {
-                let messages = frames::fitting(&part.messages, since.is_none());
-                self.say(&frames::history(room, messages, self.way)).await
+                let messages = frames::truncate_to_frame(&part.messages, since.is_none());
+                self.send_json(&frames::history_frame(room, messages, self.dialect)).await
             }
             Err(refusal) => self.refuse(&refusal.text, "unavailable").await,
         }
     }
 
-    async fn show_people(&mut self, room: &str) -> Done {
-        let Some(at) = self.seat(room) else {
+    async fn send_user_list(&mut self, room: &str) -> ConnectionResult {
+        let Some(at) = self.subscription_index(room) else {
             return self.refuse("Not subscribed to room", "not_joined").await;
         };
-        if self.way != Dialect::Third {
-            return self.send_people(at).await;
+        if self.dialect != Dialect::Third {
+            return self.send_presence(at).await;
         }
-        match self.hub.people(room).await {
-            Ok(part) => self.send(Message::Text(frames::everybody(room, &part))).await,
+        match self.hub.read_presence(room).await {
+            Ok(part) => self.send(Message::Text(frames::user_list_frame(room, &part))).await,
             Err(refusal) => self.refuse(&refusal.text, "unavailable").await,
         }
     }
 
     /// Notifies the room that this client started or stopped typing.
-    async fn type_in(&mut self, room: String, begins: bool) {
+    async fn set_typing(&mut self, room: String, begins: bool) {
         // Typing indicators would be unreadable in a large room.
-        let is_few = |at: &usize| self.subscriptions[*at].feed.people().count <= PEOPLE_FEW;
-        let Some(at) = self.seat(&room).filter(is_few) else { return };
+        let is_few = |at: &usize| self.subscriptions[*at].feed.presence().count <= PEOPLE_FEW;
+        let Some(at) = self.subscription_index(&room).filter(is_few) else { return };
         if let Some(before) = self.subscriptions[at].typing.take() {
             before.abort();
         }
         let user = self.user.to_string();
         let change = Command::Type { room: room.clone(), user: user.clone(), begins };
         // A lost update is harmless: the client repeats it, or the indicator soon expires.
-        self.hub.change(change).await.ok();
+        self.hub.execute(change).await.ok();
         if begins {
             let hub = Arc::clone(&self.hub);
             let end = tokio::spawn(async move {
                 sleep(TYPING_MAX).await;
-                hub.change(Command::Type { room, user, begins: false }).await.ok();
+                hub.execute(Command::Type { room, user, begins: false }).await.ok();
             });
             self.subscriptions[at].typing = Some(end.abort_handle());
         }
     }
 
-    async fn clear(&mut self, room: String) -> Done {
+    async fn clear(&mut self, room: String) -> ConnectionResult {
         if self.signed_in.as_ref().is_some_and(|user| !user.admin) {
             return self.refuse("Only an administrator may delete messages", "forbidden").await;
         }
-        match self.hub.part(&room, None, 0).await {
+        match self.hub.read_page(&room, None, 0).await {
             Ok(part) if part.edition > 0 => {}
             Ok(_) => {
                 let text = "Not all members support this yet";
@@ -360,16 +372,16 @@ impl Client {
             Err(refusal) => return self.refuse(&refusal.text, "unavailable").await,
         }
         let clear = Command::Clear { room: room.clone(), user: self.user.to_string() };
-        match self.hub.change(clear).await {
-            Ok(_) => self.say(&frames::history(&room, &[], self.way)).await,
+        match self.hub.execute(clear).await {
+            Ok(_) => self.send_json(&frames::history_frame(&room, &[], self.dialect)).await,
             Err(refusal) => {
-                let code = if refusal.is_of_the_state() { "forbidden" } else { "unavailable" };
+                let code = if refusal.is_state_error() { "forbidden" } else { "unavailable" };
                 self.refuse(&refusal.text, code).await
             }
         }
     }
 
-    fn seat(&self, room: &str) -> Option<usize> {
+    fn subscription_index(&self, room: &str) -> Option<usize> {
         self.subscriptions.iter().position(|seat| *seat.feed.room == *room)
     }
 
@@ -377,27 +389,30 @@ impl Client {
     fn publish(&mut self, room: String, content: String, id: String) {
         self.pending_posts += 1;
         let user = self.user.to_string();
-        let say = Say { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
+        let say = NewMessage { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
         let (hub, post_results) = (Arc::clone(&self.hub), self.post_results.clone());
         tokio::spawn(async move {
-            let outcome = hub.change(Command::Say(say)).await;
+            let outcome = hub.execute(Command::Say(say)).await;
             // The client may have disconnected.
-            post_results.send(Box::new(Said { room, id, outcome })).ok();
+            post_results.send(Box::new(PostResult { room, id, outcome })).ok();
         });
     }
 
-    async fn acknowledge(&mut self, Said { room, id, outcome }: Said) -> Done {
+    async fn acknowledge(
+        &mut self,
+        PostResult { room, id, outcome }: PostResult,
+    ) -> ConnectionResult {
         self.pending_posts -= 1;
         match outcome {
-            Ok(Answer::Said { sequence }) if !id.is_empty() => {
+            Ok(ChatResponse::Said { sequence }) if !id.is_empty() => {
                 let data = json!({ "room": room, "clientMsgId": id, "sequence": sequence });
-                self.say(&json!({ "type": "ack", "data": data })).await
+                self.send_json(&json!({ "type": "ack", "data": data })).await
             }
             Ok(_) => Ok(()),
             Err(refusal) => {
                 let code = match refusal.code {
                     code::KEY_DOES_NOT_EXIST => "no_such_user",
-                    _ if refusal.is_of_the_state() => "refused",
+                    _ if refusal.is_state_error() => "refused",
                     _ if refusal.is_definite() => "unavailable",
                     // The outcome is unknown. The client can safely retry with the same id.
                     _ => "unknown",

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use unicode_normalization::UnicodeNormalization;
 
 pub(super) use crate::names::{GUEST, PRIVATE};
-use crate::{Message, PEOPLE_MAX, Part};
+use crate::{Message, PEOPLE_MAX, RoomPage};
 
 /// A client's protocol dialect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -91,7 +91,7 @@ pub(super) enum Request {
 ///
 /// # Errors
 /// Returns a description of the problem if the message is invalid.
-pub(super) fn read(text: &str, way: &mut Dialect) -> Result<Vec<Request>, &'static str> {
+pub(super) fn parse_requests(text: &str, way: &mut Dialect) -> Result<Vec<Request>, &'static str> {
     let value: Value = serde_json::from_str(text).map_err(|_| "Invalid message format")?;
     let data = value.get("data").filter(|data| data.is_object()).unwrap_or(&value);
     let text = |name: &str| data[name].as_str().unwrap_or_default().to_owned();
@@ -112,7 +112,7 @@ pub(super) fn read(text: &str, way: &mut Dialect) -> Result<Vec<Request>, &'stat
     };
     let last = number("last_seq")?;
     let hello = |name: &str| {
-        let (user, token) = (composed(&text(name)), text("token"));
+        let (user, token) = (normalize_nfc(&text(name)), text("token"));
         (!user.is_empty()).then_some(Request::Hello { user, token, last })
     };
     let say = |room: String| {
@@ -135,8 +135,8 @@ pub(super) fn read(text: &str, way: &mut Dialect) -> Result<Vec<Request>, &'stat
         "message" => vec![say(room()?)?],
         "publish" => hello("sender").into_iter().chain([say(room()?)?]).collect(),
         "private" => {
-            let to = composed(&text("to"));
-            vec![say(format!("{PRIVATE}{}", receiver(&to)?))?]
+            let to = normalize_nfc(&text("to"));
+            vec![say(format!("{PRIVATE}{}", validate_recipient(&to)?))?]
         }
         "history" | "get_history" => {
             vec![Request::History { room: room()?, since: number("since")? }]
@@ -160,12 +160,12 @@ pub(super) fn read(text: &str, way: &mut Dialect) -> Result<Vec<Request>, &'stat
 }
 
 /// Normalizes a name to NFC, since some systems encode `é` as two characters.
-pub(super) fn composed(name: &str) -> String {
+pub(super) fn normalize_nfc(name: &str) -> String {
     name.trim().nfc().collect()
 }
 
 /// Extracts the id from an invalid message.
-pub(super) fn id(text: &str) -> String {
+pub(super) fn extract_id(text: &str) -> String {
     let value: Value = serde_json::from_str(text).unwrap_or_default();
     let id = value["data"]["clientMsgId"].as_str().or(value["clientMsgId"].as_str());
     id.unwrap_or_default().to_owned()
@@ -191,11 +191,11 @@ pub(super) fn check_id(id: &str) -> Result<(), &'static str> {
 }
 
 /// Validates a requested name. `is_owned` is set if the client wants exclusive use of it.
-pub(super) fn name(name: &str, is_owned: bool) -> Result<&str, &'static str> {
+pub(super) fn validate_name(name: &str, is_owned: bool) -> Result<&str, &'static str> {
     let name = name.trim();
-    let is_blank = |c: char| c.is_control() || c.is_whitespace() || is_hidden(c);
+    let is_blank = |c: char| c.is_control() || c.is_whitespace() || is_invisible(c);
     let is_fit = |c: char| c == ' ' || !is_blank(c) && c != PRIVATE;
-    if receiver(name).is_err() || name.contains("  ") || !name.chars().all(is_fit) {
+    if validate_recipient(name).is_err() || name.contains("  ") || !name.chars().all(is_fit) {
         return Err(
             "A name must have 1 to 32 visible characters, with no @ and no repeated spaces",
         );
@@ -207,7 +207,7 @@ pub(super) fn name(name: &str, is_owned: bool) -> Result<&str, &'static str> {
 
 /// Validates a recipient's name. Only the length is checked, because the name may predate the
 /// naming rules.
-fn receiver(name: &str) -> Result<&str, &'static str> {
+fn validate_recipient(name: &str) -> Result<&str, &'static str> {
     let name = name.trim();
     let is_fit = (1..=NAME_CHARS_MAX).contains(&name.chars().count());
     if is_fit { Ok(name) } else { Err("The recipient's name must have 1 to 32 characters") }
@@ -215,7 +215,7 @@ fn receiver(name: &str) -> Result<&str, &'static str> {
 
 /// Returns whether a character is invisible or only affects layout, so that it could make two names
 /// look alike. Unicode classifies most of these as `Default_Ignorable_Code_Point`.
-const fn is_hidden(c: char) -> bool {
+const fn is_invisible(c: char) -> bool {
     matches!(c,
         '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{115f}'..='\u{1160}' | '\u{17b4}'..='\u{17b5}'
         | '\u{180b}'..='\u{180f}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}'
@@ -237,12 +237,12 @@ impl Frame {
     }
 
     pub(super) fn text(&self, way: Dialect) -> Utf8Bytes {
-        let write = || message(&self.room, &self.message, way).to_string().into();
+        let write = || message_to_json(&self.room, &self.message, way).to_string().into();
         self.texts[way as usize].get_or_init(write).clone()
     }
 }
 
-fn message(room: &str, message: &Message, way: Dialect) -> Value {
+fn message_to_json(room: &str, message: &Message, way: Dialect) -> Value {
     let Message { sequence, user, content, id, at_ms } = message;
     let whole = || {
         let mut whole = json!({
@@ -283,7 +283,7 @@ fn message(room: &str, message: &Message, way: Dialect) -> Value {
 
 /// Returns the longest prefix of `messages` that fits in a frame, or the longest suffix if
 /// `are_last` is set.
-pub(super) fn fitting(messages: &[Arc<Message>], are_last: bool) -> &[Arc<Message>] {
+pub(super) fn truncate_to_frame(messages: &[Arc<Message>], are_last: bool) -> &[Arc<Message>] {
     let written = |text: &str| {
         let byte = |byte| match byte {
             0..=0x1f => r"\u0000".len(),
@@ -309,9 +309,9 @@ pub(super) fn fitting(messages: &[Arc<Message>], are_last: bool) -> &[Arc<Messag
 }
 
 /// Builds the response to a history request.
-pub(super) fn history(room: &str, messages: &[Arc<Message>], way: Dialect) -> Value {
+pub(super) fn history_frame(room: &str, messages: &[Arc<Message>], way: Dialect) -> Value {
     let messages = messages.iter().map(|it| {
-        let said = message(room, it, way);
+        let said = message_to_json(room, it, way);
         if way == Dialect::Third { said["data"].clone() } else { said }
     });
     let messages: Vec<_> = messages.collect();
@@ -329,8 +329,8 @@ const UNASKED_MAX: usize = 50;
 /// large as its longest message.
 const CROWD_NAMES: usize = 10;
 
-/// Builds a presence frame. `seen_ms` holds the last-seen time of each name, as in [`Part`].
-fn presence(room: &str, names: &[Arc<str>], seen_ms: &[u64], count: u64) -> Utf8Bytes {
+/// Builds a presence frame. `seen_ms` holds the last-seen time of each name, as in [`RoomPage`].
+fn presence_frame(room: &str, names: &[Arc<str>], seen_ms: &[u64], count: u64) -> Utf8Bytes {
     let user = |(user, seen_ms): (&Arc<str>, &u64)| {
         let mut shown = json!({ "user": user, "status": "online" });
         if *seen_ms > 0 {
@@ -344,11 +344,11 @@ fn presence(room: &str, names: &[Arc<str>], seen_ms: &[u64], count: u64) -> Utf8
 }
 
 /// Builds the response to an explicit presence request.
-pub(super) fn everybody(room: &str, part: &Part) -> Utf8Bytes {
-    presence(room, &part.people, &part.seen_ms, part.people_count)
+pub(super) fn user_list_frame(room: &str, part: &RoomPage) -> Utf8Bytes {
+    presence_frame(room, &part.people, &part.seen_ms, part.people_count)
 }
 
-fn notice(room: &str, user: &str, is_there: bool, now_ms: u64) -> Utf8Bytes {
+fn presence_notice(room: &str, user: &str, is_there: bool, now_ms: u64) -> Utf8Bytes {
     let event = if is_there { "joined" } else { "left" };
     let data = json!({ "room": room, "user": user, "event": event, "timestamp": now_ms });
     json!({ "type": "notice", "data": data }).to_string().into()
@@ -356,42 +356,45 @@ fn notice(room: &str, user: &str, is_there: bool, now_ms: u64) -> Utf8Bytes {
 
 /// Returns the names that were added or removed, each with whether it is now present. Both lists
 /// must be sorted.
-fn changed<'a>(
+fn diff_names<'a>(
     before: &'a [Arc<str>],
     now: &'a [Arc<str>],
 ) -> impl Iterator<Item = (&'a Arc<str>, bool)> {
-    let new = without(now, before).map(|user| (user, true));
-    let gone = without(before, now).map(|user| (user, false));
+    let new = names_not_in(now, before).map(|user| (user, true));
+    let gone = names_not_in(before, now).map(|user| (user, false));
     new.chain(gone)
 }
 
-fn without<'a>(names: &'a [Arc<str>], others: &[Arc<str>]) -> impl Iterator<Item = &'a Arc<str>> {
+fn names_not_in<'a>(
+    names: &'a [Arc<str>],
+    others: &[Arc<str>],
+) -> impl Iterator<Item = &'a Arc<str>> {
     names.iter().filter(|name| others.binary_search(name).is_err())
 }
 
 /// The users in a room, as reported to clients.
 #[derive(Clone, Default)]
-pub(super) struct People {
+pub(super) struct PresenceList {
     /// At most [`PEOPLE_MAX`] names.
     pub(super) names: Arc<[Arc<str>]>,
     pub(super) count: u64,
     typing: Arc<[Arc<str>]>,
     /// Presence version, incremented on every change.
-    pub(super) changes: u64,
+    pub(super) version: u64,
     /// The encoded presence frame for clients of the third dialect.
     text: Utf8Bytes,
 }
 
-impl People {
-    pub(super) fn of(room: &str, part: Part) -> Self {
-        let Part { people: names, people_count: count, typing, changes, .. } = part;
+impl PresenceList {
+    pub(super) fn from_page(room: &str, part: RoomPage) -> Self {
+        let RoomPage { people: names, people_count: count, typing, changes: version, .. } = part;
         let shown = if count > UNASKED_MAX as u64 { CROWD_NAMES } else { UNASKED_MAX };
-        let text = presence(room, &names[..names.len().min(shown)], &part.seen_ms, count);
-        Self { names: names.into(), count, typing: typing.into(), changes, text }
+        let text = presence_frame(room, &names[..names.len().min(shown)], &part.seen_ms, count);
+        Self { names: names.into(), count, typing: typing.into(), version, text }
     }
 
     /// Returns the frames that bring a client up to date from the presence list `before`.
-    pub(super) fn news(
+    pub(super) fn update_frames(
         &self,
         room: &str,
         before: &Self,
@@ -400,18 +403,20 @@ impl People {
     ) -> Vec<Utf8Bytes> {
         if way == Dialect::Third {
             let is_same =
-                before.changes > 0 && (&self.names, self.count) == (&before.names, before.count);
+                before.version > 0 && (&self.names, self.count) == (&before.names, before.count);
             let presence = if is_same { None } else { Some(self.text.clone()) };
-            let typing = changed(&before.typing, &self.typing).map(|(user, is_typing)| {
+            let typing = diff_names(&before.typing, &self.typing).map(|(user, is_typing)| {
                 let data = json!({ "room": room, "user": user, "isTyping": is_typing });
                 json!({ "type": "typing", "data": data }).to_string().into()
             });
             // A client that has just joined needs only the list. In a large room, comparing the
             // names takes longer than sending them.
             let is_few = self.count.max(before.count) <= UNASKED_MAX as u64;
-            let moves = (is_few && before.changes > 0).then(|| changed(&before.names, &self.names));
+            let moves =
+                (is_few && before.version > 0).then(|| diff_names(&before.names, &self.names));
             let notices = moves.into_iter().flatten();
-            let notices = notices.map(|(user, is_there)| notice(room, user, is_there, now_ms));
+            let notices =
+                notices.map(|(user, is_there)| presence_notice(room, user, is_there, now_ms));
             return presence.into_iter().chain(notices).chain(typing).collect();
         }
         if self.count.max(before.count) > PEOPLE_MAX as u64 {
@@ -427,23 +432,23 @@ impl People {
                 });
             }
             let what = if is_there { "joined" } else { "left" };
-            system(&format!("{user} has {what} the chat"), now_ms)
+            system_notice(&format!("{user} has {what} the chat"), now_ms)
         };
-        let news = changed(&before.names, &self.names);
+        let news = diff_names(&before.names, &self.names);
         news.map(|news| say(news).to_string().into()).collect()
     }
 }
 
 /// Builds a system notice for clients that understand only chat messages.
-pub(super) fn system(text: &str, now_ms: u64) -> Value {
+pub(super) fn system_notice(text: &str, now_ms: u64) -> Value {
     json!({ "type": "message", "username": "System", "content": text, "timestamp": now_ms })
 }
 
 /// Builds the prompt that asks a silent new client for its name. Single-room clients wait for this
 /// prompt; `data` is included for the other dialects.
-pub(super) fn question(now_ms: u64) -> Value {
+pub(super) fn name_prompt(now_ms: u64) -> Value {
     let text = r#"Who are you? Say {"type":"join","username":"…"}"#;
-    let mut asked = system(text, now_ms);
+    let mut asked = system_notice(text, now_ms);
     asked["data"] = json!({
         "room": LOBBY, "user": "system", "content": text, "sequence": 0, "timestamp": now_ms,
     });
@@ -451,8 +456,8 @@ pub(super) fn question(now_ms: u64) -> Value {
 }
 
 /// Builds an error frame. `id` identifies the offending message, if it has an id. The top-level
-/// `error` field is for clients whose dialect is not yet known.
-pub(super) fn error(text: &str, code: &str, id: &str, way: Dialect) -> Value {
+/// `error_frame` field is for clients whose dialect is not yet known.
+pub(super) fn error_frame(text: &str, code: &str, id: &str, way: Dialect) -> Value {
     if way != Dialect::Third {
         return json!({ "error": text });
     }
@@ -470,19 +475,19 @@ mod tests {
     #[test]
     fn a_name_looks_like_no_other() {
         for fit in ["ada", " ada\n", "Zoë", "李", "user_2a8172c8", "<b>", "Ada Lovelace"] {
-            assert_eq!(name(fit, true), Ok(fit.trim()));
+            assert_eq!(validate_name(fit, true), Ok(fit.trim()));
         }
         for unfit in ["", " ", "a  b", "a\u{a0}b", "ada\u{200b}", "\u{202e}ada", "@ada", "System"] {
-            assert!(name(unfit, false).is_err(), "{unfit:?}");
+            assert!(validate_name(unfit, false).is_err(), "{unfit:?}");
         }
-        assert!(name(&"é".repeat(32), true).is_ok());
-        assert!(name(&"é".repeat(33), true).is_err());
-        assert!(name(ANONYMOUS, false).is_ok() && name(ANONYMOUS, true).is_err());
+        assert!(validate_name(&"é".repeat(32), true).is_ok());
+        assert!(validate_name(&"é".repeat(33), true).is_err());
+        assert!(validate_name(ANONYMOUS, false).is_ok() && validate_name(ANONYMOUS, true).is_err());
     }
 
     #[test]
     fn a_room_that_is_named_is_meant() {
-        let room = |text: &str, way: &mut Dialect| match read(text, way).unwrap().pop() {
+        let room = |text: &str, way: &mut Dialect| match parse_requests(text, way).unwrap().pop() {
             Some(Request::Say { room, .. }) => room,
             other => panic!("expected a message, got {other:?}"),
         };
@@ -503,15 +508,16 @@ mod tests {
             Arc::new(Message { sequence, user, content, id: "1".into(), at_ms: u64::MAX })
         };
         let messages: Vec<_> = (1..=50).map(message).collect();
-        let (first, last) = (fitting(&messages, false), fitting(&messages, true));
+        let (first, last) =
+            (truncate_to_frame(&messages, false), truncate_to_frame(&messages, true));
         assert_eq!((first[0].sequence, last[last.len() - 1].sequence), (1, 50));
-        let written = history("r", last, Dialect::Third).to_string().len();
+        let written = history_frame("r", last, Dialect::Third).to_string().len();
         assert!((HISTORY_BYTES_MAX / 10 * 9..HISTORY_BYTES_MAX).contains(&written), "{written}");
-        assert_eq!(fitting(&messages[..3], true).len(), 3);
+        assert_eq!(truncate_to_frame(&messages[..3], true).len(), 3);
     }
 
     #[test]
     fn a_name_has_one_form() {
-        assert_eq!(composed(" Jose\u{301} "), "Jos\u{e9}");
+        assert_eq!(normalize_nfc(" Jose\u{301} "), "Jos\u{e9}");
     }
 }

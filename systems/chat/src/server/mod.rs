@@ -21,14 +21,14 @@ use squall_cluster::health_routes;
 use squall_node::code;
 use squall_replica::Replicated;
 use squall_system::serve_web_with_public;
-use squall_tcp::{Closed, Handle, Member, MemberList, Options, ServeError, Standing};
-use squall_web::Entry;
+use squall_tcp::{Handle, Member, MemberList, MembershipState, NoProtocol, Options, ServeError};
+use squall_web::AccessControl;
 
-use self::access::Gate;
+use self::access::Authenticator;
 use self::hub::Hub;
-use crate::door::Doors;
+use crate::service::ChatService;
 use crate::state::GROUP_SIZE_SHIFT;
-use crate::{Answer, Command, EDITION};
+use crate::{ChatResponse, Command, EDITION};
 
 /// The system name recorded in the member's data files.
 const NAME: &str = "chat";
@@ -39,7 +39,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// A member's client-facing addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct ClientAddresses {
     /// The address on which the member listens for clients.
     pub address: SocketAddr,
     /// The `HOST:PORT` address advertised to clients. In a container, it differs from the listening
@@ -55,11 +55,17 @@ pub struct Place {
 pub fn serve(
     options: Options,
     address: SocketAddr,
-    entry: Entry,
+    entry: AccessControl,
     stop: &AtomicBool,
     ready: impl FnOnce(Handle),
 ) -> Result<(), ServeError> {
-    serve_at(options, Place { address, announced: address.to_string() }, entry, stop, ready)
+    serve_at(
+        options,
+        ClientAddresses { address, announced: address.to_string() },
+        entry,
+        stop,
+        ready,
+    )
 }
 
 /// Like [`serve`], but advertises an address other than the one the member listens on.
@@ -68,8 +74,8 @@ pub fn serve(
 /// Fails in the same cases as [`serve`].
 pub fn serve_at(
     options: Options,
-    place: Place,
-    entry: Entry,
+    place: ClientAddresses,
+    entry: AccessControl,
     stop: &AtomicBool,
     ready: impl FnOnce(Handle),
 ) -> Result<(), ServeError> {
@@ -85,26 +91,28 @@ pub fn serve_at(
 /// program that starts it.
 pub(crate) fn run(
     options: Options,
-    place: Place,
-    (mut entry, jwt_secrets): (Entry, &[String]),
+    place: ClientAddresses,
+    (mut entry, jwt_secrets): (AccessControl, &[String]),
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle),
 ) -> Result<(), ServeError> {
-    let active =
-        |list: MemberList| list.members.iter().filter(|it| it.standing == Standing::Active).count();
+    let active = |list: MemberList| {
+        list.members.iter().filter(|it| it.standing == MembershipState::Active).count()
+    };
     let count = MemberList::load(&options.data)?.map_or(options.members.len(), active);
     let name = options.members[options.me].name.clone();
-    let node = |recovers| Replicated::<Doors>::new(squall_replica::Options::local(recovers));
-    let member = Member::open_as(NAME, options, node, Closed::default())?;
+    let node = |recovers| Replicated::<ChatService>::new(squall_replica::Options::local(recovers));
+    let member = Member::open_as(NAME, options, node, NoProtocol::default())?;
     let hub = Arc::new(Hub::new(name, member.requests(), count));
     let known = Arc::clone(&hub);
     // A page fails over to another member when its own member dies.
     let own = entry.pages.take();
     let is_own = move |origin: &str| own.as_ref().is_some_and(|own| own(origin));
-    entry.pages = Some(Arc::new(move |origin| known.is_server(origin) || is_own(origin)));
+    entry.pages = Some(Arc::new(move |origin| known.is_member_origin(origin) || is_own(origin)));
     announce(Arc::clone(&hub), place.announced);
     let is_protected = entry.knows.is_some();
-    let gate = (!jwt_secrets.is_empty()).then(|| Gate::new(entry.knows.take(), jwt_secrets));
+    let gate =
+        (!jwt_secrets.is_empty()).then(|| Authenticator::new(entry.knows.take(), jwt_secrets));
     let routers = (routes::routes(hub, gate, is_protected), health_routes(member.handle()));
     serve_web_with_public(member, place.address, routers, entry, stop, ready)
 }
@@ -116,20 +124,20 @@ fn announce(hub: Arc<Hub>, address: String) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let Ok(runtime) = runtime else { return };
         runtime.block_on(async {
-            tokio::spawn(Arc::clone(&hub).follow_deletions());
+            tokio::spawn(Arc::clone(&hub).watch_deletions());
             let mut is_new = true;
             loop {
                 let (server, address) = (hub.name.clone(), address.clone());
                 let edition = EDITION | (hub.members_count as u64) << GROUP_SIZE_SHIFT;
                 let serve = Command::Serve { server, address, is_new, edition };
-                match hub.change(serve).await {
+                match hub.execute(serve).await {
                     Ok(answer) => {
                         is_new = false;
-                        if answer == Answer::Forgotten {
+                        if answer == ChatResponse::Forgotten {
                             hub.report_all_presence();
                         }
-                        hub.report_missed();
-                        tokio::time::timeout(ANNOUNCED_EVERY, hub.follow_servers()).await.ok();
+                        hub.report_missed_presence();
+                        tokio::time::timeout(ANNOUNCED_EVERY, hub.watch_servers()).await.ok();
                     }
                     // The member has stopped.
                     Err(refusal) if refusal.code == code::CRASH => return,
@@ -139,3 +147,8 @@ fn announce(hub: Arc<Hub>, address: String) {
         });
     });
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::ClientAddresses as Place;

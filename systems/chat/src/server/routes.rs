@@ -19,13 +19,13 @@ use serde_json::{Value, json};
 use squall_node::{Refusal, code};
 use squall_web::{Error, Json, Limits, Query};
 
-use super::access::{Gate, User, admit};
+use super::access::{Authenticator, User, authenticate};
 use super::connection;
 use super::frames::{self, Dialect};
 use super::hub::{Hub, now_ms};
 use crate::deletion::DELETION_EDITION;
-use crate::door::Word;
-use crate::{Answer, Command, LISTED_MAX, Query as Question, Say};
+use crate::service::ServiceMessage;
+use crate::{ChatResponse, Command, LISTED_MAX, NewMessage, Query as Question};
 
 /// Maximum size of a client message, in bytes.
 const FRAME_BYTES_MAX: usize = 64 << 10;
@@ -36,23 +36,24 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
                       base-uri 'none'; form-action 'none'";
 
 /// Returns the routes. A `gate` leaves the scripts and the style sheet public.
-pub(super) fn routes(hub: Arc<Hub>, gate: Option<Gate>, is_protected: bool) -> Router {
+pub(super) fn routes(hub: Arc<Hub>, gate: Option<Authenticator>, is_protected: bool) -> Router {
     let no_administrator = "Messages can be deleted only if the chat has --passwords";
     let deletion = match is_protected {
         true => delete(delete_message),
         false => delete(move || async move { Error::new(StatusCode::FORBIDDEN, no_administrator) }),
     };
-    let file =
-        |kind: &'static str, text: &'static str| get(move || async move { shown(kind, text) });
+    let file = |kind: &'static str, text: &'static str| {
+        get(move || async move { static_response(kind, text) })
+    };
     let mut router = Router::new()
         .route("/", get(home))
         .route("/ws", get(home))
-        .route("/proof", get(proof))
-        .route("/rooms", get(rooms))
-        .route("/rooms/{room}/messages", get(messages).post(say))
+        .route("/proof", get(token_frame))
+        .route("/rooms", get(list_rooms))
+        .route("/rooms/{room}/messages", get(list_messages).post(post_message))
         .route("/rooms/{room}/messages/{sequence}", deletion);
     if let Some(gate) = gate {
-        router = router.layer(from_fn_with_state(Arc::new(gate), admit));
+        router = router.layer(from_fn_with_state(Arc::new(gate), authenticate));
     }
     router
         .route("/chat.js", file("text/javascript", include_str!("../../page/chat.js")))
@@ -65,11 +66,11 @@ pub(super) fn routes(hub: Arc<Hub>, gate: Option<Gate>, is_protected: bool) -> R
         .with_state(hub)
 }
 
-fn shown(kind: &'static str, text: &'static str) -> Response {
-    allowed(kind, text, format!("{POLICY}; frame-ancestors 'none'"))
+fn static_response(kind: &'static str, text: &'static str) -> Response {
+    response_with_policy(kind, text, format!("{POLICY}; frame-ancestors 'none'"))
 }
 
-fn allowed(kind: &'static str, text: &'static str, policy: String) -> Response {
+fn response_with_policy(kind: &'static str, text: &'static str, policy: String) -> Response {
     let kind = format!("{kind}; charset=utf-8");
     let headers: [(HeaderName, String); 2] =
         [(CONTENT_TYPE, kind), (CONTENT_SECURITY_POLICY, policy)];
@@ -79,8 +80,8 @@ fn allowed(kind: &'static str, text: &'static str, policy: String) -> Response {
 
 /// Returns the addresses of all members as content security policy sources. Each also matches its
 /// TLS variant.
-async fn members(hub: &Hub, scheme: &str) -> String {
-    let known = hub.known().await;
+async fn member_csp_sources(hub: &Hub, scheme: &str) -> String {
+    let known = hub.known_servers().await;
     let ports = known.iter().filter_map(|address| address.strip_prefix("127.0.0.1:"));
     let local = ports.map(|port| format!("localhost:{port}"));
     let all = known.iter().cloned().chain(local);
@@ -97,7 +98,7 @@ async fn home(
 ) -> Response {
     let wants_socket =
         headers.get(UPGRADE).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"));
-    let Ok(id) = super::tokens::random::<8>() else {
+    let Ok(id) = super::tokens::random_token::<8>() else {
         return Error::new(StatusCode::SERVICE_UNAVAILABLE, "Random number generator unavailable")
             .into_response();
     };
@@ -114,29 +115,31 @@ async fn home(
         }
         Err(rejection) if wants_socket => {
             let error = Error::new(StatusCode::BAD_REQUEST, "Invalid WebSocket handshake");
-            error.with("detail", rejection.body_text()).into_response()
+            error.with_field("detail", rejection.body_text()).into_response()
         }
         Err(_) => {
-            let (sockets, frames) = (members(&hub, "ws").await, members(&hub, "http").await);
+            let (sockets, frames) =
+                (member_csp_sources(&hub, "ws").await, member_csp_sources(&hub, "http").await);
             let policy = format!(
                 "{POLICY}; frame-ancestors 'none'; connect-src 'self'{sockets}; frame-src{frames}"
             );
-            allowed("text/html", include_str!("../../page/index.html"), policy)
+            response_with_policy("text/html", include_str!("../../page/index.html"), policy)
         }
     }
 }
 
 /// Serves the document that other members' pages load in a frame to obtain the tokens of names
 /// claimed here. Browsers let no other site embed it.
-async fn proof(State(hub): State<Arc<Hub>>) -> Response {
-    let policy = format!("{POLICY}; frame-ancestors 'self'{}", members(&hub, "http").await);
+async fn token_frame(State(hub): State<Arc<Hub>>) -> Response {
+    let policy =
+        format!("{POLICY}; frame-ancestors 'self'{}", member_csp_sources(&hub, "http").await);
     let text = "<!DOCTYPE html><title>names</title><script type=module src=/proof.js></script>";
-    allowed("text/html", text, policy)
+    response_with_policy("text/html", text, policy)
 }
 
-async fn rooms(State(hub): State<Arc<Hub>>) -> Result<Json<Value>, Error> {
-    match hub.ask(Word::Query(Question::Rooms)).await? {
-        Answer::Rooms(rooms) => {
+async fn list_rooms(State(hub): State<Arc<Hub>>) -> Result<Json<Value>, Error> {
+    match hub.call(ServiceMessage::Query(Question::Rooms)).await? {
+        ChatResponse::Rooms(rooms) => {
             let room = |(name, last): &(Arc<str>, u64)| json!({ "room": name, "sequence": last });
             let open = rooms.iter().filter(|(name, _)| !name.starts_with(frames::PRIVATE));
             Ok(Json(open.map(room).collect()))
@@ -147,27 +150,27 @@ async fn rooms(State(hub): State<Arc<Hub>>) -> Result<Json<Value>, Error> {
 
 /// Query parameters that select a range of a room's messages.
 #[derive(Debug, Deserialize)]
-struct Wanted {
+struct MessagesParams {
     since: Option<u64>,
-    #[serde(default = "listed_max")]
+    #[serde(default = "default_limit")]
     limit: u64,
 }
 
-const fn listed_max() -> u64 {
+const fn default_limit() -> u64 {
     LISTED_MAX
 }
 
-async fn messages(
+async fn list_messages(
     State(hub): State<Arc<Hub>>,
     Path(room): Path<String>,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<MessagesParams>,
 ) -> Result<Json<Value>, Error> {
     if room.starts_with(frames::PRIVATE) {
         return Err(Error::not_found());
     }
     frames::check_room(&room).map_err(|why| Error::new(StatusCode::BAD_REQUEST, why))?;
-    let part = hub.part(&room, wanted.since, wanted.limit).await?;
-    let mut data = frames::history(&room, &part.messages, Dialect::Third)["data"].take();
+    let part = hub.read_page(&room, wanted.since, wanted.limit).await?;
+    let mut data = frames::history_frame(&room, &part.messages, Dialect::Third)["data"].take();
     // A client that has this message is up to date.
     data["last"] = part.last.into();
     Ok(Json(data))
@@ -176,33 +179,33 @@ async fn messages(
 /// The request body for posting a message over HTTP.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct Written {
+struct PostMessageBody {
     sender: String,
     content: String,
     client_msg_id: String,
 }
 
 /// Posts a message under the token's name, or else under a name that has no owner.
-async fn say(
+async fn post_message(
     State(hub): State<Arc<Hub>>,
     Path(room): Path<String>,
     user: Option<Extension<User>>,
-    Json(written): Json<Written>,
+    Json(written): Json<PostMessageBody>,
 ) -> Result<Json<Value>, Error> {
-    let Written { sender, content, client_msg_id: id } = written;
+    let PostMessageBody { sender, content, client_msg_id: id } = written;
     let wrong = |why: &str| Error::new(StatusCode::BAD_REQUEST, why);
     let checked = frames::check_room(&room).and_then(|()| frames::check_content(&content));
     checked.and_then(|()| frames::check_id(&id)).map_err(wrong)?;
-    let sender = frames::composed(&sender);
+    let sender = frames::normalize_nfc(&sender);
     let user = match user {
         Some(Extension(user)) if sender.is_empty() || sender == user.name => user.name,
         Some(_) => return Err(Error::new(StatusCode::FORBIDDEN, "The token names another sender")),
         None => check_name_is_public(&hub, &sender).await.map(|()| sender)?,
     };
-    let say = Say { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
-    let Answer::Said { sequence } = hub.change(Command::Say(say)).await? else {
+    let say = NewMessage { room: room.clone(), user, content, id: id.clone(), at_ms: now_ms() };
+    let ChatResponse::Said { sequence } = hub.execute(Command::Say(say)).await? else {
         let error = Error::new(StatusCode::INTERNAL_SERVER_ERROR, "unexpected response");
-        return Err(error.with("outcome", "unknown"));
+        return Err(error.with_field("outcome", "unknown"));
     };
     let mut said = json!({ "room": room, "sequence": sequence });
     if !id.is_empty() {
@@ -222,13 +225,13 @@ async fn delete_message(
     }
     frames::check_room(&room).map_err(|why| Error::new(StatusCode::BAD_REQUEST, why))?;
     let sequence: u64 = sequence.parse().map_err(|_| Error::not_found())?;
-    if hub.part(&room, None, 0).await?.edition < DELETION_EDITION {
+    if hub.read_page(&room, None, 0).await?.edition < DELETION_EDITION {
         return Err(Error::new(
             StatusCode::SERVICE_UNAVAILABLE,
             "Not all members support this yet",
         ));
     }
-    match hub.change(Command::delete(&room, sequence)).await {
+    match hub.execute(Command::delete(&room, sequence)).await {
         Ok(_) => Ok(Json(json!({ "room": room, "sequence": sequence, "deleted": true }))),
         Err(refusal) if refusal.code == code::KEY_DOES_NOT_EXIST => Err(Error::not_found()),
         Err(refusal) => Err(refusal.into()),
@@ -238,15 +241,15 @@ async fn delete_message(
 /// Checks with the group that anyone may use this name. On failure, no message has been posted.
 async fn check_name_is_public(hub: &Hub, name: &str) -> Result<(), Error> {
     // Some existing names predate the current naming rules.
-    let unfit = frames::name(name, false).err();
+    let unfit = frames::validate_name(name, false).err();
     let is_return = unfit.is_some() || name.starts_with(frames::GUEST);
     let claim = Command::Claim { user: name.to_owned(), secret: 0, is_return };
     let refused = |refusal: Refusal| match unfit {
-        _ if !refusal.is_of_the_state() => {
+        _ if !refusal.is_state_error() => {
             Error::new(StatusCode::SERVICE_UNAVAILABLE, &refusal.text)
         }
         Some(why) => Error::new(StatusCode::BAD_REQUEST, why),
         None => Error::new(StatusCode::FORBIDDEN, &refusal.text),
     };
-    hub.change(claim).await.map(drop).map_err(refused)
+    hub.execute(claim).await.map(drop).map_err(refused)
 }

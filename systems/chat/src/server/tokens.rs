@@ -7,15 +7,15 @@ use squall_node::{Refusal, code, hash_text};
 
 use super::hub::Hub;
 use crate::names::{DIGEST, DIGEST_EDITION};
-use crate::{Answer, Command};
+use crate::{ChatResponse, Command};
 
 /// Returns a random string with `N` bytes of entropy.
-pub(super) fn random<const N: usize>() -> Result<String, getrandom::Error> {
+pub(super) fn random_token<const N: usize>() -> Result<String, getrandom::Error> {
     let mut bytes = [0; N];
-    getrandom::fill(&mut bytes).map(|()| hex(&bytes))
+    getrandom::fill(&mut bytes).map(|()| to_hex(&bytes))
 }
 
-fn hex(bytes: &[u8]) -> String {
+fn to_hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
         write!(text, "{byte:02x}").expect("writing to a string cannot fail");
         text
@@ -23,27 +23,27 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// Claims a name. Without a token, the name is shared with everyone who has none.
-pub(super) async fn claim(
+pub(super) async fn claim_name(
     hub: &Hub,
     (name, token): (&str, Option<&str>),
     is_return: bool,
     edition: u64,
-) -> Result<Answer, Refusal> {
+) -> Result<ChatResponse, Refusal> {
     if name.contains(DIGEST) {
         return Err(Refusal { code: code::PRECONDITION_FAILED, text: "invalid name".to_owned() });
     }
     let send = |user: &str, secret| {
-        hub.change(Command::Claim { user: user.to_owned(), secret, is_return })
+        hub.execute(Command::Claim { user: user.to_owned(), secret, is_return })
     };
     let Some(token) = token else { return send(name, 0).await };
     let legacy = hash_text(token).max(1);
     if edition < DIGEST_EDITION {
         return send(name, legacy).await;
     }
-    let user = format!("{name}{DIGEST}{}", hex(&Sha256::digest(token)));
+    let user = format!("{name}{DIGEST}{}", to_hex(&Sha256::digest(token)));
     // The weak hash reaches the log only if the name may have been claimed with one.
     match send(&user, 0).await {
-        Err(refusal) if refusal.is_of_the_state() => send(&user, legacy).await,
+        Err(refusal) if refusal.is_state_error() => send(&user, legacy).await,
         answer => answer,
     }
 }

@@ -9,14 +9,14 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use squall_node::mix;
 use squall_replica::control::Index as LogIndex;
-use squall_replica::{Applied, State};
+use squall_replica::{ApplyContext, State};
 
 use crate::index::{
-    Command, Condition, Content, Entry, Exchange, Index, Listing, Object, PAGE_MAX, Query,
+    Command, Condition, Content, Entry, Index, IndexMessage, Listing, Object, PAGE_MAX, Query,
     Rejection, Response, Setting, settings,
 };
 use crate::{
-    Blob, Config, Error, ExtentId, Layout, ShardName, Store, WriteId, code, decode, encode,
+    Blob, Config, Error, ExtentId, Layout, ShardName, Store, WriteId, decode, encode, erasure,
 };
 
 /// Number of attempts to read a file, with the ping interval in between.
@@ -36,7 +36,7 @@ enum Record {
 
 type Sink<'s> = &'s mut dyn FnMut(&[u8]) -> io::Result<()>;
 
-fn failed(what: &str, error: &Error) -> io::Error {
+fn to_io_error(what: &str, error: &Error) -> io::Error {
     match error {
         Error::Unavailable(why) | Error::Unknown(why) => {
             io::Error::other(format!("cannot read {what}: {why}"))
@@ -71,8 +71,8 @@ pub fn rescue(
     let mut lost = Vec::new();
     'files: for (path, object) in index.objects() {
         out(&encode(&Record::Begin))?;
-        for (extent, layout) in index.layouts_of(object) {
-            let Some(bytes) = assemble(extent, &layout, read) else {
+        for (extent, layout) in index.object_layouts(object) {
+            let Some(bytes) = assemble_extent(extent, &layout, read) else {
                 lost.push(path.to_owned());
                 continue 'files;
             };
@@ -84,7 +84,7 @@ pub fn rescue(
 }
 
 /// Returns the bytes of an extent, if enough of its shards can be read.
-fn assemble(
+fn assemble_extent(
     extent: ExtentId,
     layout: &Layout,
     read: &dyn Fn(ShardName) -> Option<Bytes>,
@@ -93,7 +93,7 @@ fn assemble(
     let found = layout.shards(extent).enumerate().filter_map(|(at, it)| Some((at, read(it.1)?)));
     let mut shards: BTreeMap<usize, Bytes> = found.take(data).collect();
     if !(0..data).all(|at| shards.contains_key(&at)) {
-        code::restore(layout, &mut shards)?;
+        erasure::reconstruct_shards(layout, &mut shards)?;
     }
     let mut bytes = shards.into_values().take(data).collect::<Vec<_>>().concat();
     bytes.truncate(layout.size as usize);
@@ -108,15 +108,15 @@ impl Store {
     /// Fails if `out` does, or if a file cannot be read.
     pub async fn export(self: &Arc<Self>, out: Sink<'_>) -> io::Result<()> {
         let _pin = self.pin_garbage();
-        let index = self.current_index().await.map_err(|error| failed("the index", &error))?;
+        let index = self.current_index().await.map_err(|error| to_io_error("the index", &error))?;
         let index = index.as_ref();
-        for Entry { key: bucket, time_ms, .. } in self.page(index, Query::Buckets).await? {
+        for Entry { key: bucket, time_ms, .. } in self.list_page(index, Query::Buckets).await? {
             out(&encode(&Record::Bucket(bucket.clone(), time_ms)))?;
             self.export_settings(index, &bucket, out).await?;
             let mut listing =
                 Listing { bucket: bucket.clone(), limit: PAGE_MAX, ..Listing::default() };
             loop {
-                let page = self.page(index, Query::List(listing.clone())).await?;
+                let page = self.list_page(index, Query::List(listing.clone())).await?;
                 let Some(last) = page.last() else { break };
                 listing.after.clone_from(&last.key);
                 for Entry { key, .. } in page {
@@ -128,18 +128,22 @@ impl Store {
     }
 
     /// Runs a query on a snapshot, or without one on the current index.
-    async fn query_in(&self, snapshot: Option<&Index>, query: Query) -> Result<Response, Error> {
+    async fn query_snapshot(
+        &self,
+        snapshot: Option<&Index>,
+        query: Query,
+    ) -> Result<Response, Error> {
         match snapshot {
-            Some(index) => index.answer(&query).map_err(Error::Rejected),
+            Some(index) => index.execute_query(&query).map_err(Error::Rejected),
             None => self.query(query).await,
         }
     }
 
-    async fn page(&self, snapshot: Option<&Index>, query: Query) -> io::Result<Vec<Entry>> {
-        match self.query_in(snapshot, query).await {
+    async fn list_page(&self, snapshot: Option<&Index>, query: Query) -> io::Result<Vec<Entry>> {
+        match self.query_snapshot(snapshot, query).await {
             Ok(Response::Page(entries, _)) => Ok(entries),
             Err(Error::Rejected(Rejection::NoSuchBucket)) => Ok(Vec::new()),
-            other => Err(failed("the index", &other.err().unwrap_or_else(Error::unexpected))),
+            other => Err(to_io_error("the index", &other.err().unwrap_or_else(Error::unexpected))),
         }
     }
 
@@ -152,9 +156,10 @@ impl Store {
         for setting in Setting::ALL {
             let document = match snapshot {
                 Some(index) => index.setting(bucket, setting).map(str::to_owned),
-                None => {
-                    self.setting(bucket, setting).await.map_err(|it| failed("the index", &it))?
-                }
+                None => self
+                    .setting(bucket, setting)
+                    .await
+                    .map_err(|it| to_io_error("the index", &it))?,
             };
             if let Some(document) = document {
                 out(&encode(&Record::Setting(setting.path(bucket), document)))?;
@@ -174,8 +179,10 @@ impl Store {
             match self.try_export_file(snapshot, path, out).await? {
                 // Without a snapshot, the file may have been deleted since it was listed.
                 Ok(()) | Err(Error::Rejected(_)) => return Ok(()),
-                Err(Error::Unavailable(_)) if attempts.next().is_some() => self.pause().await,
-                Err(error) => return Err(failed(path, &error)),
+                Err(Error::Unavailable(_)) if attempts.next().is_some() => {
+                    self.wait_before_retry().await;
+                }
+                Err(error) => return Err(to_io_error(path, &error)),
             }
         }
     }
@@ -187,12 +194,12 @@ impl Store {
         path: &str,
         out: Sink<'_>,
     ) -> io::Result<Result<(), Error>> {
-        let (object, layouts) = match self.query_in(snapshot, Query::Object(path.to_owned())).await
-        {
-            Ok(Response::Object(object, layouts)) => (object, layouts),
-            other => return Ok(Err(other.err().unwrap_or_else(Error::unexpected))),
-        };
-        let layouts = snapshot.map_or(layouts, |index| index.layouts_of(&object));
+        let (object, layouts) =
+            match self.query_snapshot(snapshot, Query::Object(path.to_owned())).await {
+                Ok(Response::Object(object, layouts)) => (object, layouts),
+                other => return Ok(Err(other.err().unwrap_or_else(Error::unexpected))),
+            };
+        let layouts = snapshot.map_or(layouts, |index| index.object_layouts(&object));
         out(&encode(&Record::Begin))?;
         let mut download = self.download(&object, layouts, 0..object.size());
         loop {
@@ -215,7 +222,7 @@ pub struct Restore {
     /// The current file: its write, its extents so far, and the bytes after those.
     write: WriteId,
     layouts: Vec<Layout>,
-    rest: Vec<u8>,
+    buffered: Vec<u8>,
 }
 
 impl Restore {
@@ -224,15 +231,16 @@ impl Restore {
     pub fn new(config: Config) -> Self {
         let (write, index) = (WriteId { epoch: 1, number: 0, member: 0 }, Index::default());
         let mut restore =
-            Self { config, index, applied: 0, write, layouts: Vec::new(), rest: Vec::new() };
+            Self { config, index, applied: 0, write, layouts: Vec::new(), buffered: Vec::new() };
         restore.apply(&Command::BeginEpoch(0)).expect("an epoch can always begin");
         restore
     }
 
     fn apply(&mut self, command: &Command) -> io::Result<()> {
         self.applied += 1;
-        match self.index.apply(Applied { index: LogIndex(self.applied), time_ms: 0 }, command) {
-            Ok(Exchange::Response(Response::Done | Response::Number(_))) => Ok(()),
+        match self.index.apply(ApplyContext { index: LogIndex(self.applied), time_ms: 0 }, command)
+        {
+            Ok(IndexMessage::Response(Response::Done | Response::Number(_))) => Ok(()),
             other => Err(io::Error::other(format!("the index rejects a record: {other:?}"))),
         }
     }
@@ -251,18 +259,18 @@ impl Restore {
             Record::Bucket(name, time_ms) => self.apply(&Command::CreateBucket(name, time_ms))?,
             Record::Setting(path, text) => self.apply(&settings::put_command(path, text))?,
             Record::Begin => {
-                (self.layouts, self.rest) = (Vec::new(), Vec::new());
+                (self.layouts, self.buffered) = (Vec::new(), Vec::new());
                 self.write.number += 1;
             }
             Record::Bytes => {
-                self.rest.extend_from_slice(record);
-                while self.rest.len() >= extent_bytes as usize {
-                    self.cut_extent(extent_bytes as usize, put)?;
+                self.buffered.extend_from_slice(record);
+                while self.buffered.len() >= extent_bytes as usize {
+                    self.flush_extent(extent_bytes as usize, put)?;
                 }
             }
             Record::Commit(path, object) => {
-                if !self.rest.is_empty() {
-                    self.cut_extent(self.rest.len(), put)?;
+                if !self.buffered.is_empty() {
+                    self.flush_extent(self.buffered.len(), put)?;
                 }
                 let blobs = vec![Blob { write: self.write, size: object.size(), extent_bytes }];
                 let content =
@@ -273,24 +281,30 @@ impl Restore {
         Ok(())
     }
 
-    fn cut_extent(
+    fn flush_extent(
         &mut self,
         size: usize,
         put: &mut dyn FnMut(ShardName, &[u8]) -> io::Result<()>,
     ) -> io::Result<()> {
-        let rest = self.rest.split_off(size);
-        let bytes = Bytes::from(std::mem::replace(&mut self.rest, rest));
+        let rest = self.buffered.split_off(size);
+        let bytes = Bytes::from(std::mem::replace(&mut self.buffered, rest));
         let number = u32::try_from(self.layouts.len()).map_err(io::Error::other)?;
         let scheme = self.config.scheme(self.config.members.into(), size);
         let (key, mut homes) = (mix(self.write.number) ^ u64::from(number), Vec::new());
         homes.extend(0..self.config.members);
         homes.sort_by_key(|member| mix(mix(key) ^ u64::from(*member)));
-        homes.truncate(scheme.shards());
+        homes.truncate(scheme.shard_count());
         let size = u32::try_from(size).map_err(io::Error::other)?;
         let layout = Layout { version: self.write, size, data: scheme.data, homes };
         let mut shards = layout.shards(ExtentId(self.write, number));
         if let Some((_, name)) = shards.find(|(member, _)| *member == self.config.me) {
-            put(name, &code::seal(name, &code::split(&bytes, scheme)[usize::from(name.position)]))?;
+            put(
+                name,
+                &erasure::seal(
+                    name,
+                    &erasure::encode_shards(&bytes, scheme)[usize::from(name.position)],
+                ),
+            )?;
         }
         self.layouts.push(layout);
         Ok(())

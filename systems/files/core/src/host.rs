@@ -72,7 +72,7 @@ pub trait Host: Send + Sync + 'static {
     }
 
     /// Returns a number that identifies the loss of this member's shards, until they are rebuilt.
-    fn rebuild(&self) -> Option<u64> {
+    fn pending_rebuild(&self) -> Option<u64> {
         None
     }
 

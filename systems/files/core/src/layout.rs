@@ -58,7 +58,7 @@ pub struct Scheme {
 impl Scheme {
     /// Returns the code for a cluster of this size.
     #[must_use]
-    pub const fn of(members: u8) -> Self {
+    pub const fn for_members(members: u8) -> Self {
         let (data, parity) = match members {
             0 | 1 => (1, 0),
             2 | 3 => (members - 1, 1),
@@ -68,7 +68,7 @@ impl Scheme {
         Self { data, parity }
     }
 
-    pub(crate) const fn shards(self) -> usize {
+    pub(crate) const fn shard_count(self) -> usize {
         (self.data + self.parity) as usize
     }
 }

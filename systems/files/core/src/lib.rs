@@ -19,17 +19,18 @@ pub mod archive;
 pub mod index;
 pub mod member;
 
-mod code;
+mod deprecated;
+mod erasure;
 mod host;
 mod layout;
 mod store;
 
 pub use bytes::Bytes;
 
-pub use self::code::{seal, unseal};
+pub use self::erasure::{seal, unseal};
 pub use self::host::{Host, Membership, ShardError, ShardRequest};
 pub use self::layout::{Blob, ExtentId, Layout, Scheme, ShardName, WriteId};
-pub use self::store::{Config, Download, Error, Health, Redundancy, Store, Upload, Written};
+pub use self::store::{Config, Download, Error, Health, Redundancy, Store, Upload, WrittenBlob};
 
 /// Encodes a value of the index, or a shard's name.
 #[must_use]
@@ -47,3 +48,8 @@ pub fn decode<T: serde::de::DeserializeOwned>(
     rmp_serde::from_read(bytes)
         .map_err(|error| squall_node::WireError::Malformed(error.to_string()))
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::WrittenBlob as Written;

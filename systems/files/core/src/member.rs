@@ -5,18 +5,21 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use squall_node::{
-    ActorId, Arrival, Ctx, Form, Identity, Nested, Nests, Outgoing, Wire, WireError,
+    ActorId, Ctx, Form, Identity, IncomingMessage, Nested, NestingHost, Outgoing, Wire, WireError,
 };
 use squall_replica::Replicated;
 
-use crate::index::{Exchange, Files};
+use crate::index::{IndexMessage, IndexService};
 use crate::{ShardError, ShardRequest, decode, encode};
 
 /// The replicated index, inside the node that also carries the shards.
-pub type IndexNode = Nested<Replicated<Files>>;
+pub type IndexNode = Nested<Replicated<IndexService>>;
 
 /// Creates and starts the index.
-pub fn start_index<N: Nests>(ctx: &mut Ctx<'_, N>, node: Replicated<Files>) -> IndexNode {
+pub fn start_index<N: NestingHost>(
+    ctx: &mut Ctx<'_, N>,
+    node: Replicated<IndexService>,
+) -> IndexNode {
     let (me, members, incarnation) = (ctx.me(), ctx.members().into(), ctx.incarnation());
     let mut index =
         Nested::new(node, 0, Identity { me, roster: Arc::default(), members, incarnation });
@@ -28,9 +31,9 @@ pub fn start_index<N: Nests>(ctx: &mut Ctx<'_, N>, node: Replicated<Files>) -> I
 #[derive(Clone, Debug)]
 pub enum Message {
     /// A request to the index, or its response.
-    Index(Box<Exchange>),
+    Index(Box<IndexMessage>),
     /// A message between the replicas of the index.
-    Raft(Carried),
+    Raft(NestedMessage),
     /// A request to a member's disk.
     Shard(Address, ShardRequest, Bytes),
     /// The response from a member's disk.
@@ -42,12 +45,12 @@ pub type Address = (u8, u64);
 
 /// A message of the nested index: its ids, its name, whether it is JSON, and its body.
 #[derive(Clone, Debug)]
-pub struct Carried((Option<u64>, Option<u64>, String, bool), Bytes);
+pub struct NestedMessage((Option<u64>, Option<u64>, String, bool), Bytes);
 
-impl Carried {
+impl NestedMessage {
     /// Wraps a message that the index sends.
     #[must_use]
-    pub fn of(message: &Outgoing) -> Self {
+    pub fn from_outgoing(message: &Outgoing) -> Self {
         let (name, is_json) = (message.name.to_string(), message.form == Form::Json);
         Self(
             (message.msg_id, message.in_reply_to, name, is_json),
@@ -57,10 +60,10 @@ impl Carried {
 
     /// Returns the message as the index receives it.
     #[must_use]
-    pub fn arrival(&self, from: ActorId) -> Arrival<'_> {
+    pub fn to_arrival(&self, from: ActorId) -> IncomingMessage<'_> {
         let Self((msg_id, in_reply_to, name, is_json), body) = self;
         let form = if *is_json { Form::Json } else { Form::Binary };
-        Arrival { from, msg_id: *msg_id, in_reply_to: *in_reply_to, name, form, body }
+        IncomingMessage { from, msg_id: *msg_id, in_reply_to: *in_reply_to, name, form, body }
     }
 }
 
@@ -81,7 +84,7 @@ impl Wire for Message {
     fn encode(&self, out: &mut Vec<u8>) {
         let (head, bytes): (_, &[u8]) = match self {
             Self::Index(exchange) => return exchange.encode(out),
-            Self::Raft(Carried(head, body)) => (encode(head), body),
+            Self::Raft(NestedMessage(head, body)) => (encode(head), body),
             Self::Shard(address, request, bytes) => (encode(&(address, request)), bytes),
             Self::Stored(address, result) => {
                 (encode(&(address, result.as_ref().err())), result.as_deref().unwrap_or_default())
@@ -93,7 +96,7 @@ impl Wire for Message {
 
     fn decode(name: &str, form: Form, mut body: &[u8]) -> Result<Self, WireError> {
         Ok(match name {
-            "raft" => Self::Raft(Carried(decode(&mut body)?, Bytes::copy_from_slice(body))),
+            "raft" => Self::Raft(NestedMessage(decode(&mut body)?, Bytes::copy_from_slice(body))),
             "shard" => {
                 let (address, request) = decode(&mut body)?;
                 Self::Shard(address, request, Bytes::copy_from_slice(body))
@@ -102,7 +105,12 @@ impl Wire for Message {
                 let (address, error): (_, Option<ShardError>) = decode(&mut body)?;
                 Self::Stored(address, error.map_or_else(|| Ok(Bytes::copy_from_slice(body)), Err))
             }
-            _ => Self::Index(Box::new(Exchange::decode(name, form, body)?)),
+            _ => Self::Index(Box::new(IndexMessage::decode(name, form, body)?)),
         })
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::NestedMessage as Carried;

@@ -38,8 +38,8 @@ const RESERVE_BYTES: u64 = 256 << 20;
 #[derive(Debug)]
 pub(crate) struct Disk {
     /// The member's directory, with its device and inode when the member started.
-    home: PathBuf,
-    home_id: (u64, u64),
+    data_dir: PathBuf,
+    data_dir_id: (u64, u64),
     root: PathBuf,
     /// The number of replacements, of errors and of losses of all shards so far.
     replacements: AtomicU64,
@@ -59,7 +59,7 @@ fn sync_directory(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-fn identify(directory: &Path) -> io::Result<(u64, u64)> {
+fn device_and_inode(directory: &Path) -> io::Result<(u64, u64)> {
     fs::metadata(directory).map(|it| (it.dev(), it.ino()))
 }
 
@@ -75,8 +75,8 @@ impl Disk {
     /// rebuilt.
     pub(crate) fn open(home: &Path, expects_shards: bool, log: fn(&str)) -> io::Result<Self> {
         let disk = Self {
-            home: home.to_owned(),
-            home_id: identify(home)?,
+            data_dir: home.to_owned(),
+            data_dir_id: device_and_inode(home)?,
             root: home.join(DIRECTORY),
             replacements: AtomicU64::new(0),
             errors: AtomicU64::new(0),
@@ -102,27 +102,27 @@ impl Disk {
         fs::create_dir_all(self.root.join(STAGING))?;
         (0..GROUPS).try_for_each(|group| fs::create_dir_all(self.directory(group.into())))?;
         sync_directory(&self.root)?;
-        sync_directory(&self.home)
+        sync_directory(&self.data_dir)
     }
 
     /// Records that this member lacks shards which the index names.
     pub(crate) fn begin_rebuild(&self) -> io::Result<()> {
         self.losses.fetch_add(1, Relaxed);
         self.is_rebuilding.store(true, Relaxed);
-        File::create(self.home.join(REBUILDING))?;
-        sync_directory(&self.home)
+        File::create(self.data_dir.join(REBUILDING))?;
+        sync_directory(&self.data_dir)
     }
 
     /// Returns the number of the loss that has not been made good yet.
-    pub(crate) fn rebuild(&self) -> Option<u64> {
+    pub(crate) fn pending_rebuild(&self) -> Option<u64> {
         self.is_rebuilding.load(Relaxed).then(|| self.losses.load(Relaxed))
     }
 
     pub(crate) fn end_rebuild(&self, rebuild: u64) {
-        if self.rebuild() == Some(rebuild) {
+        if self.pending_rebuild() == Some(rebuild) {
             self.is_rebuilding.store(false, Relaxed);
             // If the file remains, the next start only checks the shards once more.
-            fs::remove_file(self.home.join(REBUILDING)).ok();
+            fs::remove_file(self.data_dir.join(REBUILDING)).ok();
             (self.log)("all shards that can be rebuilt are stored");
         }
     }
@@ -130,9 +130,10 @@ impl Disk {
     /// Checks that the member's directory is still mounted, and measures the free space. If only
     /// the shards are gone, they are rebuilt.
     pub(crate) fn inspect(&self) {
-        let is_detached = self.reads.watch(|| identify(&self.home)).ok() != Some(self.home_id);
+        let is_detached =
+            self.reads.watch(|| device_and_inode(&self.data_dir)).ok() != Some(self.data_dir_id);
         if !self.is_detached.swap(is_detached, Relaxed) && is_detached {
-            let home = self.home.display();
+            let home = self.data_dir.display();
             (self.log)(&format!("{home} was unmounted or replaced; no shards are stored here"));
         }
         if is_detached {
@@ -140,9 +141,9 @@ impl Disk {
         }
         if !self.root.join(STAGING).exists() {
             let repair = || self.begin_rebuild().and_then(|()| self.create_directories());
-            self.writes.watch(repair).map_err(|error| self.classify(&error)).ok();
+            self.writes.watch(repair).map_err(|error| self.classify_error(&error)).ok();
         }
-        self.measure();
+        self.measure_free_space();
     }
 
     /// Returns whether the disk hangs or is gone. This never blocks.
@@ -168,16 +169,20 @@ impl Disk {
         let is_write = matches!(request, ShardRequest::Put(_) | ShardRequest::Remove(_));
         let watchdog = if is_write { &self.writes } else { &self.reads };
         let result = watchdog.watch(|| match request {
-            ShardRequest::Put(_) if self.measure() == 0 => Err(ErrorKind::StorageFull.into()),
+            ShardRequest::Put(_) if self.measure_free_space() == 0 => {
+                Err(ErrorKind::StorageFull.into())
+            }
             ShardRequest::Put(name) => self.put(name, bytes).map(done),
             ShardRequest::Get(name) => fs::read(self.path(name)).map(Bytes::from),
             ShardRequest::Has(name) => fs::metadata(self.path(name)).map(drop).map(done),
             ShardRequest::Remove(name) => fs::remove_file(self.path(name)).map(done),
             ShardRequest::Ping => Ok(Bytes::new()),
         });
-        match (result.map_err(|error| self.classify(&error)), request) {
+        match (result.map_err(|error| self.classify_error(&error)), request) {
             // The shards of an unmounted disk are out of reach, but not lost.
-            (Err(ShardError::Missing), _) if identify(&self.home).ok() != Some(self.home_id) => {
+            (Err(ShardError::Missing), _)
+                if device_and_inode(&self.data_dir).ok() != Some(self.data_dir_id) =>
+            {
                 Err(ShardError::Unreachable)
             }
             (Err(ShardError::Missing), ShardRequest::Put(name)) => {
@@ -186,7 +191,7 @@ impl Disk {
                     self.create_directories()?;
                     self.put(name, bytes).map(done)
                 };
-                self.writes.watch(retry).map_err(|error| self.classify(&error))
+                self.writes.watch(retry).map_err(|error| self.classify_error(&error))
             }
             (Err(ShardError::Failed), ShardRequest::Put(_)) => {
                 *lock(&self.write_failed) = Some(Instant::now());
@@ -196,7 +201,7 @@ impl Disk {
         }
     }
 
-    fn classify(&self, error: &io::Error) -> ShardError {
+    fn classify_error(&self, error: &io::Error) -> ShardError {
         match error.kind() {
             ErrorKind::NotFound => ShardError::Missing,
             ErrorKind::StorageFull | ErrorKind::QuotaExceeded => ShardError::Full,
@@ -212,11 +217,11 @@ impl Disk {
 
     fn put(&self, name: ShardName, bytes: &[u8]) -> io::Result<()> {
         let path = self.path(name);
-        match write_new(&path, bytes) {
+        match write_new_file(&path, bytes) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                 let number = self.replacements.fetch_add(1, Relaxed);
                 let staged = self.root.join(STAGING).join(number.to_string());
-                write_new(&staged, bytes)?;
+                write_new_file(&staged, bytes)?;
                 fs::rename(staged, &path)?;
             }
             result => result?,
@@ -236,7 +241,7 @@ impl Disk {
     }
 
     /// Returns the free space as a multiple of the reserve.
-    fn measure(&self) -> u64 {
+    fn measure_free_space(&self) -> u64 {
         let reserves = rustix::fs::statvfs(&self.root).map_or(u64::MAX, |disk| {
             let reserve = RESERVE_BYTES.min(disk.f_blocks * disk.f_frsize / 4);
             (disk.f_bavail * disk.f_frsize).checked_div(reserve).unwrap_or(u64::MAX)
@@ -246,7 +251,7 @@ impl Disk {
     }
 }
 
-fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
+fn write_new_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = File::create_new(path)?;
     file.write_all(bytes).and_then(|()| file.sync_data()).inspect_err(|_| {
         fs::remove_file(path).ok();

@@ -9,7 +9,7 @@ use super::Server;
 use super::bucket_policy::BucketPolicy;
 use super::error::Error;
 use super::operation::Operation;
-use super::request::Call;
+use super::request::S3Request;
 
 /// The permissions of an access key.
 #[derive(Clone, Debug)]
@@ -44,7 +44,7 @@ pub(super) async fn authorize(
     server: &Server,
     caller: Caller<'_>,
     operation: Operation,
-    call: &Call<'_>,
+    call: &S3Request<'_>,
 ) -> Result<(), Error> {
     let bucket = call.bucket.as_str();
     let is_allowed = match operation {
@@ -54,7 +54,9 @@ pub(super) async fn authorize(
             // Overrides would let a link serve any public file as a web page, for example.
             let overrides = call.query.iter().any(|(name, _)| name.starts_with("response-"));
             if overrides && matches!(caller, Caller::Anonymous) {
-                return Err(Error::request("Anonymous requests cannot use response- parameters"));
+                return Err(Error::invalid_request(
+                    "Anonymous requests cannot use response- parameters",
+                ));
             }
             may_get(server, caller, bucket, &call.key).await?
         }
@@ -91,7 +93,7 @@ pub(super) async fn authorize(
     match caller {
         _ if is_allowed => Ok(()),
         Caller::Anonymous => Err(Error::unsigned()),
-        Caller::Key(_) => Err(Error::denied("The access key is not allowed to do this")),
+        Caller::Key(_) => Err(Error::access_denied("The access key is not allowed to do this")),
     }
 }
 

@@ -18,7 +18,7 @@ use squall_shards::{Bytes, ShardError, ShardName, ShardRequest, unseal};
 use super::access::{Caller, FULL_ACCESS};
 use super::error::Error;
 use super::operation::Operation;
-use super::request::{Call, now_ms};
+use super::request::{S3Request, now_ms};
 use super::{Reply, Server, buckets, get};
 
 pub(super) const BUCKET: &str = "_squall";
@@ -31,11 +31,11 @@ const SHOWN_MAX: usize = 6;
 /// Returns the caller and the operation. With the default credentials, no signature is needed.
 pub(super) fn identify<'s>(
     server: &'s Server,
-    call: &Call<'_>,
+    call: &S3Request<'_>,
 ) -> Result<(Caller<'s>, Operation), Error> {
     let is_open = server.credentials.are_default;
     if is_open && call.header("origin").is_some() {
-        return Err(Error::denied("Web pages may not use this route"));
+        return Err(Error::access_denied("Web pages may not use this route"));
     }
     server.credentials.check_host(call)?;
     let caller =
@@ -62,15 +62,15 @@ pub(super) async fn scrub(server: &Server) -> Reply {
 }
 
 /// Serves the routes of the cluster page.
-pub(super) async fn demo(server: &Server, call: &Call<'_>) -> Reply {
+pub(super) async fn demo(server: &Server, call: &S3Request<'_>) -> Reply {
     let name = call.parameter("name").unwrap_or_default();
     let path = if name.contains('/') { name.to_owned() } else { format!("{DEMO_BUCKET}/{name}") };
     let result = match (call.head.method.as_str(), call.key.as_str()) {
-        ("GET", "shards") => shards(server).await?,
+        ("GET", "shards") => sample_shards(server).await?,
         ("POST", "upload") if !name.is_empty() => upload(server, path).await?,
         ("POST", "download") => download(server, path).await?,
-        ("POST", "flip") => flip(server, path).await?,
-        ("POST", "wipe") => wipe(server).await,
+        ("POST", "flip") => corrupt_shard(server, path).await?,
+        ("POST", "wipe") => wipe_shards(server).await,
         _ => return Err(Error::not_implemented("This operation")),
     };
     Ok(Json(result).into_response())
@@ -87,8 +87,8 @@ async fn status(server: &Server) -> Value {
 }
 
 /// Returns the state of the shards of the first extent of a few files.
-async fn shards(server: &Server) -> Result<Value, Error> {
-    let (mut names, mut files) = (buckets::page(server, Query::Buckets).await?.0, Vec::new());
+async fn sample_shards(server: &Server) -> Result<Value, Error> {
+    let (mut names, mut files) = (buckets::list_page(server, Query::Buckets).await?.0, Vec::new());
     names.sort_by_key(|bucket| bucket.key != DEMO_BUCKET);
     for Entry { key: bucket, .. } in names.into_iter().take(SHOWN_MAX) {
         let listing = Listing {
@@ -96,21 +96,22 @@ async fn shards(server: &Server) -> Result<Value, Error> {
             limit: SHOWN_MAX - files.len(),
             ..Listing::default()
         };
-        for Entry { key, number: size, .. } in buckets::page(server, Query::List(listing)).await?.0
+        for Entry { key, number: size, .. } in
+            buckets::list_page(server, Query::List(listing)).await?.0
         {
             let path = format!("{bucket}/{key}");
-            let first = get::find(server, path.clone()).await?.1.into_iter().next();
+            let first = get::find_object(server, path.clone()).await?.1.into_iter().next();
             let shards = first.into_iter().flat_map(|(extent, layout)| layout.shards(extent));
             let shards: Vec<_> =
-                shards.map(|(member, name)| describe(server, member, name)).collect();
+                shards.map(|(member, name)| describe_shard(server, member, name)).collect();
             files.push(json!({ "path": path, "size": size, "shards": join_all(shards).await }));
         }
     }
     Ok(json!({ "members": server.members, "files": files }))
 }
 
-async fn describe(server: &Server, member: u8, name: ShardName) -> Value {
-    let state = match server.store.shard(member, ShardRequest::Get(name), Bytes::new()).await {
+async fn describe_shard(server: &Server, member: u8, name: ShardName) -> Value {
+    let state = match server.store.call_shard(member, ShardRequest::Get(name), Bytes::new()).await {
         Ok(shard) if unseal(name, &shard).is_some() => "intact",
         Ok(_) => "corrupt",
         Err(ShardError::Unreachable) => "unreachable",
@@ -126,9 +127,9 @@ async fn describe(server: &Server, member: u8, name: ShardName) -> Value {
 
 async fn upload(server: &Server, path: String) -> Result<Value, Error> {
     // If this fails for any reason but an existing bucket, so does the upload.
-    server.store.change(Command::CreateBucket(DEMO_BUCKET.to_owned(), now_ms())).await.ok();
-    if get::find(server, path.clone()).await.is_ok() {
-        return Err(Error::request(format!("{path} already exists")));
+    server.store.execute(Command::CreateBucket(DEMO_BUCKET.to_owned(), now_ms())).await.ok();
+    if get::find_object(server, path.clone()).await.is_ok() {
+        return Err(Error::invalid_request(format!("{path} already exists")));
     }
     let mut random = Random::new(now_ms());
     let bytes: Vec<u8> =
@@ -142,12 +143,12 @@ async fn upload(server: &Server, path: String) -> Result<Value, Error> {
     upload.push(bytes.into()).await?;
     let written = upload.finish().await?;
     let put = Command::Put(path.clone(), written.content(object), Condition::Absent);
-    server.store.change(put).await?;
+    server.store.execute(put).await?;
     Ok(json!(format!("stored 300 kB of random bytes as {path}")))
 }
 
 async fn download(server: &Server, path: String) -> Result<Value, Error> {
-    let (object, layouts) = get::find(server, path.clone()).await?;
+    let (object, layouts) = get::find_object(server, path.clone()).await?;
     let (mut download, mut md5) =
         (server.store.download(&object, layouts, 0..object.size()), Md5::new());
     while let Some(bytes) = download.next().await? {
@@ -161,8 +162,8 @@ async fn download(server: &Server, path: String) -> Result<Value, Error> {
     Ok(json!(format!("read {path} ({verdict})")))
 }
 
-async fn flip(server: &Server, path: String) -> Result<Value, Error> {
-    let first = get::find(server, path.clone()).await?.1.into_iter().next();
+async fn corrupt_shard(server: &Server, path: String) -> Result<Value, Error> {
+    let first = get::find_object(server, path.clone()).await?.1.into_iter().next();
     let mut shards = first.into_iter().flat_map(|(extent, layout)| layout.shards(extent));
     let own = shards.find(|(member, _)| *member == server.store.config().me);
     let flipped = own.and_then(|(_, name)| {
@@ -170,11 +171,11 @@ async fn flip(server: &Server, path: String) -> Result<Value, Error> {
         *shard.first_mut()? ^= 1;
         fs::write(server.disk.path(name), shard).ok()
     });
-    flipped.ok_or_else(|| Error::request("This member has no shard of that file"))?;
+    flipped.ok_or_else(|| Error::invalid_request("This member has no shard of that file"))?;
     Ok(json!(format!("corrupted one bit in a shard of {path}")))
 }
 
-async fn wipe(server: &Server) -> Value {
+async fn wipe_shards(server: &Server) -> Value {
     let disk = std::sync::Arc::clone(&server.disk);
     let count = tokio::task::spawn_blocking(move || {
         let names = (0..).map_while(|group| disk.list(group)).flatten();

@@ -17,7 +17,7 @@ use super::access::{Caller, FULL_ACCESS};
 use super::error::Error;
 use super::form::Fields;
 use super::keys::{self, AccessKey};
-use super::request::{Call, SUBRESOURCES, now_ms};
+use super::request::{S3Request, SUBRESOURCES, now_ms};
 
 /// The access key and the secret of a member that listens only on loopback and has no others.
 pub(crate) const DEFAULT_CREDENTIALS: (&str, &str) = ("squall", "squall-secret");
@@ -44,7 +44,7 @@ impl std::fmt::Debug for Credentials {
 
 /// Verifies a request's signature, and then those of its chunks, each of which covers the last.
 #[derive(Debug)]
-pub(super) struct Signer {
+pub(super) struct SignatureVerifier {
     key: hmac::Key,
     /// The time and the credential scope, as two lines.
     context: String,
@@ -53,13 +53,13 @@ pub(super) struct Signer {
 
 /// The integrity check that a request's signature requires for its body.
 #[derive(Debug)]
-pub(super) struct Signed<'h> {
+pub(super) struct SignedPayload<'h> {
     /// The body's SHA-256, or the name of another mode.
     pub(super) payload: &'h str,
-    pub(super) signer: Option<Signer>,
+    pub(super) signer: Option<SignatureVerifier>,
 }
 
-impl Signed<'_> {
+impl SignedPayload<'_> {
     /// The signature, if there is one, does not cover the body.
     pub(super) const NOTHING: Self = Self { payload: UNSIGNED, signer: None };
 }
@@ -68,17 +68,17 @@ pub(super) fn sha256(bytes: &[u8]) -> String {
     HEXLOWER.encode(digest(&SHA256, bytes).as_ref())
 }
 
-fn malformed(why: &str) -> Error {
+fn malformed_auth_error(why: &str) -> Error {
     Error::new(400, "AuthorizationHeaderMalformed", why)
 }
 
 fn check_equal(expected: &str, received: &str) -> Result<(), Error> {
     bool::from(expected.as_bytes().ct_eq(received.as_bytes()))
         .then_some(())
-        .ok_or_else(Error::signature)
+        .ok_or_else(Error::signature_mismatch)
 }
 
-impl Signer {
+impl SignatureVerifier {
     fn check(&mut self, text: &str, signature: &str) -> Result<(), Error> {
         self.previous = HEXLOWER.encode(hmac::sign(&self.key, text.as_bytes()).as_ref());
         check_equal(&self.previous, signature)
@@ -117,19 +117,25 @@ impl Credentials {
     }
 
     /// Returns the sender of a request. A wrong signature is an error, even for a public file.
-    pub(super) fn verify<'h>(&self, call: &Call<'h>) -> Result<(Caller<'_>, Signed<'h>), Error> {
+    pub(super) fn verify<'h>(
+        &self,
+        call: &S3Request<'h>,
+    ) -> Result<(Caller<'_>, SignedPayload<'h>), Error> {
         self.check_host(call)?;
         if let Some(header) = call.header("authorization") {
             let fields = header.strip_prefix(ALGORITHM);
-            let fields =
-                fields.ok_or_else(|| Error::request("Sign requests with Signature Version 4"))?;
+            let fields = fields
+                .ok_or_else(|| Error::invalid_request("Sign requests with Signature Version 4"))?;
             let field = |name| {
                 let value = fields.split(',').find_map(|field| field.trim().strip_prefix(name));
-                value.ok_or_else(|| malformed("Expected Credential, SignedHeaders and Signature"))
+                value.ok_or_else(|| {
+                    malformed_auth_error("Expected Credential, SignedHeaders and Signature")
+                })
             };
             let fields = [field("Credential=")?, field("SignedHeaders=")?, field("Signature=")?];
-            let time =
-                call.header("x-amz-date").ok_or_else(|| Error::denied("x-amz-date is missing"))?;
+            let time = call
+                .header("x-amz-date")
+                .ok_or_else(|| Error::access_denied("x-amz-date is missing"))?;
             if age_seconds(time)?.abs() > SKEW_SECONDS_MAX {
                 return Err(Error::new(
                     403,
@@ -142,14 +148,14 @@ impl Credentials {
             let payload =
                 call.header("x-amz-content-sha256").or((!has_body).then_some(EMPTY_SHA256));
             let payload =
-                payload.ok_or_else(|| Error::request("x-amz-content-sha256 is missing"))?;
+                payload.ok_or_else(|| Error::invalid_request("x-amz-content-sha256 is missing"))?;
             let (caller, signer) = self.verify_v4(call, fields, time, payload)?;
-            return Ok((caller, Signed { payload, signer: Some(signer) }));
+            return Ok((caller, SignedPayload { payload, signer: Some(signer) }));
         }
         let parameter = |name| call.parameter(name).unwrap_or_default();
         let caller = if parameter("X-Amz-Algorithm") == ALGORITHM {
             let (time, expires) =
-                (parameter("X-Amz-Date"), call.number("X-Amz-Expires")?.unwrap_or(0));
+                (parameter("X-Amz-Date"), call.numeric_parameter("X-Amz-Expires")?.unwrap_or(0));
             if !(1..=EXPIRES_SECONDS_MAX).contains(&expires) {
                 return Err(Error::new(
                     400,
@@ -157,7 +163,7 @@ impl Credentials {
                     "X-Amz-Expires must be 1 s to 7 days",
                 ));
             } else if !(-SKEW_SECONDS_MAX..=expires).contains(&age_seconds(time)?) {
-                return Err(Error::denied("The URL has expired, or is not valid yet"));
+                return Err(Error::access_denied("The URL has expired, or is not valid yet"));
             }
             let fields =
                 ["X-Amz-Credential", "X-Amz-SignedHeaders", "X-Amz-Signature"].map(parameter);
@@ -167,35 +173,36 @@ impl Credentials {
         } else {
             Caller::Anonymous
         };
-        Ok((caller, Signed::NOTHING))
+        Ok((caller, SignedPayload::NOTHING))
     }
 
     /// Returns the signer of a form's policy.
     pub(super) fn verify_form(&self, fields: &Fields) -> Result<Caller<'_>, Error> {
         let field = |name: &str| {
             let value = fields.get(name).map(String::as_str);
-            value.ok_or_else(|| Error::argument(format!("The form lacks the field {name}")))
+            value.ok_or_else(|| Error::invalid_argument(format!("The form lacks the field {name}")))
         };
         if fields.contains_key("awsaccesskeyid") {
             return self.check_v2(field("awsaccesskeyid")?, field("policy")?, field("signature")?);
         } else if !fields.contains_key("policy") && !fields.contains_key("x-amz-signature") {
             return Err(Error::unsigned());
         } else if field("x-amz-algorithm")? != ALGORITHM {
-            return Err(Error::argument(format!("x-amz-algorithm must be {ALGORITHM}")));
+            return Err(Error::invalid_argument(format!("x-amz-algorithm must be {ALGORITHM}")));
         }
         let (credential, time) = (field("x-amz-credential")?, field("x-amz-date")?);
         // Only the date's format matters, since the policy has its own expiration.
         age_seconds(time)?;
-        let (caller, mut signer) = self.signer(credential, time, |why| Error::argument(why))?;
+        let (caller, mut signer) =
+            self.signer(credential, time, |why| Error::invalid_argument(why))?;
         signer.check(field("policy")?, field("x-amz-signature")?)?;
         Ok(caller)
     }
 
     /// With the default credentials, any web page could sign requests after rebinding its name.
-    pub(super) fn check_host(&self, call: &Call<'_>) -> Result<(), Error> {
-        match !self.are_default || squall_web::names_us(&call.head.headers, "localhost") {
+    pub(super) fn check_host(&self, call: &S3Request<'_>) -> Result<(), Error> {
+        match !self.are_default || squall_web::is_allowed_host(&call.head.headers, "localhost") {
             true => Ok(()),
-            false => Err(Error::denied(
+            false => Err(Error::access_denied(
                 "Use this server's IP address or localhost, with path-style addressing",
             )),
         }
@@ -213,7 +220,7 @@ impl Credentials {
         credential: &str,
         time: &str,
         malformed: fn(&str) -> Error,
-    ) -> Result<(Caller<'_>, Signer), Error> {
+    ) -> Result<(Caller<'_>, SignatureVerifier), Error> {
         let (access_key, scope) = credential.split_once('/').unwrap_or_default();
         let [date, _region, "s3", "aws4_request"] = scope.split('/').collect::<Vec<_>>()[..] else {
             return Err(malformed("The credential must be ACCESS_KEY/DATE/REGION/s3/aws4_request"));
@@ -227,34 +234,35 @@ impl Credentials {
         let key = scope
             .split('/')
             .fold(first, |last, part| key(hmac::sign(&last, part.as_bytes()).as_ref()));
-        let signer = Signer { key, context: format!("{time}\n{scope}"), previous: String::new() };
+        let signer =
+            SignatureVerifier { key, context: format!("{time}\n{scope}"), previous: String::new() };
         Ok((Caller::Key(grant), signer))
     }
 
     fn verify_v4(
         &self,
-        call: &Call<'_>,
+        call: &S3Request<'_>,
         [credential, names, signature]: [&str; 3],
         time: &str,
         payload: &str,
-    ) -> Result<(Caller<'_>, Signer), Error> {
-        let (caller, mut signer) = self.signer(credential, time, malformed)?;
+    ) -> Result<(Caller<'_>, SignatureVerifier), Error> {
+        let (caller, mut signer) = self.signer(credential, time, malformed_auth_error)?;
         let is_signed = |name: &str| names.split(';').any(|signed| signed == name);
         let headers = call.head.headers.keys().map(|name| name.as_str());
         let mut needed =
             headers.filter(|name| name.starts_with("x-amz-") && *name != "x-amz-content-sha256");
         if !is_signed("host") || !needed.all(is_signed) {
-            return Err(Error::denied("Host and all x-amz- headers must be signed"));
+            return Err(Error::access_denied("Host and all x-amz- headers must be signed"));
         }
         let hash = sha256(&canonical_request(call, names, payload));
         signer.check(&format!("{ALGORITHM}\n{}\n{hash}", signer.context), signature)?;
         Ok((caller, signer))
     }
 
-    fn verify_v2(&self, call: &Call<'_>) -> Result<Caller<'_>, Error> {
+    fn verify_v2(&self, call: &S3Request<'_>) -> Result<Caller<'_>, Error> {
         let parameter = |name| call.parameter(name).unwrap_or_default();
-        if call.number("Expires")?.unwrap_or(0) < now_ms() / 1_000 {
-            return Err(Error::denied("The URL has expired"));
+        if call.numeric_parameter("Expires")?.unwrap_or(0) < now_ms() / 1_000 {
+            return Err(Error::access_denied("The URL has expired"));
         }
         let [md5, kind] =
             ["content-md5", "content-type"].map(|name| call.header(name).unwrap_or_default());
@@ -301,11 +309,12 @@ const EMPTY_SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495
 fn age_seconds(time: &str) -> Result<i64, Error> {
     let time =
         DateTime::strptime("%Y%m%dT%H%M%SZ", time).and_then(|time| Offset::UTC.to_timestamp(time));
-    let time = time.map_err(|_| Error::denied("The date must look like 20250131T235959Z"))?;
+    let time =
+        time.map_err(|_| Error::access_denied("The date must look like 20250131T235959Z"))?;
     Ok((now_ms() / 1_000).cast_signed() - time.as_second())
 }
 
-fn canonical_request(call: &Call<'_>, names: &str, payload: &str) -> Vec<u8> {
+fn canonical_request(call: &S3Request<'_>, names: &str, payload: &str) -> Vec<u8> {
     let encoded = |text| utf8_percent_encode(text, RESERVED).to_string();
     let query = call.query.iter().filter(|(name, _)| name != "X-Amz-Signature");
     let mut query: Vec<_> = query.map(|(name, value)| (encoded(name), encoded(value))).collect();

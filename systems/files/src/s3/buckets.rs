@@ -7,42 +7,42 @@ use squall_shards::index::{BUCKETS_MAX, Command, Entry, Listing, Query, Response
 use super::access::Caller;
 use super::error::Error;
 use super::payload::Payload;
-use super::request::{Call, now_ms};
+use super::request::{S3Request, now_ms};
 use super::xml::{self, Xml, element};
 use super::{Reply, Server};
 
-pub(super) async fn page(server: &Server, query: Query) -> Result<(Vec<Entry>, bool), Error> {
+pub(super) async fn list_page(server: &Server, query: Query) -> Result<(Vec<Entry>, bool), Error> {
     match server.store.query(query).await? {
         Response::Page(entries, is_truncated) => Ok((entries, is_truncated)),
         _ => Err(Error::unexpected()),
     }
 }
 
-pub(super) async fn check(server: &Server, bucket: &str) -> Result<(), Error> {
-    page(server, Query::List(Listing { bucket: bucket.to_owned(), ..Listing::default() }))
+pub(super) async fn check_exists(server: &Server, bucket: &str) -> Result<(), Error> {
+    list_page(server, Query::List(Listing { bucket: bucket.to_owned(), ..Listing::default() }))
         .await
         .map(drop)
 }
 
 /// Every bucket counts as being in any region, so `bucket-region` selects them all.
-pub(super) async fn list(server: &Server, call: &Call<'_>, caller: Caller<'_>) -> Reply {
+pub(super) async fn list(server: &Server, call: &S3Request<'_>, caller: Caller<'_>) -> Reply {
     let [prefix, after] = ["prefix", "continuation-token"].map(|name| call.parameter(name));
-    let limit = call.number("max-buckets")?.unwrap_or(BUCKETS_MAX);
+    let limit = call.numeric_parameter("max-buckets")?.unwrap_or(BUCKETS_MAX);
     if !(1..=BUCKETS_MAX).contains(&limit) {
-        return Err(Error::argument("max-buckets must be 1 to 10,000"));
+        return Err(Error::invalid_argument("max-buckets must be 1 to 10,000"));
     }
-    let (mut found, _) = page(server, Query::Buckets).await?;
+    let (mut found, _) = list_page(server, Query::Buckets).await?;
     found.retain(|bucket| caller.may_read(&bucket.key));
     found.retain(|it| it.key.starts_with(prefix.unwrap_or_default()) && Some(&*it.key) > after);
     let next = (found.len() > limit).then(|| element("ContinuationToken", &found[limit - 1].key));
     let bucket = |it: Entry| {
-        Xml::from_iter([element("Name", it.key), xml::time("CreationDate", it.time_ms)])
-            .within("Bucket")
+        Xml::from_iter([element("Name", it.key), xml::time_element("CreationDate", it.time_ms)])
+            .wrap_in("Bucket")
     };
     let buckets: Xml = found.into_iter().take(limit).map(bucket).collect();
-    let fields = [xml::owner("Owner"), buckets.within("Buckets")].into_iter();
+    let fields = [xml::owner_element("Owner"), buckets.wrap_in("Buckets")].into_iter();
     let fields = fields.chain(next).chain(prefix.map(|prefix| element("Prefix", prefix)));
-    Ok(fields.collect::<Xml>().response("ListAllMyBucketsResult"))
+    Ok(fields.collect::<Xml>().into_response("ListAllMyBucketsResult"))
 }
 
 pub(super) fn is_valid_name(name: &str) -> bool {
@@ -52,29 +52,33 @@ pub(super) fn is_valid_name(name: &str) -> bool {
         && name.first().into_iter().chain(name.last()).all(is_plain)
 }
 
-pub(super) async fn create(server: &Server, call: &Call<'_>, payload: Payload<'_>) -> Reply {
+pub(super) async fn create(server: &Server, call: &S3Request<'_>, payload: Payload<'_>) -> Reply {
     if !is_valid_name(&call.bucket) {
         let rule = "A bucket's name has 3 to 63 lower-case letters, digits, dots and hyphens, and \
                     starts and ends with a letter or a digit";
         return Err(Error::new(400, "InvalidBucketName", rule));
     }
     // The body can name a region, and any is fine.
-    payload.text().await?;
-    server.store.change(Command::CreateBucket(call.bucket.clone(), now_ms())).await?;
+    payload.read_text().await?;
+    server.store.execute(Command::CreateBucket(call.bucket.clone(), now_ms())).await?;
     Ok([("location", format!("/{}", call.bucket))].into_response())
 }
 
-pub(super) async fn delete(server: &Server, call: &Call<'_>) -> Reply {
-    server.store.change(Command::DeleteBucket(call.bucket.clone())).await?;
+pub(super) async fn delete(server: &Server, call: &S3Request<'_>) -> Reply {
+    server.store.execute(Command::DeleteBucket(call.bucket.clone())).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 /// Empty settings mean the default region, and that versioning has never been enabled.
-pub(super) async fn describe(server: &Server, call: &Call<'_>, resource: &str) -> Reply {
-    check(server, &call.bucket).await?;
+pub(super) async fn get_subresource(
+    server: &Server,
+    call: &S3Request<'_>,
+    resource: &str,
+) -> Reply {
+    check_exists(server, &call.bucket).await?;
     Ok(match resource {
-        "location" => Xml::default().response("LocationConstraint"),
-        "versioning" => Xml::default().response("VersioningConfiguration"),
+        "location" => Xml::default().into_response("LocationConstraint"),
+        "versioning" => Xml::default().into_response("VersioningConfiguration"),
         _ => StatusCode::OK.into_response(),
     })
 }

@@ -17,7 +17,7 @@ pub(super) enum Checksum {
 
 impl Checksum {
     /// Returns the algorithm that a header names.
-    pub(super) fn of(header: &str) -> Option<Self> {
+    pub(super) fn from_header(header: &str) -> Option<Self> {
         Some(match header.strip_prefix(PREFIX)? {
             "crc32" => Self::Crc32(crc32fast::Hasher::new()),
             "crc32c" => Self::Crc32c(0),

@@ -4,7 +4,7 @@
 use data_encoding::HEXLOWER;
 use ring::digest::{Context, SHA256};
 
-use super::auth::Signer;
+use super::auth::SignatureVerifier;
 use super::error::Error;
 
 /// Maximum length of a chunk's first line, and of all trailers.
@@ -12,7 +12,7 @@ const LINE_BYTES_MAX: usize = 1_024;
 const TRAILER_SIGNATURE: &str = "x-amz-trailer-signature:";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Part {
+enum DecoderState {
     Size,
     /// This many bytes of data remain.
     Data(usize),
@@ -22,43 +22,46 @@ enum Part {
 
 pub(super) struct Decoder {
     /// `None` if the chunks are unsigned.
-    signer: Option<Signer>,
-    part: Part,
+    signer: Option<SignatureVerifier>,
+    state: DecoderState,
     line: Vec<u8>,
     /// The current chunk's signature, and the hash of its data so far.
     signature: String,
     hash: Context,
 }
 
-fn invalid() -> Error {
-    Error::request("The body is not valid aws-chunked")
+fn invalid_chunk_error() -> Error {
+    Error::invalid_request("The body is not valid aws-chunked")
 }
 
 impl Decoder {
-    pub(super) fn new(signer: Option<Signer>) -> Self {
+    pub(super) fn new(signer: Option<SignatureVerifier>) -> Self {
         let (line, signature) = Default::default();
-        Self { signer, part: Part::Size, line, signature, hash: Context::new(&SHA256) }
+        Self { signer, state: DecoderState::Size, line, signature, hash: Context::new(&SHA256) }
     }
 
     /// Decodes the next bytes of the body, and appends the data to `out`.
     pub(super) fn feed(&mut self, mut input: &[u8], out: &mut Vec<u8>) -> Result<(), Error> {
         while let Some((&byte, rest)) = input.split_first() {
-            if let Part::Data(left) = self.part {
+            if let DecoderState::Data(left) = self.state {
                 let data;
                 (data, input) = input.split_at(left.min(input.len()));
                 out.extend_from_slice(data);
                 if self.signer.is_some() {
                     self.hash.update(data);
                 }
-                self.part =
-                    if data.len() < left { Part::Data(left - data.len()) } else { Part::Break };
+                self.state = if data.len() < left {
+                    DecoderState::Data(left - data.len())
+                } else {
+                    DecoderState::Break
+                };
                 continue;
             }
             input = rest;
             self.line.push(byte);
             if self.line.len() > LINE_BYTES_MAX {
-                return Err(invalid());
-            } else if byte == b'\n' && self.part != Part::Trailers {
+                return Err(invalid_chunk_error());
+            } else if byte == b'\n' && self.state != DecoderState::Trailers {
                 self.end_line()?;
             }
         }
@@ -66,16 +69,17 @@ impl Decoder {
     }
 
     fn end_line(&mut self) -> Result<(), Error> {
-        let line = String::from_utf8(std::mem::take(&mut self.line)).map_err(|_| invalid())?;
-        let line = line.strip_suffix("\r\n").ok_or_else(invalid)?;
-        if self.part == Part::Break {
-            self.part = Part::Size;
-            return if line.is_empty() { self.end_chunk() } else { Err(invalid()) };
+        let line =
+            String::from_utf8(std::mem::take(&mut self.line)).map_err(|_| invalid_chunk_error())?;
+        let line = line.strip_suffix("\r\n").ok_or_else(invalid_chunk_error)?;
+        if self.state == DecoderState::Break {
+            self.state = DecoderState::Size;
+            return if line.is_empty() { self.end_chunk() } else { Err(invalid_chunk_error()) };
         }
         let (size, signature) = line.split_once(";chunk-signature=").unwrap_or((line, ""));
         signature.clone_into(&mut self.signature);
-        let size = usize::from_str_radix(size, 16).map_err(|_| invalid())?;
-        self.part = if size == 0 { Part::Trailers } else { Part::Data(size) };
+        let size = usize::from_str_radix(size, 16).map_err(|_| invalid_chunk_error())?;
+        self.state = if size == 0 { DecoderState::Trailers } else { DecoderState::Data(size) };
         if size == 0 { self.end_chunk() } else { Ok(()) }
     }
 
@@ -87,8 +91,8 @@ impl Decoder {
 
     /// Checks that the body is complete, and returns the value of the trailer `name`.
     pub(super) fn finish(mut self, name: Option<&str>) -> Result<Option<String>, Error> {
-        if self.part != Part::Trailers {
-            return Err(Error::incomplete());
+        if self.state != DecoderState::Trailers {
+            return Err(Error::incomplete_body());
         }
         let Some(name) = name else { return Ok(None) };
         let text = String::from_utf8_lossy(&self.line);

@@ -8,7 +8,7 @@ use roxmltree::Node;
 use squall_shards::index::Setting;
 
 use super::error::Error;
-use super::request::decode;
+use super::request::percent_decode;
 use super::{Reply, Server, xml};
 
 /// Maximum number of rules, and the maximum length of a rule's ID. More is an error.
@@ -85,14 +85,14 @@ impl Cors {
         let rules = xml::children(document.root_element(), "CORSRule").map(Rule::parse);
         let rules: Vec<_> = rules.collect::<Result<_, _>>()?;
         if !(1..=RULES_MAX).contains(&rules.len()) {
-            return Err(xml::malformed(format_args!("expected 1 to {RULES_MAX} rules")));
+            return Err(xml::malformed_xml_error(format_args!("expected 1 to {RULES_MAX} rules")));
         }
         Ok(Self(rules))
     }
 
     /// Returns the rules of a request's bucket, even if the rest of the request is invalid.
     async fn load(server: &Server, head: &Parts) -> Self {
-        let bucket = decode(head.uri.path().split('/').nth(1).unwrap_or_default());
+        let bucket = percent_decode(head.uri.path().split('/').nth(1).unwrap_or_default());
         let bucket = bucket.unwrap_or_default();
         let document = match server.store.setting(&bucket, Setting::Cors).await {
             Ok(document) => document,
@@ -125,12 +125,14 @@ impl Rule {
         let lists = ["AllowedOrigin", "AllowedHeader", "AllowedMethod", "ExposeHeader"];
         xml::check_children(rule, &["ID", "MaxAgeSeconds"], &lists)?;
         if xml::value(rule, "ID")?.is_some_and(|id| id.len() > ID_BYTES_MAX) {
-            return Err(Error::argument(format!("An ID can have at most {ID_BYTES_MAX} bytes")));
+            return Err(Error::invalid_argument(format!(
+                "An ID can have at most {ID_BYTES_MAX} bytes"
+            )));
         }
         let list = |name, expected: &str, is_valid: fn(&str) -> bool| {
             let values = xml::children(rule, name).map(|node| match xml::leaf(node)?.trim() {
                 value if is_valid(value) => Ok(value.to_owned()),
-                value => Err(Error::request(format!("{name} {value:?} is not {expected}"))),
+                value => Err(Error::invalid_request(format!("{name} {value:?} is not {expected}"))),
             });
             values.collect::<Result<Vec<_>, Error>>()
         };
@@ -148,12 +150,14 @@ impl Rule {
             HeaderName::try_from(it).is_ok() && !it.contains('*')
         })?;
         if origins.is_empty() || methods.is_empty() {
-            return Err(xml::malformed("a rule needs an AllowedOrigin and an AllowedMethod"));
+            return Err(xml::malformed_xml_error(
+                "a rule needs an AllowedOrigin and an AllowedMethod",
+            ));
         }
         let max_age = xml::value(rule, "MaxAgeSeconds")?.map(|text| text.trim().parse());
         let max_age_seconds = max_age
             .transpose()
-            .map_err(|_| xml::malformed("MaxAgeSeconds must be a number of seconds"))?;
+            .map_err(|_| xml::malformed_xml_error("MaxAgeSeconds must be a number of seconds"))?;
         let headers = headers.iter().map(|pattern| pattern.to_ascii_lowercase()).collect();
         Ok(Self { origins, headers, methods, exposed, max_age_seconds })
     }

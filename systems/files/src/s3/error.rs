@@ -20,20 +20,20 @@ impl Error {
         Self { status, code, message: message.into() }
     }
 
-    pub(super) fn argument(message: impl Into<String>) -> Self {
+    pub(super) fn invalid_argument(message: impl Into<String>) -> Self {
         Self::new(400, "InvalidArgument", message)
     }
 
-    pub(super) fn request(message: impl Into<String>) -> Self {
+    pub(super) fn invalid_request(message: impl Into<String>) -> Self {
         Self::new(400, "InvalidRequest", message)
     }
 
-    pub(super) fn denied(message: impl Into<String>) -> Self {
+    pub(super) fn access_denied(message: impl Into<String>) -> Self {
         Self::new(403, "AccessDenied", message)
     }
 
     pub(super) fn unsigned() -> Self {
-        Self::denied("The request is not signed")
+        Self::access_denied("The request is not signed")
     }
 
     pub(super) fn key_too_long() -> Self {
@@ -48,11 +48,11 @@ impl Error {
         Self::new(501, "NotImplemented", format!("{what} is not implemented"))
     }
 
-    pub(super) fn signature() -> Self {
+    pub(super) fn signature_mismatch() -> Self {
         Self::new(403, "SignatureDoesNotMatch", "The signature is wrong; check the secret key")
     }
 
-    pub(super) fn incomplete() -> Self {
+    pub(super) fn incomplete_body() -> Self {
         Self::new(400, "IncompleteBody", "The body does not have the declared length")
     }
 
@@ -60,10 +60,10 @@ impl Error {
         squall_shards::Error::unexpected().into()
     }
 
-    pub(super) fn response(self, path: &str) -> Response {
+    pub(super) fn into_response_for(self, path: &str) -> Response {
         let fields = [("Code", self.code), ("Message", &self.message), ("Resource", path)];
         let fields: Xml = fields.into_iter().map(|(name, text)| element(name, text)).collect();
-        let mut response = fields.response_without_namespace("Error");
+        let mut response = fields.into_response_without_namespace("Error");
         *response.status_mut() =
             StatusCode::from_u16(self.status).unwrap_or(StatusCode::BAD_REQUEST);
         response
@@ -83,7 +83,7 @@ impl From<axum::Error> for Error {
     fn from(error: axum::Error) -> Self {
         let first: &(dyn std::error::Error + 'static) = &error;
         let mut causes = std::iter::successors(Some(first), |cause| cause.source());
-        causes.find_map(|cause| cause.downcast_ref().cloned()).unwrap_or_else(Self::incomplete)
+        causes.find_map(|cause| cause.downcast_ref().cloned()).unwrap_or_else(Self::incomplete_body)
     }
 }
 

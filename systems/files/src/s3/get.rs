@@ -11,33 +11,38 @@ use squall_shards::index::{self, Object, Query, Rejection};
 use squall_shards::{ExtentId, Layout};
 
 use super::error::Error;
-use super::request::{Call, STORED_HEADERS, unquoted};
-use super::streaming::Stream;
+use super::request::{S3Request, STORED_HEADERS, unquote_etag};
+use super::streaming::DownloadStream;
 use super::xml::Xml;
 use super::{Reply, Server, checksum};
 
-pub(super) type Found = (Object, Vec<(ExtentId, Layout)>);
+pub(super) type LocatedObject = (Object, Vec<(ExtentId, Layout)>);
 
-pub(super) async fn find(server: &Server, path: String) -> Result<Found, Error> {
+pub(super) async fn find_object(server: &Server, path: String) -> Result<LocatedObject, Error> {
     match server.store.query(Query::Object(path)).await? {
         index::Response::Object(object, layouts) => Ok((object, layouts)),
         _ => Err(Error::unexpected()),
     }
 }
 
-fn modified(object: &Object) -> SystemTime {
+fn last_modified(object: &Object) -> SystemTime {
     UNIX_EPOCH + Duration::from_secs(object.modified_ms / 1_000)
 }
 
 /// Evaluates the conditional headers that start with `prefix` (RFC 9110 §13.2.2). Returns whether
 /// the client's copy is current.
-pub(super) fn is_unmodified(call: &Call<'_>, prefix: &str, object: &Object) -> Result<bool, Error> {
-    let header = |name| call.option(&format!("{prefix}{name}"));
+pub(super) fn is_unmodified(
+    call: &S3Request<'_>,
+    prefix: &str,
+    object: &Object,
+) -> Result<bool, Error> {
+    let header = |name| call.amz_header(&format!("{prefix}{name}"));
     let has_tag = |name| {
         header(name)
-            .map(|tags| tags.split(',').map(unquoted).any(|it| it == "*" || it == object.etag))
+            .map(|tags| tags.split(',').map(unquote_etag).any(|it| it == "*" || it == object.etag))
     };
-    let is_older = |name| Some(modified(object) <= httpdate::parse_http_date(header(name)?).ok()?);
+    let is_older =
+        |name| Some(last_modified(object) <= httpdate::parse_http_date(header(name)?).ok()?);
     if has_tag("if-match").or_else(|| is_older("if-unmodified-since")) == Some(false) {
         return Err(Rejection::PreconditionFailed.into());
     }
@@ -56,8 +61,8 @@ pub(super) fn parse_range(text: &str, size: u64) -> Option<Range<u64>> {
     })
 }
 
-fn selected(call: &Call<'_>, object: &Object) -> Result<Option<Range<u64>>, Error> {
-    if let Some(number) = call.number::<usize>("partNumber")? {
+fn requested_range(call: &S3Request<'_>, object: &Object) -> Result<Option<Range<u64>>, Error> {
+    if let Some(number) = call.numeric_parameter::<usize>("partNumber")? {
         let part = number.checked_sub(1).and_then(|at| object.blobs.get(at));
         let part =
             part.ok_or_else(|| Error::new(416, "InvalidPartNumber", "The file has no such part"))?;
@@ -65,8 +70,8 @@ fn selected(call: &Call<'_>, object: &Object) -> Result<Option<Range<u64>>, Erro
         return Ok((part.size > 0).then_some(start..start + part.size));
     }
     let is_same = |tag| {
-        unquoted(tag) == object.etag
-            || httpdate::parse_http_date(tag).is_ok_and(|it| it == modified(object))
+        unquote_etag(tag) == object.etag
+            || httpdate::parse_http_date(tag).is_ok_and(|it| it == last_modified(object))
     };
     let range = call.header("range").filter(|_| call.header("if-range").is_none_or(is_same));
     match range.and_then(|text| parse_range(text, object.size())) {
@@ -77,8 +82,8 @@ fn selected(call: &Call<'_>, object: &Object) -> Result<Option<Range<u64>>, Erro
     }
 }
 
-pub(super) async fn object(server: &Server, call: &Call<'_>) -> Reply {
-    let (object, layouts) = find(server, call.path()).await?;
+pub(super) async fn get_object(server: &Server, call: &S3Request<'_>) -> Reply {
+    let (object, layouts) = find_object(server, call.path()).await?;
     let mut response = Response::new(Body::empty());
     let mut set = |name: &str, value: &str| {
         if let (Ok(name), Ok(value)) =
@@ -88,7 +93,7 @@ pub(super) async fn object(server: &Server, call: &Call<'_>) -> Reply {
         }
     };
     let is_unmodified = is_unmodified(call, "", &object)?;
-    let range = if is_unmodified { None } else { selected(call, &object)? };
+    let range = if is_unmodified { None } else { requested_range(call, &object)? };
     let wants_checksum =
         range.is_none() && !is_unmodified && call.header("x-amz-checksum-mode") == Some("ENABLED");
     set("content-type", "binary/octet-stream");
@@ -103,7 +108,7 @@ pub(super) async fn object(server: &Server, call: &Call<'_>) -> Reply {
         call.parameter(&format!("response-{name}")).into_iter().for_each(|value| set(name, value));
     }
     set("etag", &format!("\"{}\"", object.etag));
-    set("last-modified", &httpdate::fmt_http_date(modified(&object)));
+    set("last-modified", &httpdate::fmt_http_date(last_modified(&object)));
     set("accept-ranges", "bytes");
     if call.parameter("partNumber").is_some() && object.etag.contains('-') {
         set("x-amz-mp-parts-count", &object.blobs.len().to_string());
@@ -119,16 +124,22 @@ pub(super) async fn object(server: &Server, call: &Call<'_>) -> Reply {
         *response.status_mut() = StatusCode::PARTIAL_CONTENT;
     }
     if call.head.method == Method::GET {
-        *response.body_mut() = body(server, (object, layouts), range).await?;
+        *response.body_mut() = stream_body(server, (object, layouts), range).await?;
     }
     Ok(response)
 }
 
-async fn body(server: &Server, (object, layouts): Found, range: Range<u64>) -> Result<Body, Error> {
+async fn stream_body(
+    server: &Server,
+    (object, layouts): LocatedObject,
+    range: Range<u64>,
+) -> Result<Body, Error> {
     let is_small = range.end - range.start <= server.store.config().small_bytes as u64;
     let mut download = server.store.download(&object, layouts, range);
     if !is_small {
-        return Ok(Stream::new(download, Arc::clone(&server.downloads)).into_body().await?);
+        return Ok(DownloadStream::new(download, Arc::clone(&server.downloads))
+            .into_body()
+            .await?);
     }
     let mut whole = Vec::new();
     while let Some(bytes) = download.next().await? {
@@ -138,7 +149,7 @@ async fn body(server: &Server, (object, layouts): Found, range: Range<u64>) -> R
 }
 
 /// No file has tags, but the AWS CLI asks for them before it copies a large one.
-pub(super) async fn tags(server: &Server, call: &Call<'_>) -> Reply {
-    find(server, call.path()).await?;
-    Ok(Xml::default().within("TagSet").response("Tagging"))
+pub(super) async fn get_object_tagging(server: &Server, call: &S3Request<'_>) -> Reply {
+    find_object(server, call.path()).await?;
+    Ok(Xml::default().wrap_in("TagSet").into_response("Tagging"))
 }

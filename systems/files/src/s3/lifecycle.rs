@@ -43,7 +43,7 @@ impl Lifecycle {
         let rules = xml::children(document.root_element(), "Rule").map(Rule::parse);
         let rules: Vec<_> = rules.collect::<Result<_, _>>()?;
         if !(1..=RULES_MAX).contains(&rules.len()) {
-            return Err(xml::malformed(format_args!("expected 1 to {RULES_MAX} rules")));
+            return Err(xml::malformed_xml_error(format_args!("expected 1 to {RULES_MAX} rules")));
         }
         Ok(Self(rules))
     }
@@ -64,15 +64,19 @@ impl Rule {
     fn parse(rule: Node<'_, '_>) -> Result<Self, Error> {
         xml::check_children(rule, &["ID", "Status", "Prefix", "Filter", ACTION], &[])?;
         if xml::value(rule, "ID")?.is_some_and(|id| id.len() > ID_BYTES_MAX) {
-            return Err(Error::argument(format!("An ID can have at most {ID_BYTES_MAX} bytes")));
+            return Err(Error::invalid_argument(format!(
+                "An ID can have at most {ID_BYTES_MAX} bytes"
+            )));
         }
         let is_enabled = match xml::value(rule, "Status")? {
             Some("Enabled") => true,
             Some("Disabled") => false,
-            _ => return Err(xml::malformed("Status must be Enabled or Disabled")),
+            _ => return Err(xml::malformed_xml_error("Status must be Enabled or Disabled")),
         };
         let prefix = match (xml::children(rule, "Filter").next(), xml::value(rule, "Prefix")?) {
-            (Some(_), Some(_)) => return Err(xml::malformed("a rule has both Filter and Prefix")),
+            (Some(_), Some(_)) => {
+                return Err(xml::malformed_xml_error("a rule has both Filter and Prefix"));
+            }
             (Some(filter), None) => {
                 xml::check_children(filter, &["Prefix"], &[])?;
                 xml::value(filter, "Prefix")?
@@ -80,12 +84,13 @@ impl Rule {
             (None, prefix) => prefix,
         };
         let action = xml::children(rule, ACTION).next();
-        let action = action.ok_or_else(|| xml::malformed(format_args!("a rule needs {ACTION}")))?;
+        let action = action
+            .ok_or_else(|| xml::malformed_xml_error(format_args!("a rule needs {ACTION}")))?;
         xml::check_children(action, &["DaysAfterInitiation"], &[])?;
         let days = xml::value(action, "DaysAfterInitiation")?.and_then(|it| it.trim().parse().ok());
-        let days = days
-            .filter(|days| *days > 0)
-            .ok_or_else(|| Error::argument("DaysAfterInitiation must be a positive integer"))?;
+        let days = days.filter(|days| *days > 0).ok_or_else(|| {
+            Error::invalid_argument("DaysAfterInitiation must be a positive integer")
+        })?;
         Ok(Self { is_enabled, prefix: prefix.unwrap_or_default().to_owned(), days })
     }
 }

@@ -42,16 +42,16 @@ use tokio::sync::Semaphore;
 use tower_service::Service;
 
 use self::access::Caller;
-use self::auth::Signed;
+use self::auth::SignedPayload;
 pub(crate) use self::auth::{Credentials, DEFAULT_CREDENTIALS};
 use self::error::Error;
 pub(crate) use self::lifecycle::Lifecycle;
 use self::operation::Operation;
 use self::payload::Payload;
-use self::request::Call;
+use self::request::S3Request;
 pub(crate) use self::request::now_ms;
 use crate::disk::Disk;
-use crate::supervisor::Facts;
+use crate::supervisor::MemberStatus;
 
 /// Maximum number of uploads, and of downloads, that are not small. Each holds a few extents in
 /// memory, and further ones wait. One whose client is idle does not count.
@@ -63,7 +63,7 @@ const OPEN_UPLOADS_MAX: usize = 512;
 pub(crate) struct Server {
     store: Arc<Store>,
     disk: Arc<Disk>,
-    facts: Arc<Facts>,
+    status: Arc<MemberStatus>,
     handle: Handle,
     credentials: Credentials,
     /// The names of all members.
@@ -79,7 +79,7 @@ impl Server {
     pub(crate) fn new(
         store: Arc<Store>,
         disk: Arc<Disk>,
-        facts: Arc<Facts>,
+        status: Arc<MemberStatus>,
         handle: Handle,
         credentials: Credentials,
         members: Vec<String>,
@@ -87,7 +87,7 @@ impl Server {
         let (uploads, downloads) =
             (Semaphore::new(TRANSFERS_MAX), Arc::new(Semaphore::new(TRANSFERS_MAX)));
         let open_uploads = Semaphore::new(OPEN_UPLOADS_MAX);
-        Self { store, disk, facts, handle, credentials, members, uploads, open_uploads, downloads }
+        Self { store, disk, status, handle, credentials, members, uploads, open_uploads, downloads }
     }
 }
 
@@ -111,7 +111,7 @@ pub(crate) fn router(server: Server, health: Router) -> Router {
             Method::OPTIONS => (cors::preflight(&server, &head).await, None),
             _ => join(serve(&server, &head, body), cors::response_headers(&server, &head)).await,
         };
-        let mut response = reply.unwrap_or_else(|error| error.response(head.uri.path()));
+        let mut response = reply.unwrap_or_else(|error| error.into_response_for(head.uri.path()));
         response.headers_mut().extend(cors_headers.unwrap_or_default());
         response.headers_mut().insert(VARY, cors::VARY);
         response
@@ -120,10 +120,10 @@ pub(crate) fn router(server: Server, health: Router) -> Router {
 }
 
 async fn serve(server: &Server, head: &Parts, body: Body) -> Reply {
-    let call = &Call::parse(head)?;
+    let call = &S3Request::parse(head)?;
     if call.bucket == admin::BUCKET {
         let (caller, operation) = admin::identify(server, call)?;
-        let payload = Payload::new(call, Signed::NOTHING, body)?;
+        let payload = Payload::new(call, SignedPayload::NOTHING, body)?;
         return execute(server, caller, operation, call, payload).await;
     } else if form::is_form(call) {
         return form::upload(server, call, body).await;
@@ -141,7 +141,7 @@ async fn execute(
     server: &Server,
     caller: Caller<'_>,
     operation: Operation,
-    call: &Call<'_>,
+    call: &S3Request<'_>,
     payload: Payload<'_>,
 ) -> Reply {
     access::authorize(server, caller, operation, call).await?;
@@ -150,17 +150,19 @@ async fn execute(
         Operation::ListBuckets => buckets::list(server, call, caller).boxed(),
         Operation::CreateBucket => buckets::create(server, call, payload).boxed(),
         Operation::DeleteBucket => buckets::delete(server, call).boxed(),
-        Operation::DescribeBucket(resource) => buckets::describe(server, call, resource).boxed(),
+        Operation::DescribeBucket(resource) => {
+            buckets::get_subresource(server, call, resource).boxed()
+        }
         Operation::GetSetting(setting) => setting.get(server, call).boxed(),
         Operation::PutSetting(setting) => setting.put(server, call, payload).boxed(),
         Operation::DeleteSetting(setting) => setting.delete(server, call).boxed(),
-        Operation::ListObjects => listing::objects(server, call).boxed(),
+        Operation::ListObjects => listing::list_objects(server, call).boxed(),
         Operation::ListObjectVersions => listing::versions(server, call).boxed(),
-        Operation::ListMultipartUploads => listing::uploads(server, call).boxed(),
+        Operation::ListMultipartUploads => listing::list_uploads(server, call).boxed(),
         Operation::DeleteObjects => put::delete_many(server, call, payload).boxed(),
-        Operation::GetObject => get::object(server, call).boxed(),
-        Operation::GetObjectTagging => get::tags(server, call).boxed(),
-        Operation::PutObject => put::object(server, call, payload).boxed(),
+        Operation::GetObject => get::get_object(server, call).boxed(),
+        Operation::GetObjectTagging => get::get_object_tagging(server, call).boxed(),
+        Operation::PutObject => put::put_object(server, call, payload).boxed(),
         Operation::CopyObject => put::copy(server, call).boxed(),
         Operation::DeleteObject => put::delete(server, call).boxed(),
         Operation::CreateMultipartUpload => multipart::begin(server, call).boxed(),

@@ -12,7 +12,7 @@ use squall_shards::index::{
 
 use super::error::Error;
 use super::payload::Payload;
-use super::request::{Call, now_ms, unquoted};
+use super::request::{S3Request, now_ms, unquote_etag};
 use super::xml::{self, Xml, element};
 use super::{Reply, Server, get, put, verification};
 
@@ -22,7 +22,7 @@ const ID_PREFIX: &str = "upload-";
 
 /// Returns an upload's id. Older members accept only the number itself.
 pub(super) fn format_id(server: &Server, number: u64) -> String {
-    let prefix = if server.facts.has_prefixed_ids.load(Relaxed) { ID_PREFIX } else { "" };
+    let prefix = if server.status.has_prefixed_ids.load(Relaxed) { ID_PREFIX } else { "" };
     format!("{prefix}{number}")
 }
 
@@ -30,71 +30,75 @@ pub(super) fn parse_id(id: &str) -> Option<u64> {
     id.strip_prefix(ID_PREFIX).unwrap_or(id).parse().ok()
 }
 
-fn upload(call: &Call<'_>) -> Result<(String, u64), Error> {
+fn parse_upload_key(call: &S3Request<'_>) -> Result<(String, u64), Error> {
     let id = call.parameter("uploadId").and_then(parse_id);
     Ok((call.path(), id.ok_or(Rejection::NoSuchUpload)?))
 }
 
-fn part_number(text: Option<&str>) -> Result<u16, Error> {
+fn parse_part_number(text: Option<&str>) -> Result<u16, Error> {
     let number =
         text.and_then(|text| text.trim().parse().ok()).filter(|it| (1..=PARTS_MAX).contains(it));
-    number.ok_or_else(|| Error::argument("A part's number must be 1 to 10,000"))
+    number.ok_or_else(|| Error::invalid_argument("A part's number must be 1 to 10,000"))
 }
 
-fn names(call: &Call<'_>) -> [Xml; 2] {
+fn bucket_and_key_elements(call: &S3Request<'_>) -> [Xml; 2] {
     [element("Bucket", &call.bucket), element("Key", &call.key)]
 }
 
-pub(super) async fn begin(server: &Server, call: &Call<'_>) -> Reply {
+pub(super) async fn begin(server: &Server, call: &S3Request<'_>) -> Reply {
     let upload = MultipartUpload { begun_ms: now_ms(), headers: call.stored_headers()? };
     let Response::Number(id) =
-        server.store.change(Command::BeginUpload(call.path(), upload)).await?
+        server.store.execute(Command::BeginUpload(call.path(), upload)).await?
     else {
         return Err(Error::unexpected());
     };
-    Ok(names(call)
+    Ok(bucket_and_key_elements(call)
         .into_iter()
         .chain([element("UploadId", format_id(server, id))])
         .collect::<Xml>()
-        .response("InitiateMultipartUploadResult"))
+        .into_response("InitiateMultipartUploadResult"))
 }
 
 /// Stores a part. Without a payload, it is copied from the request's source.
 pub(super) async fn put_part(
     server: &Server,
-    call: &Call<'_>,
+    call: &S3Request<'_>,
     payload: Option<Payload<'_>>,
 ) -> Reply {
     let (upload, number, modified_ms) =
-        (upload(call)?, part_number(call.parameter("partNumber"))?, now_ms());
+        (parse_upload_key(call)?, parse_part_number(call.parameter("partNumber"))?, now_ms());
     let (written, etag, response) = if let Some(payload) = payload {
-        let (written, verified) = put::receive(server, call, payload).await?;
+        let (written, verified) = put::store_body(server, call, payload).await?;
         (written, verified.etag.clone(), verified.response())
     } else {
-        let source = put::source(server, call).await?;
-        let range = match call.option("x-amz-copy-source-range") {
+        let source = put::copy_source(server, call).await?;
+        let range = match call.amz_header("x-amz-copy-source-range") {
             None => 0..source.0.size(),
             Some(text) => {
                 let range =
                     get::parse_range(text, u64::MAX).filter(|range| range.end <= source.0.size());
                 range.ok_or_else(|| {
-                    Error::argument("The range must be bytes=FIRST-LAST, within the source")
+                    Error::invalid_argument("The range must be bytes=FIRST-LAST, within the source")
                 })?
             }
         };
-        let (written, etag) = put::duplicate(server, source, range).await?;
-        let result = Xml::from_iter([xml::etag(&etag), xml::time("LastModified", modified_ms)]);
-        (written, etag, result.response("CopyPartResult"))
+        let (written, etag) = put::copy_range(server, source, range).await?;
+        let result = Xml::from_iter([
+            xml::etag_element(&etag),
+            xml::time_element("LastModified", modified_ms),
+        ]);
+        (written, etag, result.into_response("CopyPartResult"))
     };
     let content = written.content(Object { etag, modified_ms, ..Object::default() });
-    server.store.change(Command::PutPart(upload, number, content)).await?;
+    server.store.execute(Command::PutPart(upload, number, content)).await?;
     Ok(response)
 }
 
-pub(super) async fn list_parts(server: &Server, call: &Call<'_>) -> Reply {
-    let (upload, after) = (upload(call)?, call.number("part-number-marker")?.unwrap_or(0));
-    let limit = call.number("max-parts")?.unwrap_or(PAGE_MAX).min(PAGE_MAX);
-    let mut fields = Vec::from(names(call));
+pub(super) async fn list_parts(server: &Server, call: &S3Request<'_>) -> Reply {
+    let (upload, after) =
+        (parse_upload_key(call)?, call.numeric_parameter("part-number-marker")?.unwrap_or(0));
+    let limit = call.numeric_parameter("max-parts")?.unwrap_or(PAGE_MAX).min(PAGE_MAX);
+    let mut fields = Vec::from(bucket_and_key_elements(call));
     fields.extend([
         element("UploadId", call.parameter("uploadId").unwrap_or_default()),
         element("PartNumberMarker", after),
@@ -107,24 +111,24 @@ pub(super) async fn list_parts(server: &Server, call: &Call<'_>) -> Reply {
     parts.truncate(limit);
     fields.extend(parts.last().map(|(number, _)| element("NextPartNumberMarker", number)));
     fields.extend(parts.iter().map(|(number, part)| {
-        let time = xml::time("LastModified", part.modified_ms);
+        let time = xml::time_element("LastModified", part.modified_ms);
         Xml::from_iter([
             element("PartNumber", number),
             time,
-            xml::etag(&part.etag),
+            xml::etag_element(&part.etag),
             element("Size", part.size()),
         ])
-        .within("Part")
+        .wrap_in("Part")
     }));
-    Ok(Xml::from_iter(fields).response("ListPartsResult"))
+    Ok(Xml::from_iter(fields).into_response("ListPartsResult"))
 }
 
 /// Returns the number and the entity tag of each part in a `CompleteMultipartUpload` document.
-fn chosen_parts(text: &str) -> Result<Vec<(u16, String)>, Error> {
+fn parse_completed_parts(text: &str) -> Result<Vec<(u16, String)>, Error> {
     let document = xml::parse(text, "CompleteMultipartUpload")?;
     let mut parts: Vec<(u16, String)> = Vec::new();
     for part in xml::children(document.root_element(), "Part") {
-        let number = part_number(xml::text(part, "PartNumber"))?;
+        let number = parse_part_number(xml::child_text(part, "PartNumber"))?;
         if parts.last().is_some_and(|(last, _)| *last >= number) {
             return Err(Error::new(
                 400,
@@ -134,14 +138,17 @@ fn chosen_parts(text: &str) -> Result<Vec<(u16, String)>, Error> {
         }
         parts.push((
             number,
-            unquoted(xml::text(part, "ETag").unwrap_or_default()).to_ascii_lowercase(),
+            unquote_etag(xml::child_text(part, "ETag").unwrap_or_default()).to_ascii_lowercase(),
         ));
     }
-    if parts.is_empty() { Err(xml::malformed("there are no parts")) } else { Ok(parts) }
+    if parts.is_empty() { Err(xml::malformed_xml_error("there are no parts")) } else { Ok(parts) }
 }
 
-pub(super) async fn complete(server: &Server, call: &Call<'_>, payload: Payload<'_>) -> Reply {
-    let (upload, parts) = (upload(call)?, chosen_parts(&payload.without_checksum().text().await?)?);
+pub(super) async fn complete(server: &Server, call: &S3Request<'_>, payload: Payload<'_>) -> Reply {
+    let (upload, parts) = (
+        parse_upload_key(call)?,
+        parse_completed_parts(&payload.without_checksum().read_text().await?)?,
+    );
     verification::verify_parts(server, call, &upload, &parts).await?;
     let mut md5 = Md5::new();
     for (_, etag) in &parts {
@@ -150,14 +157,14 @@ pub(super) async fn complete(server: &Server, call: &Call<'_>, payload: Payload<
     let etag = format!("{}-{}", HEX.encode(&md5.finalize()), parts.len());
     let token = Some(upload.1.to_string());
     let object = Object { etag: etag.clone(), modified_ms: now_ms(), token, ..Object::default() };
-    server.store.change(Command::Complete(upload, parts, object, call.condition()?)).await?;
-    let fields = names(call)
+    server.store.execute(Command::Complete(upload, parts, object, call.condition()?)).await?;
+    let fields = bucket_and_key_elements(call)
         .into_iter()
-        .chain([element("Location", call.head.uri.path()), xml::etag(&etag)]);
-    Ok(fields.collect::<Xml>().response("CompleteMultipartUploadResult"))
+        .chain([element("Location", call.head.uri.path()), xml::etag_element(&etag)]);
+    Ok(fields.collect::<Xml>().into_response("CompleteMultipartUploadResult"))
 }
 
-pub(super) async fn abort(server: &Server, call: &Call<'_>) -> Reply {
-    server.store.change(Command::Abort(upload(call)?)).await?;
+pub(super) async fn abort(server: &Server, call: &S3Request<'_>) -> Reply {
+    server.store.execute(Command::Abort(parse_upload_key(call)?)).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

@@ -1,7 +1,7 @@
 //! Identifies a request's operation by its method, path and query.
 
 use super::error::Error;
-use super::request::Call;
+use super::request::S3Request;
 use super::settings::{self, Descriptor};
 
 /// The supported operations, mostly with S3's names.
@@ -46,10 +46,10 @@ fn is_selector((name, value): &(String, String)) -> bool {
 
 impl Operation {
     /// Identifies a signed request. Fails if it asks for anything that is not implemented.
-    pub(super) fn of(call: &Call<'_>) -> Result<Self, Error> {
+    pub(super) fn of(call: &S3Request<'_>) -> Result<Self, Error> {
         call.check_supported()?;
         let (method, resource) = (call.head.method.as_str(), call.subresource());
-        let is_copy = call.option("x-amz-copy-source").is_some();
+        let is_copy = call.amz_header("x-amz-copy-source").is_some();
         if call.key.is_empty() {
             let operation = Self::on_bucket(method, &call.bucket, resource);
             return operation.ok_or_else(|| Error::not_implemented("This operation"));
@@ -58,7 +58,7 @@ impl Operation {
             ("GET" | "HEAD", "") => Self::GetObject,
             ("GET", "tagging") => Self::GetObjectTagging,
             ("PUT", "") if call.parameter("partNumber").is_some() => {
-                return Err(Error::argument("partNumber needs an uploadId"));
+                return Err(Error::invalid_argument("partNumber needs an uploadId"));
             }
             ("PUT", "") if is_copy => Self::CopyObject,
             ("PUT", "") => Self::PutObject,
@@ -75,7 +75,7 @@ impl Operation {
 
     /// Identifies an unsigned request. A read ignores unknown parameters, because web pages add
     /// them to bypass caches.
-    pub(super) fn of_anonymous(call: &Call<'_>) -> Result<Self, Error> {
+    pub(super) fn of_anonymous(call: &S3Request<'_>) -> Result<Self, Error> {
         let is_read = matches!(call.head.method.as_str(), "GET" | "HEAD")
             && !call.key.is_empty()
             && call.subresource().is_empty()

@@ -11,11 +11,11 @@ use ring::digest::{Context, SHA256};
 use squall_shards::Bytes;
 use tokio::time::timeout;
 
-use super::auth::{Signed, UNSIGNED};
+use super::auth::{SignedPayload, UNSIGNED};
 use super::checksum::{self, Checksum};
 use super::chunked::Decoder;
 use super::error::Error;
-use super::request::Call;
+use super::request::S3Request;
 use super::xml;
 
 /// How long a client may pause while it sends a body.
@@ -40,7 +40,7 @@ pub(super) struct Payload<'h> {
 
 /// The results of a verified body.
 #[derive(Debug)]
-pub(super) struct Verified {
+pub(super) struct VerifiedBody {
     pub(super) etag: String,
     /// The header and the value of the client's checksum.
     pub(super) checksum: Option<(String, String)>,
@@ -51,10 +51,12 @@ pub(super) fn bad_digest(name: &str) -> Error {
 }
 
 /// A checksum's header name, its algorithm, and its value unless that comes in a trailer.
-type Declared<'h> = (String, Checksum, Option<&'h str>);
+type DeclaredChecksum<'h> = (String, Checksum, Option<&'h str>);
 
 /// Returns the checksum that a request declares in a header or announces as a trailer.
-pub(super) fn declared<'h>(call: &Call<'h>) -> Result<Option<Declared<'h>>, Error> {
+pub(super) fn declared_checksum<'h>(
+    call: &S3Request<'h>,
+) -> Result<Option<DeclaredChecksum<'h>>, Error> {
     let is_checksum = |name: &&str| {
         name.strip_prefix(checksum::PREFIX)
             .is_some_and(|it| !["algorithm", "mode", "type"].contains(&it))
@@ -70,17 +72,17 @@ pub(super) fn declared<'h>(call: &Call<'h>) -> Result<Option<Declared<'h>>, Erro
         return Ok(None);
     };
     if names.next().is_some() {
-        return Err(Error::request("A request can have only one checksum"));
+        return Err(Error::invalid_request("A request can have only one checksum"));
     }
-    let checksum = Checksum::of(&name).ok_or_else(|| Error::not_implemented(&name))?;
+    let checksum = Checksum::from_header(&name).ok_or_else(|| Error::not_implemented(&name))?;
     let value = call.header(&name);
     Ok(Some((name, checksum, value)))
 }
 
 impl<'h> Payload<'h> {
     pub(super) fn new(
-        call: &Call<'h>,
-        Signed { payload, signer }: Signed<'h>,
+        call: &S3Request<'h>,
+        SignedPayload { payload, signer }: SignedPayload<'h>,
         body: Body,
     ) -> Result<Self, Error> {
         let (decoder, sha256) = match payload {
@@ -95,7 +97,7 @@ impl<'h> Payload<'h> {
         if decoder.is_none()
             && call.header("content-encoding").is_some_and(|it| it.contains("aws-chunked"))
         {
-            return Err(Error::request(
+            return Err(Error::invalid_request(
                 "An aws-chunked body needs a STREAMING value in x-amz-content-sha256",
             ));
         }
@@ -107,12 +109,12 @@ impl<'h> Payload<'h> {
         let length = length
             .map(str::parse)
             .transpose()
-            .map_err(|_| Error::argument("The length is not a number"))?;
+            .map_err(|_| Error::invalid_argument("The length is not a number"))?;
         let md5 = call.header("content-md5");
         if md5.is_some_and(|md5| !BASE64.decode(md5.as_bytes()).is_ok_and(|it| it.len() == 16)) {
             return Err(Error::new(400, "InvalidDigest", "Content-MD5 must be 16 bytes in Base64"));
         }
-        let (md5, checksum) = ((Md5::new(), md5), declared(call)?);
+        let (md5, checksum) = ((Md5::new(), md5), declared_checksum(call)?);
         Ok(Self {
             body: Some(body),
             decoder,
@@ -154,7 +156,7 @@ impl<'h> Payload<'h> {
         let bytes = std::mem::replace(&mut self.buffer, rest);
         self.received += bytes.len() as u64;
         if self.length.is_some_and(|length| self.received > length) {
-            return Err(Error::incomplete());
+            return Err(Error::incomplete_body());
         }
         self.md5.0.update(&bytes);
         self.sha256.iter_mut().for_each(|(hash, _)| hash.update(&bytes));
@@ -163,7 +165,7 @@ impl<'h> Payload<'h> {
     }
 
     /// Verifies the body, after [`Payload::next`] has returned all of it.
-    pub(super) fn finish(self) -> Result<Verified, Error> {
+    pub(super) fn finish(self) -> Result<VerifiedBody, Error> {
         let trailer = self
             .checksum
             .as_ref()
@@ -172,7 +174,7 @@ impl<'h> Payload<'h> {
         let trailer = self.decoder.map(|decoder| decoder.finish(trailer)).transpose()?.flatten();
         let md5 = self.md5.0.finalize();
         if self.length.is_some_and(|length| self.received != length) {
-            return Err(Error::incomplete());
+            return Err(Error::incomplete_body());
         } else if self.sha256.is_some_and(|(hash, declared)| {
             !HEXLOWER.encode(hash.finish().as_ref()).eq_ignore_ascii_case(declared)
         }) {
@@ -188,11 +190,11 @@ impl<'h> Payload<'h> {
             value if declared.or(trailer.as_deref()) == Some(&value) => Ok((name, value)),
             _ => Err(bad_digest(&name)),
         });
-        Ok(Verified { etag: HEXLOWER.encode(&md5), checksum: checksum.transpose()? })
+        Ok(VerifiedBody { etag: HEXLOWER.encode(&md5), checksum: checksum.transpose()? })
     }
 
     /// Returns a whole, verified body of XML.
-    pub(super) async fn text(self) -> Result<String, Error> {
+    pub(super) async fn read_text(self) -> Result<String, Error> {
         self.text_up_to(XML_BYTES_MAX).await
     }
 
@@ -210,6 +212,6 @@ impl<'h> Payload<'h> {
             return Err(too_long());
         }
         self.finish()?;
-        String::from_utf8(bytes.into()).map_err(xml::malformed)
+        String::from_utf8(bytes.into()).map_err(xml::malformed_xml_error)
     }
 }

@@ -8,13 +8,13 @@ use axum::response::{IntoResponse, Response};
 use data_encoding::HEXLOWER;
 use md5::{Digest, Md5};
 use squall_shards::index::{Command, Condition, Object, PAGE_MAX, Rejection};
-use squall_shards::{Upload, Written};
+use squall_shards::{Upload, WrittenBlob};
 use tokio::time::timeout;
 
 use super::error::Error;
-use super::get::{self, Found};
-use super::payload::{Payload, Verified};
-use super::request::{Call, now_ms};
+use super::get::{self, LocatedObject};
+use super::payload::{Payload, VerifiedBody};
+use super::request::{S3Request, now_ms};
 use super::xml::{self, Xml, element};
 use super::{Reply, Server, buckets};
 
@@ -33,24 +33,24 @@ fn check_size(size: u64) -> Result<(), Error> {
 }
 
 /// Stores a request's body, and verifies it.
-pub(super) async fn receive(
+pub(super) async fn store_body(
     server: &Server,
-    call: &Call<'_>,
+    call: &S3Request<'_>,
     mut payload: Payload<'_>,
-) -> Result<(Written, Verified), Error> {
+) -> Result<(WrittenBlob, VerifiedBody), Error> {
     let (config, mut size) = (server.store.config(), 0);
     check_size(payload.length.unwrap_or(0))?;
     let is_large = payload.length.is_none_or(|length| length > config.small_bytes as u64);
     let (mut _open, mut turn) = (None, None);
     if is_large {
-        buckets::check(server, &call.bucket).await?;
+        buckets::check_exists(server, &call.bucket).await?;
         _open = server.open_uploads.acquire().await.ok();
         turn = server.uploads.acquire().await.ok();
     }
     let mut upload = server.store.upload().await?;
     loop {
         let next = {
-            let mut next = pin!(upload.meanwhile(payload.next(config.extent_bytes as usize)));
+            let mut next = pin!(upload.drive(payload.next(config.extent_bytes as usize)));
             match timeout(SLOW_EXTENT, &mut next).await {
                 Ok(next) => next,
                 Err(_) => {
@@ -71,7 +71,7 @@ pub(super) async fn receive(
     Ok((upload.finish().await?, verified))
 }
 
-impl Verified {
+impl VerifiedBody {
     pub(super) fn response(&self) -> Response {
         let mut response = [("etag", format!("\"{}\"", self.etag))].into_response();
         let header = |(name, value): &(String, String)| {
@@ -85,21 +85,25 @@ impl Verified {
 /// Commits a file, and returns its modification time.
 async fn commit(
     server: &Server,
-    call: &Call<'_>,
-    written: &Written,
+    call: &S3Request<'_>,
+    written: &WrittenBlob,
     object: Object,
 ) -> Result<u64, Error> {
     let (condition, modified_ms) = (call.condition()?, now_ms());
     let token = call.header("amz-sdk-invocation-id").filter(|id| id.len() <= TOKEN_BYTES_MAX);
     let token = token.filter(|_| condition != Condition::None).map(str::to_owned);
     let content = written.content(Object { modified_ms, token, ..object });
-    server.store.change(Command::Put(call.path(), content, condition)).await?;
+    server.store.execute(Command::Put(call.path(), content, condition)).await?;
     Ok(modified_ms)
 }
 
-pub(super) async fn object(server: &Server, call: &Call<'_>, payload: Payload<'_>) -> Reply {
+pub(super) async fn put_object(
+    server: &Server,
+    call: &S3Request<'_>,
+    payload: Payload<'_>,
+) -> Reply {
     let (mut headers, _) = (call.stored_headers()?, call.condition()?);
-    let (written, verified) = receive(server, call, payload).await?;
+    let (written, verified) = store_body(server, call, payload).await?;
     headers.extend(verified.checksum.clone());
     commit(
         server,
@@ -112,9 +116,12 @@ pub(super) async fn object(server: &Server, call: &Call<'_>, payload: Payload<'_
 }
 
 /// Returns the source of a copy, if it meets the request's conditions.
-pub(super) async fn source(server: &Server, call: &Call<'_>) -> Result<Found, Error> {
+pub(super) async fn copy_source(
+    server: &Server,
+    call: &S3Request<'_>,
+) -> Result<LocatedObject, Error> {
     let (bucket, key) = call.copy_source()?;
-    let found = get::find(server, format!("{bucket}/{key}")).await?;
+    let found = get::find_object(server, format!("{bucket}/{key}")).await?;
     match get::is_unmodified(call, "x-amz-copy-source-", &found.0)? {
         true => Err(Rejection::PreconditionFailed.into()),
         false => Ok(found),
@@ -122,18 +129,18 @@ pub(super) async fn source(server: &Server, call: &Call<'_>) -> Result<Found, Er
 }
 
 /// Stores a range of a file anew, and returns it with its entity tag.
-pub(super) async fn duplicate(
+pub(super) async fn copy_range(
     server: &Server,
-    (object, layouts): Found,
+    (object, layouts): LocatedObject,
     range: std::ops::Range<u64>,
-) -> Result<(Written, String), Error> {
+) -> Result<(WrittenBlob, String), Error> {
     check_size(range.end - range.start)?;
     let (_turn, size) =
         (server.uploads.acquire().await, server.store.config().extent_bytes as usize);
     let (mut upload, mut download): (Upload, _) =
         (server.store.upload().await?, server.store.download(&object, layouts, range));
     let (mut md5, mut buffer) = (Md5::new(), Vec::new());
-    while let Some(bytes) = upload.meanwhile(download.next()).await? {
+    while let Some(bytes) = upload.drive(download.next()).await? {
         md5.update(&bytes);
         buffer.extend_from_slice(&bytes);
         while buffer.len() >= size {
@@ -147,25 +154,29 @@ pub(super) async fn duplicate(
     Ok((upload.finish().await?, HEXLOWER.encode(&md5.finalize())))
 }
 
-pub(super) async fn copy(server: &Server, call: &Call<'_>) -> Reply {
-    let source = source(server, call).await?;
-    let headers = match call.option("x-amz-metadata-directive") {
+pub(super) async fn copy(server: &Server, call: &S3Request<'_>) -> Reply {
+    let source = copy_source(server, call).await?;
+    let headers = match call.amz_header("x-amz-metadata-directive") {
         None | Some("COPY") => source.0.headers.clone(),
         Some("REPLACE") => call.stored_headers()?,
-        Some(_) => return Err(Error::argument("x-amz-metadata-directive must be COPY or REPLACE")),
+        Some(_) => {
+            return Err(Error::invalid_argument(
+                "x-amz-metadata-directive must be COPY or REPLACE",
+            ));
+        }
     };
     let range = 0..source.0.size();
-    let (written, etag) = duplicate(server, source, range).await?;
+    let (written, etag) = copy_range(server, source, range).await?;
     let object = Object { etag: etag.clone(), headers, ..Object::default() };
     let modified_ms = commit(server, call, &written, object).await?;
-    Ok(Xml::from_iter([xml::etag(&etag), xml::time("LastModified", modified_ms)])
-        .response("CopyObjectResult"))
+    Ok(Xml::from_iter([xml::etag_element(&etag), xml::time_element("LastModified", modified_ms)])
+        .into_response("CopyObjectResult"))
 }
 
-pub(super) async fn delete(server: &Server, call: &Call<'_>) -> Reply {
+pub(super) async fn delete(server: &Server, call: &S3Request<'_>) -> Reply {
     server
         .store
-        .change(Command::Delete(call.bucket.clone(), vec![call.key.clone()], call.condition()?))
+        .execute(Command::Delete(call.bucket.clone(), vec![call.key.clone()], call.condition()?))
         .await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
@@ -175,29 +186,33 @@ fn keys_to_delete(text: &str) -> Result<(Vec<String>, bool), Error> {
     let document = xml::parse(text, "Delete")?;
     let mut keys = Vec::new();
     for object in xml::children(document.root_element(), "Object") {
-        let has = |name| xml::text(object, name).is_some_and(|text| text != "null");
+        let has = |name| xml::child_text(object, name).is_some_and(|text| text != "null");
         if ["VersionId", "ETag", "Size", "LastModifiedTime"].into_iter().any(has) {
             return Err(Error::not_implemented("A version or a condition in DeleteObjects"));
         }
         keys.push(
-            xml::text(object, "Key")
-                .ok_or_else(|| xml::malformed("an Object has no Key"))?
+            xml::child_text(object, "Key")
+                .ok_or_else(|| xml::malformed_xml_error("an Object has no Key"))?
                 .to_owned(),
         );
     }
     if !(1..=PAGE_MAX).contains(&keys.len()) {
-        return Err(xml::malformed("expected 1 to 1,000 keys"));
+        return Err(xml::malformed_xml_error("expected 1 to 1,000 keys"));
     }
-    Ok((keys, xml::text(document.root_element(), "Quiet") == Some("true")))
+    Ok((keys, xml::child_text(document.root_element(), "Quiet") == Some("true")))
 }
 
-pub(super) async fn delete_many(server: &Server, call: &Call<'_>, payload: Payload<'_>) -> Reply {
-    let (keys, is_quiet) = keys_to_delete(&payload.text().await?)?;
+pub(super) async fn delete_many(
+    server: &Server,
+    call: &S3Request<'_>,
+    payload: Payload<'_>,
+) -> Reply {
+    let (keys, is_quiet) = keys_to_delete(&payload.read_text().await?)?;
     let deleted: Xml = keys
         .iter()
         .filter(|_| !is_quiet)
-        .map(|key| element("Key", key).within("Deleted"))
+        .map(|key| element("Key", key).wrap_in("Deleted"))
         .collect();
-    server.store.change(Command::Delete(call.bucket.clone(), keys, Condition::None)).await?;
-    Ok(deleted.response("DeleteResult"))
+    server.store.execute(Command::Delete(call.bucket.clone(), keys, Condition::None)).await?;
+    Ok(deleted.into_response("DeleteResult"))
 }

@@ -55,7 +55,7 @@ const UNSUPPORTED_HEADERS: [&str; 7] = [
 ];
 
 #[derive(Debug)]
-pub(super) struct Call<'h> {
+pub(super) struct S3Request<'h> {
     pub(super) head: &'h Parts,
     /// The decoded path, and its two parts. Either may be empty.
     pub(super) decoded: String,
@@ -69,18 +69,18 @@ pub(crate) fn now_ms() -> u64 {
     u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
 }
 
-pub(super) fn decode(text: &str) -> Result<String, Error> {
+pub(super) fn percent_decode(text: &str) -> Result<String, Error> {
     let decoded = percent_decode_str(text).decode_utf8();
     decoded.map(Into::into).map_err(|_| Error::new(400, "InvalidURI", "A key must be valid UTF-8"))
 }
 
-pub(super) fn unquoted(etag: &str) -> &str {
+pub(super) fn unquote_etag(etag: &str) -> &str {
     etag.trim().trim_start_matches("W/").trim_matches('"')
 }
 
-impl<'h> Call<'h> {
+impl<'h> S3Request<'h> {
     pub(super) fn parse(head: &'h Parts) -> Result<Self, Error> {
-        let decoded = decode(head.uri.path())?;
+        let decoded = percent_decode(head.uri.path())?;
         let rest = decoded.strip_prefix('/').unwrap_or_default();
         let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
         if key.len() > KEY_BYTES_MAX {
@@ -90,7 +90,7 @@ impl<'h> Call<'h> {
         let query: Vec<(String, String)> = query.into_owned().collect();
         // A signature must cover exactly the parameters that take effect.
         if query.iter().map(|(name, _)| name).collect::<BTreeSet<_>>().len() < query.len() {
-            return Err(Error::argument("A parameter appears twice"));
+            return Err(Error::invalid_argument("A parameter appears twice"));
         }
         let (bucket, key) = (bucket.to_owned(), key.to_owned());
         Ok(Self { head, decoded, bucket, key, query })
@@ -109,7 +109,7 @@ impl<'h> Call<'h> {
     }
 
     /// Returns an `x-amz-` header. Presigned URLs carry these in their query, which is signed too.
-    pub(super) fn option(&self, name: &str) -> Option<&str> {
+    pub(super) fn amz_header(&self, name: &str) -> Option<&str> {
         self.header(name).or_else(|| self.parameter(name).filter(|_| name.starts_with("x-amz-")))
     }
 
@@ -117,23 +117,23 @@ impl<'h> Call<'h> {
         self.query.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
-    pub(super) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, Error> {
+    pub(super) fn numeric_parameter<T: FromStr>(&self, name: &str) -> Result<Option<T>, Error> {
         let number =
             self.parameter(name).filter(|text| !text.is_empty()).map(str::parse).transpose();
-        number.map_err(|_| Error::argument(format!("{name} is not a valid number")))
+        number.map_err(|_| Error::invalid_argument(format!("{name} is not a valid number")))
     }
 
     /// Returns the bucket and the key of a copy's source.
     pub(super) fn copy_source(&self) -> Result<(String, String), Error> {
-        let source = self.option("x-amz-copy-source").unwrap_or_default();
+        let source = self.amz_header("x-amz-copy-source").unwrap_or_default();
         let source = source.strip_suffix("?versionId=null").unwrap_or(source);
         if source.contains("?versionId=") {
             return Err(Error::not_implemented("Versioning"));
         }
-        let source = decode(source)?;
+        let source = percent_decode(source)?;
         let parts = source.strip_prefix('/').unwrap_or(&source).split_once('/');
         let (bucket, key) =
-            parts.ok_or_else(|| Error::argument("x-amz-copy-source must be BUCKET/KEY"))?;
+            parts.ok_or_else(|| Error::invalid_argument("x-amz-copy-source must be BUCKET/KEY"))?;
         Ok((bucket.to_owned(), key.to_owned()))
     }
 
@@ -158,7 +158,7 @@ impl<'h> Call<'h> {
         }
         let in_query = self.query.iter().map(|(name, _)| name.as_str());
         for name in self.head.headers.keys().map(|name| name.as_str()).chain(in_query) {
-            let value = self.option(name).unwrap_or_default();
+            let value = self.amz_header(name).unwrap_or_default();
             let is_unsupported = match name {
                 "x-amz-acl" => value != "private" && value != "bucket-owner-full-control",
                 "x-amz-tagging" => !value.is_empty(),
@@ -173,10 +173,10 @@ impl<'h> Call<'h> {
     }
 
     pub(super) fn condition(&self) -> Result<Condition, Error> {
-        match (self.header("if-match"), self.header("if-none-match").map(unquoted)) {
+        match (self.header("if-match"), self.header("if-none-match").map(unquote_etag)) {
             (None, None) => Ok(Condition::None),
             (None, Some("*")) => Ok(Condition::Absent),
-            (Some(etag), None) => Ok(Condition::Matches(unquoted(etag).to_owned())),
+            (Some(etag), None) => Ok(Condition::Matches(unquote_etag(etag).to_owned())),
             _ => Err(Error::not_implemented("A write's If-None-Match, other than * alone,")),
         }
     }

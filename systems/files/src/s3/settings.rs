@@ -11,7 +11,7 @@ use super::cors::Cors;
 use super::error::Error;
 use super::lifecycle::Lifecycle;
 use super::payload::Payload;
-use super::request::Call;
+use super::request::S3Request;
 use super::{Reply, Server, buckets};
 use crate::supervisor::all_have_level;
 
@@ -66,9 +66,9 @@ pub(super) static ALL: [Descriptor; 3] = [
 ];
 
 impl Descriptor {
-    pub(super) async fn get(&self, server: &Server, call: &Call<'_>) -> Reply {
+    pub(super) async fn get(&self, server: &Server, call: &S3Request<'_>) -> Reply {
         let Some(document) = server.store.setting(&call.bucket, self.setting).await? else {
-            buckets::check(server, &call.bucket).await?;
+            buckets::check_exists(server, &call.bucket).await?;
             let text = format!("The bucket has no {} setting", self.subresource);
             return Err(Error::new(404, self.missing, text));
         };
@@ -78,19 +78,19 @@ impl Descriptor {
     pub(super) async fn put(
         &self,
         server: &Server,
-        call: &Call<'_>,
+        call: &S3Request<'_>,
         payload: Payload<'_>,
     ) -> Reply {
         let document = payload.text_up_to(self.bytes_max).await?;
         (self.validate)(&document, &call.bucket)?;
         check_level(server, &call.bucket).await?;
-        server.store.change(self.setting.put(&call.bucket, document)).await?;
+        server.store.execute(self.setting.put(&call.bucket, document)).await?;
         Ok(self.stored.into_response())
     }
 
-    pub(super) async fn delete(&self, server: &Server, call: &Call<'_>) -> Reply {
+    pub(super) async fn delete(&self, server: &Server, call: &S3Request<'_>) -> Reply {
         check_level(server, &call.bucket).await?;
-        server.store.change(self.setting.delete(&call.bucket)).await?;
+        server.store.execute(self.setting.delete(&call.bucket)).await?;
         Ok(StatusCode::NO_CONTENT.into_response())
     }
 }
@@ -98,7 +98,7 @@ impl Descriptor {
 /// Fails unless the bucket exists and every member can apply a change to its settings.
 async fn check_level(server: &Server, bucket: &str) -> Result<(), Error> {
     // The read comes first, since a new member knows the levels only after it reaches the leader.
-    buckets::check(server, bucket).await?;
+    buckets::check_exists(server, bucket).await?;
     let handle = server.handle.clone();
     let overview = spawn_blocking(move || handle.overview()).await.ok().flatten();
     if overview.is_some_and(|overview| all_have_level(&overview, SETTINGS_LEVEL)) {

@@ -19,21 +19,21 @@ const BUSY_IDLE_AFTER: Duration = Duration::from_millis(100);
 const IDLE_INTERVALS: usize = 50;
 
 /// A download, and the turn that it needs in order to read.
-pub(super) struct Stream {
+pub(super) struct DownloadStream {
     download: Download,
-    turns: Arc<Semaphore>,
-    turn: Option<OwnedSemaphorePermit>,
+    permits: Arc<Semaphore>,
+    permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Stream {
-    pub(super) const fn new(download: Download, turns: Arc<Semaphore>) -> Self {
-        Self { download, turns, turn: None }
+impl DownloadStream {
+    pub(super) const fn new(download: Download, permits: Arc<Semaphore>) -> Self {
+        Self { download, permits, permit: None }
     }
 
     /// Returns the next piece. It is a copy, since a slice would keep its whole shard in memory.
     async fn next(&mut self) -> Result<Option<Bytes>, Error> {
-        if self.turn.is_none() {
-            self.turn = Arc::clone(&self.turns).acquire_owned().await.ok();
+        if self.permit.is_none() {
+            self.permit = Arc::clone(&self.permits).acquire_owned().await.ok();
         }
         let piece = self.download.next_at_most(PIECE_BYTES).await?;
         Ok(piece.map(|piece| Bytes::copy_from_slice(&piece)))
@@ -70,12 +70,12 @@ impl Stream {
         for _ in 0..IDLE_INTERVALS {
             match timeout(BUSY_IDLE_AFTER, pieces.reserve()).await {
                 Ok(room) => return room.ok(),
-                Err(_) if self.turns.available_permits() == 0 => break,
+                Err(_) if self.permits.available_permits() == 0 => break,
                 Err(_) => {}
             }
         }
         self.download.pause();
-        self.turn = None;
+        self.permit = None;
         pieces.reserve().await.ok()
     }
 }

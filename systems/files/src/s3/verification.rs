@@ -8,18 +8,18 @@ use squall_shards::index::{Object, PAGE_MAX, Query, Rejection, Response};
 use super::Server;
 use super::checksum::{self, Checksum};
 use super::error::Error;
-use super::payload::{bad_digest, declared};
-use super::request::Call;
+use super::payload::{bad_digest, declared_checksum};
+use super::request::S3Request;
 
 /// Fails unless the chosen parts match the request's declarations. A checksum is verified by
 /// reading them again. If a part is replaced afterwards, its entity tag no longer matches.
 pub(super) async fn verify_parts(
     server: &Server,
-    call: &Call<'_>,
+    call: &S3Request<'_>,
     upload: &(String, u64),
     chosen: &[(u16, String)],
 ) -> Result<(), Error> {
-    let (size, declared) = (call.option("x-amz-mp-object-size"), declared(call)?);
+    let (size, declared) = (call.amz_header("x-amz-mp-object-size"), declared_checksum(call)?);
     if size.is_none() && declared.is_none() {
         return Ok(());
     }
@@ -32,13 +32,13 @@ pub(super) async fn verify_parts(
     let parts: Vec<_> =
         chosen.iter().map(take).collect::<Option<_>>().ok_or(Rejection::InvalidPart)?;
     if size.is_some_and(|size| size.parse() != Ok(parts.iter().map(Object::size).sum::<u64>())) {
-        return Err(Error::request("The parts do not add up to x-amz-mp-object-size"));
+        return Err(Error::invalid_request("The parts do not add up to x-amz-mp-object-size"));
     }
     let Some((name, mut whole, Some(value))) = declared else { return Ok(()) };
     // A composite checksum covers the checksums of the parts, and may end with their number.
-    let mut composite = Checksum::of(&name).ok_or_else(Error::unexpected)?;
+    let mut composite = Checksum::from_header(&name).ok_or_else(Error::unexpected)?;
     for part in &parts {
-        let mut own = Checksum::of(&name).ok_or_else(Error::unexpected)?;
+        let mut own = Checksum::from_header(&name).ok_or_else(Error::unexpected)?;
         let _turn = server.downloads.acquire().await;
         let mut download = server.store.download(part, Vec::new(), 0..part.size());
         while let Some(bytes) = download.next().await? {
@@ -47,7 +47,7 @@ pub(super) async fn verify_parts(
         }
         composite.update(&BASE64.decode(own.finish().as_bytes()).unwrap_or_default());
     }
-    let kind = call.option(&format!("{}type", checksum::PREFIX));
+    let kind = call.amz_header(&format!("{}type", checksum::PREFIX));
     let digest = value.strip_suffix(&format!("-{}", parts.len())).unwrap_or(value);
     let is_right = kind != Some("COMPOSITE") && value == whole.finish()
         || kind != Some("FULL_OBJECT") && digest == composite.finish();

@@ -26,39 +26,39 @@ pub(super) fn element(name: &str, text: impl Display) -> Xml {
             _ => escaped.push(c),
         }
     }
-    Xml(escaped).within(name)
+    Xml(escaped).wrap_in(name)
 }
 
 /// Returns an element with a Unix time in ms as ISO 8601.
-pub(super) fn time(name: &str, unix_ms: u64) -> Xml {
+pub(super) fn time_element(name: &str, unix_ms: u64) -> Xml {
     element(
         name,
         format!("{:.3}", Timestamp::from_millisecond(unix_ms.cast_signed()).unwrap_or_default()),
     )
 }
 
-pub(super) fn etag(etag: &str) -> Xml {
+pub(super) fn etag_element(etag: &str) -> Xml {
     element("ETag", format_args!("\"{etag}\""))
 }
 
-pub(super) fn owner(name: &str) -> Xml {
-    Xml::from_iter([element("ID", "squall"), element("DisplayName", "squall")]).within(name)
+pub(super) fn owner_element(name: &str) -> Xml {
+    Xml::from_iter([element("ID", "squall"), element("DisplayName", "squall")]).wrap_in(name)
 }
 
 impl Xml {
-    pub(super) fn within(self, name: &str) -> Self {
+    pub(super) fn wrap_in(self, name: &str) -> Self {
         Self(format!("<{name}>{}</{name}>", self.0))
     }
 
-    pub(super) fn response(self, root: &str) -> Response {
-        self.document(root, NAMESPACE)
+    pub(super) fn into_response(self, root: &str) -> Response {
+        self.into_document(root, NAMESPACE)
     }
 
-    pub(super) fn response_without_namespace(self, root: &str) -> Response {
-        self.document(root, "")
+    pub(super) fn into_response_without_namespace(self, root: &str) -> Response {
+        self.into_document(root, "")
     }
 
-    fn document(self, root: &str, attributes: &str) -> Response {
+    fn into_document(self, root: &str, attributes: &str) -> Response {
         let text = format!(
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<{root}{attributes}>{}</{root}>",
             self.0
@@ -73,7 +73,7 @@ impl FromIterator<Self> for Xml {
     }
 }
 
-pub(super) fn malformed(why: impl Display) -> Error {
+pub(super) fn malformed_xml_error(why: impl Display) -> Error {
     Error::new(400, "MalformedXML", format!("The XML is invalid: {why}"))
 }
 
@@ -85,7 +85,7 @@ pub(super) fn parse<'t>(text: &'t str, root: &str) -> Result<Document<'t>, Error
     for (at, tag) in text.split('<').skip(1).enumerate() {
         // End tags inside a processing instruction would hide the real depth.
         if at > 0 && tag.starts_with('?') {
-            return Err(malformed("it has a processing instruction"));
+            return Err(malformed_xml_error("it has a processing instruction"));
         }
         let is_empty = tag
             .split('>')
@@ -97,13 +97,15 @@ pub(super) fn parse<'t>(text: &'t str, root: &str) -> Result<Document<'t>, Error
             depth + usize::from(!is_empty)
         };
         if depth > DEPTH_MAX || tag.starts_with("!--") || tag.starts_with("![") {
-            return Err(malformed("it is nested too deeply, or has a comment or a CDATA section"));
+            return Err(malformed_xml_error(
+                "it is nested too deeply, or has a comment or a CDATA section",
+            ));
         }
     }
-    let document = Document::parse(text).map_err(malformed)?;
+    let document = Document::parse(text).map_err(malformed_xml_error)?;
     match document.root_element().has_tag_name(root) {
         true => Ok(document),
-        false => Err(malformed(format_args!("expected {root}"))),
+        false => Err(malformed_xml_error(format_args!("expected {root}"))),
     }
 }
 
@@ -125,12 +127,12 @@ pub(super) fn check_children(
         let name = child.tag_name().name();
         if child.is_text() {
             if child.text().is_some_and(|text| !text.trim().is_empty()) {
-                return Err(malformed(format_args!("unexpected text in {parent}")));
+                return Err(malformed_xml_error(format_args!("unexpected text in {parent}")));
             }
         } else if !repeated.contains(&name)
             && (!single.contains(&name) || children(node, name).count() > 1)
         {
-            return Err(malformed(format_args!("unexpected {name} in {parent}")));
+            return Err(malformed_xml_error(format_args!("unexpected {name} in {parent}")));
         }
     }
     Ok(())
@@ -140,7 +142,7 @@ pub(super) fn check_children(
 pub(super) fn leaf<'a>(node: Node<'a, '_>) -> Result<&'a str, Error> {
     match node.children().all(|child| child.is_text()) {
         true => Ok(node.text().unwrap_or_default()),
-        false => Err(malformed(format_args!("{} must be text", node.tag_name().name()))),
+        false => Err(malformed_xml_error(format_args!("{} must be text", node.tag_name().name()))),
     }
 }
 
@@ -149,6 +151,6 @@ pub(super) fn value<'a>(node: Node<'a, '_>, name: &'a str) -> Result<Option<&'a 
     children(node, name).next().map(leaf).transpose()
 }
 
-pub(super) fn text<'a>(node: Node<'a, '_>, name: &'a str) -> Option<&'a str> {
+pub(super) fn child_text<'a>(node: Node<'a, '_>, name: &'a str) -> Option<&'a str> {
     children(node, name).next()?.text()
 }

@@ -9,13 +9,13 @@ use crate::packet::CLAIM_BYTES_MAX;
 
 /// At most one claim about each member, with the number of times that it has been sent.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Gossip {
+pub(crate) struct GossipQueue {
     claims: BTreeMap<Arc<str>, (Claim, u32)>,
     /// The same counts and names, so that the claims that were sent least come first.
     order: BTreeSet<(u32, Arc<str>)>,
 }
 
-impl Gossip {
+impl GossipQueue {
     pub(crate) fn is_empty(&self) -> bool {
         self.claims.is_empty()
     }
@@ -29,7 +29,7 @@ impl Gossip {
     }
 
     /// Fills up a packet's claims. Each is dropped once it has been sent `limit` times.
-    pub(crate) fn fill(&mut self, claims: &mut Vec<Claim>, limit: u32) {
+    pub(crate) fn fill_packet(&mut self, claims: &mut Vec<Claim>, limit: u32) {
         let mut bytes: usize = claims.iter().map(Claim::bytes).sum();
         let mut again = Vec::new();
         while let Some((_, name)) = self.order.first()

@@ -31,6 +31,7 @@
 extern crate alloc;
 
 mod config;
+mod deprecated;
 mod gossip;
 mod packet;
 mod probe;

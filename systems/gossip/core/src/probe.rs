@@ -14,7 +14,7 @@ const RELAYS_MAX: usize = 1_024;
 #[derive(Clone, Debug)]
 pub(crate) struct Prober {
     /// Lifeguard's local health multiplier.
-    pub(crate) slowness: u64,
+    pub(crate) health_multiplier: u64,
     last_number: u32,
     /// The end of the current interval.
     next_probe: Instant,
@@ -46,7 +46,13 @@ impl Prober {
     pub(crate) fn new(first: Instant, random: &mut Random) -> Self {
         // A late response to an earlier incarnation must not match a new probe.
         let last_number = (random.next_u64() >> 32) as u32;
-        Self { slowness: 0, last_number, next_probe: first, current: None, relays: BTreeMap::new() }
+        Self {
+            health_multiplier: 0,
+            last_number,
+            next_probe: first,
+            current: None,
+            relays: BTreeMap::new(),
+        }
     }
 
     pub(crate) fn next_tick(&self) -> Instant {
@@ -58,11 +64,11 @@ impl Prober {
             .fold(self.next_probe, Instant::min)
     }
 
-    pub(crate) fn slow_down(&mut self, steps: u64, config: &Config) {
-        self.slowness = (self.slowness + steps).min(config.slowness_max);
+    pub(crate) fn raise_health_multiplier(&mut self, steps: u64, config: &Config) {
+        self.health_multiplier = (self.health_multiplier + steps).min(config.slowness_max);
     }
 
-    pub(crate) fn nacked(&mut self, number: u32, helper: &Identity) {
+    pub(crate) fn handle_nack(&mut self, number: u32, helper: &Identity) {
         if let Some(probe) = self.current.as_mut().filter(|probe| probe.number == number) {
             probe.helpers.retain(|name| *name != helper.name);
         }
@@ -82,11 +88,11 @@ impl Swim {
         }
         let timeout = self.prober.current.as_ref().and_then(|probe| probe.timeout);
         if timeout.is_some_and(|timeout| timeout <= now) {
-            self.ask_for_help(now);
+            self.send_indirect_probes(now);
         } else if self.prober.next_probe <= now {
             if let Some(failed) = self.prober.current.take() {
                 // Silent helpers suggest that the fault lies with this member.
-                self.prober.slow_down(failed.helpers.len() as u64, &self.config);
+                self.prober.raise_health_multiplier(failed.helpers.len() as u64, &self.config);
                 self.accuse(failed.target, State::Suspect, now);
             }
             self.begin_probe(now);
@@ -94,17 +100,17 @@ impl Swim {
     }
 
     fn begin_probe(&mut self, now: Instant) {
-        let stretch = 1 + self.prober.slowness;
-        self.prober.next_probe = now + self.config.probe_interval.times(stretch);
+        let stretch = 1 + self.prober.health_multiplier;
+        self.prober.next_probe = now + self.config.probe_interval.saturating_mul(stretch);
         let target = self.table.next_target(&mut self.random).cloned();
-        let Some(target) = target.filter(|_| self.own.state != State::Left) else { return };
+        let Some(target) = target.filter(|_| self.own_claim.state != State::Left) else { return };
         let number = self.prober.next_number();
         self.send(&target.member, Body::Ping(number, Arc::clone(&target.member.name)));
-        let timeout = Some(now + self.config.probe_timeout.times(stretch));
+        let timeout = Some(now + self.config.probe_timeout.saturating_mul(stretch));
         self.prober.current = Some(Probe { number, target, timeout, helpers: Vec::new() });
     }
 
-    fn ask_for_help(&mut self, now: Instant) {
+    fn send_indirect_probes(&mut self, now: Instant) {
         let Some(mut probe) = self.prober.current.take() else { return };
         let target = &probe.target.member;
         self.send(target, Body::Ping(probe.number, Arc::clone(&target.name)));
@@ -118,7 +124,7 @@ impl Swim {
         self.prober.current = Some(Probe { timeout: None, ..probe });
     }
 
-    pub(crate) fn relay(&mut self, origin: (Identity, u32), target: &Identity, now: Instant) {
+    pub(crate) fn begin_relay(&mut self, origin: (Identity, u32), target: &Identity, now: Instant) {
         if self.prober.relays.len() < RELAYS_MAX {
             let number = self.prober.next_number();
             // The nack must arrive before the requester's interval ends.
@@ -135,9 +141,9 @@ impl Swim {
         }
     }
 
-    pub(crate) fn acknowledged(&mut self, number: u32) {
+    pub(crate) fn handle_ack(&mut self, number: u32) {
         if self.prober.current.take_if(|probe| probe.number == number).is_some() {
-            self.prober.slowness = self.prober.slowness.saturating_sub(1);
+            self.prober.health_multiplier = self.prober.health_multiplier.saturating_sub(1);
         }
         self.end_relay(number, Body::Ack);
     }

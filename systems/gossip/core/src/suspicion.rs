@@ -24,33 +24,35 @@ pub(crate) struct Suspicion {
     /// The first accuser, and those that have confirmed it.
     accusers: Vec<Arc<str>>,
     /// The number of confirmations that the group's size allows for.
-    expected: usize,
-    shortest: Duration,
-    longest: Duration,
+    expected_confirmations: usize,
+    min_timeout: Duration,
+    max_timeout: Duration,
 }
 
 impl Suspicion {
     pub(crate) fn new(config: &Config, members: usize, now: Instant) -> Self {
         let digits = (log2(members) * ONE / log2(10)).max(ONE);
-        let shortest =
-            Duration(config.probe_interval.times(config.suspicion_factor).0 / ONE * digits);
-        let longest = shortest.times(config.unconfirmed_factor.max(1));
+        let min_timeout = Duration(
+            config.probe_interval.saturating_mul(config.suspicion_factor).0 / ONE * digits,
+        );
+        let max_timeout = min_timeout.saturating_mul(config.unconfirmed_factor.max(1));
         // Neither the suspect nor its first accuser can confirm.
-        let expected = CONFIRMATIONS.min(members.saturating_sub(2));
-        Self { since: now, accusers: Vec::new(), expected, shortest, longest }
+        let expected_confirmations = CONFIRMATIONS.min(members.saturating_sub(2));
+        Self { since: now, accusers: Vec::new(), expected_confirmations, min_timeout, max_timeout }
     }
 
     /// Records an accuser. Returns whether it is news that other members need.
     pub(crate) fn confirm(&mut self, accuser: Option<&Arc<str>>) -> bool {
-        let is_needed = self.accusers.len() <= self.expected;
+        let is_needed = self.accusers.len() <= self.expected_confirmations;
         let new = accuser.filter(|name| is_needed && !self.accusers.contains(name));
         self.accusers.extend(new.cloned());
         new.is_some()
     }
 
     pub(crate) fn deadline(&self) -> Instant {
-        let share = (log2(self.accusers.len().max(1)) * ONE).checked_div(log2(self.expected + 1));
-        let saved = (self.longest.0 - self.shortest.0) / ONE * share.unwrap_or(ONE);
-        self.since + Duration(self.longest.0 - saved)
+        let share = (log2(self.accusers.len().max(1)) * ONE)
+            .checked_div(log2(self.expected_confirmations + 1));
+        let saved = (self.max_timeout.0 - self.min_timeout.0) / ONE * share.unwrap_or(ONE);
+        self.since + Duration(self.max_timeout.0 - saved)
     }
 }

@@ -6,11 +6,11 @@ use alloc::vec::Vec;
 
 use squall_node::{Duration, Instant, Random};
 
-use crate::gossip::Gossip;
+use crate::gossip::GossipQueue;
 use crate::probe::Prober;
 use crate::suspicion::Suspicion;
 use crate::sync::Syncer;
-use crate::table::Table;
+use crate::table::MemberTable;
 use crate::{Body, Claim, Config, Identity, MEMBERS_MAX, Packet, State};
 
 /// Work for the host.
@@ -36,13 +36,13 @@ pub enum Output {
 #[derive(Clone, Debug)]
 pub struct Swim {
     pub(crate) config: Config,
-    pub(crate) own: Claim,
+    pub(crate) own_claim: Claim,
     pub(crate) random: Random,
-    pub(crate) table: Table,
+    pub(crate) table: MemberTable,
     pub(crate) prober: Prober,
     pub(crate) syncer: Syncer,
     suspicions: BTreeMap<Arc<str>, Suspicion>,
-    gossip: Gossip,
+    gossip: GossipQueue,
     next_gossip: Instant,
     output: Vec<Output>,
 }
@@ -51,9 +51,10 @@ impl Swim {
     /// Creates a group of one. `seed` must differ between members, and between restarts.
     #[must_use]
     pub fn new(identity: Identity, config: Config, seed: u64, now: Instant) -> Self {
-        let own = Claim { member: identity, incarnation: 0, state: State::Alive, accuser: None };
-        let (mut random, mut table) = (Random::new(seed), Table::default());
-        table.set_own(own.clone());
+        let own_claim =
+            Claim { member: identity, incarnation: 0, state: State::Alive, accuser: None };
+        let (mut random, mut table) = (Random::new(seed), MemberTable::default());
+        table.set_own_claim(own_claim.clone());
         // Members that start together must not act in step.
         let mut soon = |interval: Duration| now + Duration(random.below(interval.0.max(1)));
         let (probe_at, sync_at) = (soon(config.probe_interval), soon(config.sync_interval));
@@ -61,7 +62,7 @@ impl Swim {
         let (suspicions, gossip, output) = Default::default();
         Self {
             config,
-            own,
+            own_claim,
             random,
             table,
             prober,
@@ -76,18 +77,18 @@ impl Swim {
     /// Announces that this member is leaving. The host should keep it running for a few gossip
     /// intervals.
     pub fn leave(&mut self) {
-        self.set_own(self.own.incarnation, State::Left);
+        self.set_own_claim(self.own_claim.incarnation, State::Left);
     }
 
     /// Returns the latest claim about each member, this one included, ordered by name.
     pub fn members(&self) -> impl Iterator<Item = &Claim> {
-        self.table.after("")
+        self.table.claims_after("")
     }
 
     /// Returns the number of extra intervals by which this member currently stretches its probes.
     #[must_use]
-    pub const fn slowness(&self) -> u64 {
-        self.prober.slowness
+    pub const fn health_multiplier(&self) -> u64 {
+        self.prober.health_multiplier
     }
 
     /// Removes and returns the pending work.
@@ -127,7 +128,7 @@ impl Swim {
     pub fn receive(&mut self, packet: Packet, now: Instant) {
         let Packet { sender, body, claims } = packet;
         let from = sender.member.clone();
-        self.accept(sender, true, now);
+        self.apply_claim(sender, true, now);
         let is_page = matches!(body, Body::Page(..));
         for mut claim in claims {
             let known = self.table.get(&claim.member.name).map(|known| known.state);
@@ -136,30 +137,30 @@ impl Swim {
                 claim.state = State::Suspect;
             }
             // The members in a page are new only to this one.
-            self.accept(claim, !is_page || known.is_some(), now);
+            self.apply_claim(claim, !is_page || known.is_some(), now);
         }
         match body {
-            Body::Ping(number, name) if name == self.own.member.name => {
+            Body::Ping(number, name) if name == self.own_claim.member.name => {
                 self.send(&from, Body::Ack(number));
             }
-            Body::PingFor(number, target) => self.relay((from, number), &target, now),
-            Body::Ack(number) => self.acknowledged(number),
-            Body::Nack(number) => self.prober.nacked(number, &from),
+            Body::PingFor(number, target) => self.begin_relay((from, number), &target, now),
+            Body::Ack(number) => self.handle_ack(number),
+            Body::Nack(number) => self.prober.handle_nack(number, &from),
             Body::Pull(after, digest) => self.send_page(&from, after, digest),
-            Body::Page(after, next) => self.page_received(&from, &after, next, now),
+            Body::Page(after, next) => self.handle_page(&from, &after, next, now),
             Body::Ping(..) | Body::Gossip => {}
         }
     }
 
     pub(crate) fn accuse(&mut self, claim: Claim, state: State, now: Instant) {
-        let accuser = Some(Arc::clone(&self.own.member.name));
-        self.accept(Claim { state, accuser, ..claim }, true, now);
+        let accuser = Some(Arc::clone(&self.own_claim.member.name));
+        self.apply_claim(Claim { state, accuser, ..claim }, true, now);
     }
 
     /// Applies a claim if it is news, and then passes it on if `spreads` is set.
-    fn accept(&mut self, claim: Claim, spreads: bool, now: Instant) {
+    fn apply_claim(&mut self, claim: Claim, spreads: bool, now: Instant) {
         let name = Arc::clone(&claim.member.name);
-        if name == self.own.member.name {
+        if name == self.own_claim.member.name {
             return self.refute(claim);
         }
         let is_change = match self.table.get(&name) {
@@ -192,41 +193,41 @@ impl Swim {
 
     /// Overrides a claim about this member, unless it is outdated or true (SWIM §4.2).
     fn refute(&mut self, claim: Claim) {
-        let is_moved = claim.member != self.own.member && !self.own.overrides(&claim);
-        if self.own.state == State::Left || !(claim.overrides(&self.own) || is_moved) {
+        let is_moved = claim.member != self.own_claim.member && !self.own_claim.overrides(&claim);
+        if self.own_claim.state == State::Left || !(claim.overrides(&self.own_claim) || is_moved) {
             return;
         }
         // No member ever gets this far by counting.
         let Some(incarnation) = claim.incarnation.checked_add(1) else { return };
-        self.set_own(incarnation, State::Alive);
+        self.set_own_claim(incarnation, State::Alive);
         if claim.state != State::Alive {
-            self.prober.slow_down(1, &self.config);
+            self.prober.raise_health_multiplier(1, &self.config);
         }
         self.output.push(Output::Refuted(claim));
     }
 
-    fn set_own(&mut self, incarnation: u64, state: State) {
-        (self.own.incarnation, self.own.state) = (incarnation, state);
-        self.table.set_own(self.own.clone());
-        self.gossip.push(self.own.clone());
+    fn set_own_claim(&mut self, incarnation: u64, state: State) {
+        (self.own_claim.incarnation, self.own_claim.state) = (incarnation, state);
+        self.table.set_own_claim(self.own_claim.clone());
+        self.gossip.push(self.own_claim.clone());
     }
 
     /// Sends a packet with as much gossip as fits.
     pub(crate) fn send(&mut self, to: &Identity, body: Body) {
-        let mut claims = Vec::from_iter(self.correction(to));
+        let mut claims = Vec::from_iter(self.claim_to_refute(to));
         let digits = self.table.live_count().ilog10() + 1;
-        self.gossip.fill(&mut claims, self.config.retransmit_factor * digits);
+        self.gossip.fill_packet(&mut claims, self.config.retransmit_factor * digits);
         self.send_claims(&to.address, body, claims);
     }
 
     /// Returns the claim about `member` that it needs to refute, if there is one (Lifeguard).
-    pub(crate) fn correction(&self, member: &Identity) -> Option<Claim> {
+    pub(crate) fn claim_to_refute(&self, member: &Identity) -> Option<Claim> {
         let known = self.table.get(&member.name);
         known.filter(|known| known.state != State::Alive || known.member != *member).cloned()
     }
 
     pub(crate) fn send_claims(&mut self, address: &Arc<str>, body: Body, claims: Vec<Claim>) {
-        let packet = Packet { sender: self.own.clone(), body, claims };
+        let packet = Packet { sender: self.own_claim.clone(), body, claims };
         self.output.push(Output::Send(Arc::clone(address), packet));
     }
 }

@@ -44,7 +44,7 @@ impl Swim {
     /// Joins the group of the member at `address`. All such addresses are tried until one responds,
     /// and occasionally afterwards.
     pub fn join(&mut self, address: &str) {
-        if address != &*self.own.member.address
+        if address != &*self.own_claim.member.address
             && self.syncer.seeds.iter().all(|it| **it != *address)
         {
             self.syncer.seeds.push(address.into());
@@ -58,34 +58,38 @@ impl Swim {
         }
         if let Some(transfer) = self.syncer.transfer.take() {
             if transfer.attempts < ATTEMPTS_MAX {
-                self.pull(transfer, now);
+                self.request_page(transfer, now);
             }
             return;
         }
         let is_joining = !self.syncer.has_joined && !self.syncer.seeds.is_empty();
         self.syncer.next_sync =
             now + if is_joining { self.config.probe_interval } else { self.config.sync_interval };
-        if self.own.state == State::Left {
+        if self.own_claim.state == State::Left {
             return;
         }
-        self.table.forget(
-            &self.own.member.name,
+        self.table.remove_expired(
+            &self.own_claim.member.name,
             Instant(now.0.saturating_sub(self.config.forget_after.0)),
         );
-        self.call_the_dead();
+        self.ping_dead_member();
         let seed = self.random.pick(&self.syncer.seeds).cloned();
         // The whole group asks each seed about once per interval.
         let asks_seed = is_joining || self.random.below(self.table.live_count() as u64) == 0;
         let peer = self.table.sample(1, "", &mut self.random).pop().map(|it| it.member.address);
         if let Some(address) = seed.filter(|_| asks_seed).or(peer) {
-            self.pull(Transfer { address, after: "".into(), attempts: 0, retry_at: now }, now);
+            self.request_page(
+                Transfer { address, after: "".into(), attempts: 0, retry_at: now },
+                now,
+            );
         }
     }
 
     /// Pings a dead member, which may only be cut off. The whole group pings each about once per
     /// interval.
-    fn call_the_dead(&mut self) {
-        let dead: Vec<_> = self.table.after("").filter(|it| it.state == State::Dead).collect();
+    fn ping_dead_member(&mut self) {
+        let dead: Vec<_> =
+            self.table.claims_after("").filter(|it| it.state == State::Dead).collect();
         if self.random.below(self.table.live_count() as u64) < dead.len() as u64
             && let Some(member) = self.random.pick(&dead).map(|claim| claim.member.clone())
         {
@@ -93,7 +97,7 @@ impl Swim {
         }
     }
 
-    fn pull(&mut self, transfer: Transfer, now: Instant) {
+    fn request_page(&mut self, transfer: Transfer, now: Instant) {
         let request = Body::Pull(Arc::clone(&transfer.after), self.table.digest());
         self.send_claims(&transfer.address, request, Vec::new());
         let (attempts, retry_at) = (transfer.attempts + 1, now + self.config.probe_timeout);
@@ -101,8 +105,11 @@ impl Swim {
     }
 
     pub(crate) fn send_page(&mut self, to: &Identity, after: Arc<str>, digest: u64) {
-        let mut rest =
-            self.table.after(&after).take_while(|_| digest != self.table.digest()).peekable();
+        let mut rest = self
+            .table
+            .claims_after(&after)
+            .take_while(|_| digest != self.table.digest())
+            .peekable();
         let (mut claims, mut bytes) = (Vec::new(), 0);
         while let Some(claim) = rest.next_if(|claim| bytes + claim.bytes() <= CLAIM_BYTES_MAX) {
             bytes += claim.bytes();
@@ -114,7 +121,7 @@ impl Swim {
         self.send_claims(&to.address, Body::Page(after, next), claims);
     }
 
-    pub(crate) fn page_received(
+    pub(crate) fn handle_page(
         &mut self,
         from: &Identity,
         after: &str,
@@ -128,7 +135,7 @@ impl Swim {
         match next {
             Some(after) => {
                 let address = Arc::clone(&from.address);
-                self.pull(Transfer { address, after, attempts: 0, retry_at: now }, now);
+                self.request_page(Transfer { address, after, attempts: 0, retry_at: now }, now);
             }
             None => self.syncer.has_joined = true,
         }

@@ -11,7 +11,7 @@ use crate::Claim;
 
 /// The latest claim about each member, this one included.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Table {
+pub(crate) struct MemberTable {
     /// The claims, and when each was accepted.
     rows: BTreeMap<Arc<str>, (Claim, Instant)>,
     /// The names of the other live members, in the order of probing.
@@ -22,18 +22,18 @@ pub(crate) struct Table {
     digest: u64,
 }
 
-fn hash(claim: &Claim) -> u64 {
+fn hash_claim(claim: &Claim) -> u64 {
     // A suspicion changes the hash, so that it still reaches its subject if all gossip was lost.
     let version = mix(claim.incarnation) ^ u64::from(claim.state == crate::State::Suspect);
     let hash = mix(hash_text(&claim.member.name) ^ version);
     if claim.state.is_live() { hash } else { 0 }
 }
 
-fn below(random: &mut Random, bound: usize) -> usize {
+fn random_below(random: &mut Random, bound: usize) -> usize {
     usize::try_from(random.below(bound as u64)).expect("it is below a usize")
 }
 
-impl Table {
+impl MemberTable {
     pub(crate) fn get(&self, name: &str) -> Option<&Claim> {
         self.rows.get(name).map(|(claim, _)| claim)
     }
@@ -52,12 +52,12 @@ impl Table {
     }
 
     /// Returns the claims about the members whose names follow `name`, in order.
-    pub(crate) fn after(&self, name: &str) -> impl Iterator<Item = &Claim> + use<'_> {
+    pub(crate) fn claims_after(&self, name: &str) -> impl Iterator<Item = &Claim> + use<'_> {
         self.rows.range::<str, _>((Bound::Excluded(name), Bound::Unbounded)).map(|(_, row)| &row.0)
     }
 
     /// Stores this member's claim about itself.
-    pub(crate) fn set_own(&mut self, claim: Claim) {
+    pub(crate) fn set_own_claim(&mut self, claim: Claim) {
         self.store(claim, Instant(0));
     }
 
@@ -66,7 +66,7 @@ impl Table {
         let (name, is_live) = (Arc::clone(&claim.member.name), claim.state.is_live());
         let was_live = self.store(claim, now).is_some_and(|old| old.state.is_live());
         if is_live && !was_live {
-            let at = below(random, self.ring.len() + 1);
+            let at = random_below(random, self.ring.len() + 1);
             self.ring.insert(at, name);
             self.next += usize::from(at < self.next);
         } else if was_live
@@ -79,9 +79,9 @@ impl Table {
     }
 
     fn store(&mut self, claim: Claim, now: Instant) -> Option<Claim> {
-        self.digest ^= hash(&claim);
+        self.digest ^= hash_claim(&claim);
         let (old, _) = self.rows.insert(Arc::clone(&claim.member.name), (claim, now))?;
-        self.digest ^= hash(&old);
+        self.digest ^= hash_claim(&old);
         Some(old)
     }
 
@@ -99,13 +99,13 @@ impl Table {
     /// Returns up to `count` different live members at random, other than this one and `except`.
     pub(crate) fn sample(&self, count: usize, except: &str, random: &mut Random) -> Vec<Claim> {
         // The ring is in random order, so consecutive members are a random sample.
-        let (before, after) = self.ring.split_at(below(random, self.ring.len().max(1)));
+        let (before, after) = self.ring.split_at(random_below(random, self.ring.len().max(1)));
         let names = after.iter().chain(before).filter(|name| ***name != *except);
         names.take(count).filter_map(|name| self.get(name).cloned()).collect()
     }
 
     /// Removes the other members that stopped being live before `time`.
-    pub(crate) fn forget(&mut self, own: &str, time: Instant) {
+    pub(crate) fn remove_expired(&mut self, own: &str, time: Instant) {
         self.rows
             .retain(|name, (claim, at)| claim.state.is_live() || *at >= time || **name == *own);
     }

@@ -18,13 +18,13 @@ use std::time::Instant;
 
 use squall_node::{Refusal, View, code};
 use squall_replica::{Message, summary};
-use squall_tcp::{Door, Step, Takes};
+use squall_tcp::{DecodeStep, Protocol, RequestReadiness};
 
-use self::request::{LINE_MAX, ParseError, Request, read};
+use self::request::{LINE_MAX, ParseError, Request, parse_request};
 use self::server::Shared;
 pub use self::session::Session;
-use self::session::{Expected, Skipping};
-use crate::door::Word;
+use self::session::{ExpectedResponse, Skipping};
+use crate::service::ServiceMessage;
 use crate::{Command, Put, Retry};
 
 /// Size limits configured by the operator.
@@ -48,7 +48,7 @@ impl Default for Limits {
 #[derive(Clone, Debug)]
 pub struct Beanstalk {
     limits: Limits,
-    began: Instant,
+    started: Instant,
     shared: Shared,
 }
 
@@ -57,87 +57,87 @@ impl Beanstalk {
     #[must_use]
     #[allow(clippy::disallowed_methods, reason = "the port reports its uptime")]
     pub fn new(limits: Limits) -> Self {
-        Self { limits, began: Instant::now(), shared: Shared::new() }
+        Self { limits, started: Instant::now(), shared: Shared::new() }
     }
 }
 
 const BAD_FORMAT: &str = "BAD_FORMAT";
 
-fn say<M>(used: usize, text: &str) -> Step<M> {
-    Step::Say { used, bytes: format!("{text}\r\n").into_bytes() }
+fn reply_step<M>(used: usize, text: &str) -> DecodeStep<M> {
+    DecodeStep::Say { used, bytes: format!("{text}\r\n").into_bytes() }
 }
 
-impl Door for Beanstalk {
-    type Message = Message<Word>;
+impl Protocol for Beanstalk {
+    type Message = Message<ServiceMessage>;
     type Client = Session;
 
-    fn decode(&self, client: &mut Session, bytes: &[u8]) -> Step<Message<Word>> {
-        client.enter(&self.shared);
-        if let Some(step) = pass(client, bytes) {
+    fn decode(&self, client: &mut Session, bytes: &[u8]) -> DecodeStep<Message<ServiceMessage>> {
+        client.register(&self.shared);
+        if let Some(step) = skip_refused(client, bytes) {
             return step;
         }
         let Some(end) = bytes.windows(2).take(LINE_MAX - 1).position(|it| it == b"\r\n") else {
             if bytes.len() < LINE_MAX {
-                return Step::More;
+                return DecodeStep::More;
             }
-            client.passing = Skipping::Line;
-            return Step::Say { used: LINE_MAX - 1, bytes: Vec::new() };
+            client.skipping = Skipping::Line;
+            return DecodeStep::Say { used: LINE_MAX - 1, bytes: Vec::new() };
         };
         let (line, rest) = (&bytes[..end], &bytes[end + 2..]);
         // This looks like HTTP, which may be a cross-protocol request from a web page.
         if [&b"POST "[..], b"GET ", b"Host:"].iter().any(|word| line.starts_with(word)) {
-            return Step::Close { bytes: Vec::new() };
+            return DecodeStep::Close { bytes: Vec::new() };
         }
-        match read(line) {
-            Err(ParseError::Unknown) => say(end + 2, "UNKNOWN_COMMAND"),
-            Err(ParseError::Format) => say(end + 2, BAD_FORMAT),
+        match parse_request(line) {
+            Err(ParseError::Unknown) => reply_step(end + 2, "UNKNOWN_COMMAND"),
+            Err(ParseError::Format) => reply_step(end + 2, BAD_FORMAT),
             Ok(request) => {
                 if let Request::Put { size, ends, .. } = request {
                     if size > self.limits.job_bytes {
-                        client.passing = Skipping::Body(u64::from(size) + 2);
-                        return Step::Say { used: end + 2, bytes: Vec::new() };
+                        client.skipping = Skipping::Body(u64::from(size) + 2);
+                        return DecodeStep::Say { used: end + 2, bytes: Vec::new() };
                     }
                     if !ends {
-                        return say(end + 2, BAD_FORMAT);
+                        return reply_step(end + 2, BAD_FORMAT);
                     }
                     if rest.len() < size as usize + 2 {
-                        return Step::More;
+                        return DecodeStep::More;
                     }
                 }
-                self.shared.lock().count(&request);
+                self.shared.lock().count_request(&request);
                 self.serve(client, end + 2, request, rest)
             }
         }
     }
 
-    fn encode(&self, _: &Session, _: Result<Message<Word>, Refusal>, _: &mut Vec<u8>) {
+    fn encode(&self, _: &Session, _: Result<Message<ServiceMessage>, Refusal>, _: &mut Vec<u8>) {
         unreachable!("responses are matched by request number in `answer`");
     }
 
     fn asked(&self, client: &mut Session, number: u64) {
-        client.asked(number);
+        client.record_request(number);
     }
 
     fn answer(
         &self,
         client: &mut Session,
         number: u64,
-        answer: Result<Message<Word>, Refusal>,
+        answer: Result<Message<ServiceMessage>, Refusal>,
         out: &mut Vec<u8>,
-    ) -> Option<Message<Word>> {
+    ) -> Option<Message<ServiceMessage>> {
         let answer = match answer {
-            Ok(Message::Client(Word::Answer(answer))) => Ok(answer),
+            Ok(Message::Client(ServiceMessage::Answer(answer))) => Ok(answer),
             Ok(_) => {
                 let text = "unexpected response from the node".to_owned();
                 Err(Refusal { code: code::CRASH, text })
             }
             Err(refusal) => Err(refusal),
         };
-        client.answer(number, answer, self, out).map(Message::Client)
+        client.handle_response(number, answer, self, out).map(Message::Client)
     }
 
-    fn takes(&self, client: &Session) -> Takes {
-        client.takes()
+    fn takes(&self, client: &Session) -> RequestReadiness {
+        client.readiness()
     }
 
     fn full(&self) -> Vec<u8> {
@@ -166,74 +166,74 @@ impl Door for Beanstalk {
 }
 
 /// Skips the remaining bytes of a request that was refused before it was fully read.
-fn pass<M>(client: &mut Session, bytes: &[u8]) -> Option<Step<M>> {
+fn skip_refused<M>(client: &mut Session, bytes: &[u8]) -> Option<DecodeStep<M>> {
     let nothing = |used| match used {
-        0 => Step::More,
-        _ => Step::Say { used, bytes: Vec::new() },
+        0 => DecodeStep::More,
+        _ => DecodeStep::Say { used, bytes: Vec::new() },
     };
-    Some(match client.passing {
+    Some(match client.skipping {
         Skipping::Nothing => return None,
         Skipping::Line => match bytes.windows(2).position(|it| it == b"\r\n") {
             Some(end) => {
-                client.passing = Skipping::Nothing;
-                say(end + 2, BAD_FORMAT)
+                client.skipping = Skipping::Nothing;
+                reply_step(end + 2, BAD_FORMAT)
             }
             None => nothing(bytes.len() - usize::from(bytes.ends_with(b"\r"))),
         },
         Skipping::Body(left) => {
             let used = bytes.len().min(usize::try_from(left).unwrap_or(usize::MAX));
             let left = left - used as u64;
-            client.passing = if left == 0 { Skipping::Nothing } else { Skipping::Body(left) };
-            if left == 0 { say(used, "JOB_TOO_BIG") } else { nothing(used) }
+            client.skipping = if left == 0 { Skipping::Nothing } else { Skipping::Body(left) };
+            if left == 0 { reply_step(used, "JOB_TOO_BIG") } else { nothing(used) }
         }
     })
 }
 
 impl Beanstalk {
-    /// Handles a request locally or forwards it to the node. For `put`, `rest` starts with the job
-    /// body.
+    /// Handles a request locally or forwards it to the node. For `build_put`, `rest` starts with
+    /// the job body.
     fn serve(
         &self,
         client: &mut Session,
         used: usize,
         request: Request<'_>,
         rest: &[u8],
-    ) -> Step<Message<Word>> {
+    ) -> DecodeStep<Message<ServiceMessage>> {
         let (used, expected, word) = match request {
             Request::Put { size, .. } => {
                 let size = size as usize;
                 let used = used + size + 2;
                 if rest[size..size + 2] != *b"\r\n" {
-                    return say(used, "EXPECTED_CRLF");
+                    return reply_step(used, "EXPECTED_CRLF");
                 }
-                (used, Expected::Put, self.put(client, request, &rest[..size]))
+                (used, ExpectedResponse::Put, self.build_put(client, request, &rest[..size]))
             }
-            Request::Quit => return Step::Close { bytes: Vec::new() },
+            Request::Quit => return DecodeStep::Close { bytes: Vec::new() },
             Request::Pause { tube, delay } => {
                 let is_used = self.shared.lock().tubes.contains_key(tube);
-                let (tube, pause_ms) = (tube.to_owned(), ms(delay));
+                let (tube, pause_ms) = (tube.to_owned(), seconds_to_ms(delay));
                 let command = Command::Pause { tube, pause_ms, is_used };
-                (used, Expected::Done("PAUSED"), Word::Command(command))
+                (used, ExpectedResponse::Done("PAUSED"), ServiceMessage::Command(command))
             }
-            _ => match client.ask(request) {
+            _ => match client.translate_request(request) {
                 Ok((expected, word)) => (used, expected, word),
-                Err(bytes) => return Step::Say { used, bytes },
+                Err(bytes) => return DecodeStep::Say { used, bytes },
             },
         };
         client.expect(expected);
-        Step::Ask { used, request: Message::Client(word) }
+        DecodeStep::Ask { used, request: Message::Client(word) }
     }
 
-    fn put(&self, client: &mut Session, request: Request<'_>, body: &[u8]) -> Word {
+    fn build_put(&self, client: &mut Session, request: Request<'_>, body: &[u8]) -> ServiceMessage {
         let Request::Put { priority, delay, lease, .. } = request else {
             unreachable!("only called for put requests");
         };
-        client.is_producer();
-        Word::Command(Command::Put(Box::new(Put {
-            tube: client.used().to_owned(),
+        client.mark_producer();
+        ServiceMessage::Command(Command::Put(Box::new(Put {
+            tube: client.used_tube().to_owned(),
             priority,
-            delay_ms: ms(delay),
-            lease_ms: ms(lease.max(1)),
+            delay_ms: seconds_to_ms(delay),
+            lease_ms: seconds_to_ms(lease.max(1)),
             body: body.into(),
             kind: String::new(),
             key: String::new(),
@@ -244,6 +244,6 @@ impl Beanstalk {
     }
 }
 
-fn ms(seconds: u32) -> u64 {
+fn seconds_to_ms(seconds: u32) -> u64 {
     u64::from(seconds) * 1_000
 }

@@ -61,40 +61,40 @@ pub(super) enum ParseError {
     Format,
 }
 
-type Read = for<'l> fn(&'l [u8]) -> Option<Request<'l>>;
+type ArgsParser = for<'l> fn(&'l [u8]) -> Option<Request<'l>>;
 
 /// The prefix of each request, with the parser for the rest of the line. The first match wins.
-const REQUESTS: &[(&[u8], Read)] = &[
-    (b"put ", put),
-    (b"reserve-with-timeout ", reserve_for),
-    (b"reserve-job ", |rest| whole(rest).map(Request::ReserveJob)),
-    (b"reserve", |rest| alone(rest, Request::Reserve { wait: None, is_timed: false })),
-    (b"delete ", |rest| whole(rest).map(Request::Delete)),
-    (b"release ", release),
-    (b"bury ", bury),
-    (b"touch ", |rest| whole(rest).map(Request::Touch)),
-    (b"peek-ready", |rest| alone(rest, Request::PeekFirst(Status::Ready))),
-    (b"peek-delayed", |rest| alone(rest, Request::PeekFirst(Status::Delayed))),
-    (b"peek-buried", |rest| alone(rest, Request::PeekFirst(Status::Buried))),
-    (b"peek ", |rest| whole(rest).map(Request::Peek)),
+const REQUESTS: &[(&[u8], ArgsParser)] = &[
+    (b"put ", parse_put),
+    (b"reserve-with-timeout ", parse_reserve_with_timeout),
+    (b"reserve-job ", |rest| parse_last_u64(rest).map(Request::ReserveJob)),
+    (b"reserve", |rest| expect_no_args(rest, Request::Reserve { wait: None, is_timed: false })),
+    (b"delete ", |rest| parse_last_u64(rest).map(Request::Delete)),
+    (b"release ", parse_release),
+    (b"bury ", parse_bury),
+    (b"touch ", |rest| parse_last_u64(rest).map(Request::Touch)),
+    (b"peek-ready", |rest| expect_no_args(rest, Request::PeekFirst(Status::Ready))),
+    (b"peek-delayed", |rest| expect_no_args(rest, Request::PeekFirst(Status::Delayed))),
+    (b"peek-buried", |rest| expect_no_args(rest, Request::PeekFirst(Status::Buried))),
+    (b"peek ", |rest| parse_last_u64(rest).map(Request::Peek)),
     // Anything after the number is ignored.
-    (b"kick ", |mut rest| short(&mut rest).map(Request::Kick)),
-    (b"kick-job ", |rest| whole(rest).map(Request::KickJob)),
-    (b"pause-tube ", pause),
-    (b"use ", |rest| name(rest).map(Request::Use)),
-    (b"watch ", |rest| name(rest).map(Request::Watch)),
-    (b"ignore ", |rest| name(rest).map(Request::Ignore)),
-    (b"stats-job ", |rest| whole(rest).map(Request::StatsJob)),
-    (b"stats-tube ", |rest| name(rest).map(Request::StatsTube)),
-    (b"stats", |rest| alone(rest, Request::Stats)),
-    (b"list-tubes-watched", |rest| alone(rest, Request::ListWatched)),
-    (b"list-tube-used", |rest| alone(rest, Request::ListUsed)),
-    (b"list-tubes", |rest| alone(rest, Request::ListTubes)),
+    (b"kick ", |mut rest| parse_u32(&mut rest).map(Request::Kick)),
+    (b"kick-job ", |rest| parse_last_u64(rest).map(Request::KickJob)),
+    (b"pause-tube ", parse_pause),
+    (b"use ", |rest| parse_tube_name(rest).map(Request::Use)),
+    (b"watch ", |rest| parse_tube_name(rest).map(Request::Watch)),
+    (b"ignore ", |rest| parse_tube_name(rest).map(Request::Ignore)),
+    (b"stats-job ", |rest| parse_last_u64(rest).map(Request::StatsJob)),
+    (b"stats-tube ", |rest| parse_tube_name(rest).map(Request::StatsTube)),
+    (b"stats", |rest| expect_no_args(rest, Request::Stats)),
+    (b"list-tubes-watched", |rest| expect_no_args(rest, Request::ListWatched)),
+    (b"list-tube-used", |rest| expect_no_args(rest, Request::ListUsed)),
+    (b"list-tubes", |rest| expect_no_args(rest, Request::ListTubes)),
     (b"quit", |_| Some(Request::Quit)),
 ];
 
 /// Parses a line without its terminator.
-pub(super) fn read(line: &[u8]) -> Result<Request<'_>, ParseError> {
+pub(super) fn parse_request(line: &[u8]) -> Result<Request<'_>, ParseError> {
     if line.contains(&0) {
         return Err(ParseError::Format);
     }
@@ -103,31 +103,38 @@ pub(super) fn read(line: &[u8]) -> Result<Request<'_>, ParseError> {
     read(rest).ok_or(ParseError::Format)
 }
 
-fn put(mut rest: &[u8]) -> Option<Request<'_>> {
-    let [priority, delay, lease, size] =
-        [short(&mut rest)?, short(&mut rest)?, short(&mut rest)?, short(&mut rest)?];
+fn parse_put(mut rest: &[u8]) -> Option<Request<'_>> {
+    let [priority, delay, lease, size] = [
+        parse_u32(&mut rest)?,
+        parse_u32(&mut rest)?,
+        parse_u32(&mut rest)?,
+        parse_u32(&mut rest)?,
+    ];
     Some(Request::Put { priority, delay, lease, size, ends: rest.is_empty() })
 }
 
-fn release(mut rest: &[u8]) -> Option<Request<'_>> {
-    let (id, priority) = (number(&mut rest)?, short(&mut rest)?);
-    Some(Request::Release { id, priority, delay: last(rest)? })
+fn parse_release(mut rest: &[u8]) -> Option<Request<'_>> {
+    let (id, priority) = (parse_u64(&mut rest)?, parse_u32(&mut rest)?);
+    Some(Request::Release { id, priority, delay: parse_last_u32(rest)? })
 }
 
-fn bury(mut rest: &[u8]) -> Option<Request<'_>> {
-    let id = number(&mut rest)?;
-    Some(Request::Bury { id, priority: last(rest)? })
+fn parse_bury(mut rest: &[u8]) -> Option<Request<'_>> {
+    let id = parse_u64(&mut rest)?;
+    Some(Request::Bury { id, priority: parse_last_u32(rest)? })
 }
 
-fn pause(rest: &[u8]) -> Option<Request<'_>> {
+fn parse_pause(rest: &[u8]) -> Option<Request<'_>> {
     let rest = rest.trim_ascii_start();
     let end = rest.iter().position(|&byte| byte == b' ')?;
-    Some(Request::Pause { tube: name(&rest[..end])?, delay: last(&rest[end..])? })
+    Some(Request::Pause {
+        tube: parse_tube_name(&rest[..end])?,
+        delay: parse_last_u32(&rest[end..])?,
+    })
 }
 
 /// beanstalkd parses this timeout differently from other numbers: non-numeric input means 0, and a
 /// negative value means no timeout.
-fn reserve_for(rest: &[u8]) -> Option<Request<'_>> {
+fn parse_reserve_with_timeout(rest: &[u8]) -> Option<Request<'_>> {
     let rest = rest.trim_ascii_start();
     let (is_negative, rest) = match rest {
         [b'-', rest @ ..] => (true, rest),
@@ -142,12 +149,12 @@ fn reserve_for(rest: &[u8]) -> Option<Request<'_>> {
     Some(Request::Reserve { wait: wait.filter(|_| !is_negative || number == 0), is_timed: true })
 }
 
-fn alone<'l>(rest: &[u8], request: Request<'l>) -> Option<Request<'l>> {
+fn expect_no_args<'l>(rest: &[u8], request: Request<'l>) -> Option<Request<'l>> {
     rest.is_empty().then_some(request)
 }
 
 /// Parses the next number, skipping leading spaces.
-fn number(rest: &mut &[u8]) -> Option<u64> {
+fn parse_u64(rest: &mut &[u8]) -> Option<u64> {
     let blanks = rest.iter().take_while(|&&byte| byte == b' ').count();
     let text = &rest[blanks..];
     let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
@@ -156,21 +163,21 @@ fn number(rest: &mut &[u8]) -> Option<u64> {
     Some(number)
 }
 
-fn short(rest: &mut &[u8]) -> Option<u32> {
-    u32::try_from(number(rest)?).ok()
+fn parse_u32(rest: &mut &[u8]) -> Option<u32> {
+    u32::try_from(parse_u64(rest)?).ok()
 }
 
 /// Parses a number that must end the line.
-fn whole(mut rest: &[u8]) -> Option<u64> {
-    number(&mut rest).filter(|_| rest.is_empty())
+fn parse_last_u64(mut rest: &[u8]) -> Option<u64> {
+    parse_u64(&mut rest).filter(|_| rest.is_empty())
 }
 
-fn last(rest: &[u8]) -> Option<u32> {
-    u32::try_from(whole(rest)?).ok()
+fn parse_last_u32(rest: &[u8]) -> Option<u32> {
+    u32::try_from(parse_last_u64(rest)?).ok()
 }
 
 /// Parses a tube name.
-fn name(text: &[u8]) -> Option<&str> {
+fn parse_tube_name(text: &[u8]) -> Option<&str> {
     let is_fit = |byte: &u8| byte.is_ascii_alphanumeric() || b"-+/;.$_()".contains(byte);
     let is_name = (1..=NAME_MAX).contains(&text.len()) && text.iter().all(is_fit);
     std::str::from_utf8(text).ok().filter(|text| is_name && !text.starts_with('-'))

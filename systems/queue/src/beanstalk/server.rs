@@ -42,10 +42,10 @@ pub(super) struct Shared(Arc<Mutex<Server>>);
 
 #[derive(Debug, Default)]
 pub(super) struct Server {
-    pub(super) tubes: BTreeMap<String, Users>,
+    pub(super) tubes: BTreeMap<String, TubeClients>,
     pub(super) counts: BTreeMap<&'static str, u64>,
     pub(super) connections: u64,
-    pub(super) connections_ever: u64,
+    pub(super) total_connections: u64,
     pub(super) producers: u64,
     pub(super) workers: u64,
     pub(super) waiting: u64,
@@ -53,7 +53,7 @@ pub(super) struct Server {
 
 /// The number of clients that are using, watching or waiting on a tube.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Users {
+pub(super) struct TubeClients {
     pub(super) using: u64,
     pub(super) watching: u64,
     pub(super) waiting: u64,
@@ -62,7 +62,7 @@ pub(super) struct Users {
 impl Shared {
     pub(super) fn new() -> Self {
         let shared = Self::default();
-        shared.lock().change(DEFAULT_TUBE, |_| {});
+        shared.lock().update_tube(DEFAULT_TUBE, |_| {});
         shared
     }
 
@@ -73,7 +73,7 @@ impl Shared {
 
 impl Server {
     /// Updates the client counts of a tube, and removes the tube if it is no longer in use.
-    pub(super) fn change(&mut self, tube: &str, change: impl FnOnce(&mut Users)) {
+    pub(super) fn update_tube(&mut self, tube: &str, change: impl FnOnce(&mut TubeClients)) {
         let mut users = self.tubes.remove(tube).unwrap_or_default();
         change(&mut users);
         if users.using + users.watching > 0 || tube == DEFAULT_TUBE {
@@ -81,7 +81,7 @@ impl Server {
         }
     }
 
-    pub(super) fn count(&mut self, request: &Request<'_>) {
+    pub(super) fn count_request(&mut self, request: &Request<'_>) {
         let name = match request {
             Request::Put { .. } => "put",
             Request::Reserve { is_timed: false, .. } => "reserve",

@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 
 use squall_node::{Refusal, code};
-use squall_tcp::Takes;
+use squall_tcp::RequestReadiness;
 
 use super::request::Request;
 use super::server::Shared;
-use super::{Beanstalk, ms, replies};
-use crate::door::Word;
-use crate::{Answer, By, Command, Query, Reserve, Tube};
+use super::{Beanstalk, replies, seconds_to_ms};
+use crate::service::ServiceMessage;
+use crate::{Command, LeaseHolder, Query, QueueResponse, Reserve, Tube};
 
 /// The tube that a new connection uses and watches.
 const DEFAULT_TUBE: &str = "default";
@@ -23,15 +23,15 @@ const LONG_MS: u64 = 3_600_000;
 #[derive(Debug, Default)]
 pub struct Session {
     shared: Option<Shared>,
-    used: String,
-    watched: Vec<String>,
-    held: Vec<u64>,
-    pub(super) passing: Skipping,
+    used_tube: String,
+    watched_tubes: Vec<String>,
+    reserved_jobs: Vec<u64>,
+    pub(super) skipping: Skipping,
     /// The response expected for the most recent request, until that request is assigned a number.
-    next: Option<Expected>,
-    open: VecDeque<(u64, Expected)>,
+    next: Option<ExpectedResponse>,
+    pending: VecDeque<(u64, ExpectedResponse)>,
     is_waiting: bool,
-    is_over: bool,
+    is_closed: bool,
     /// Whether the client has closed its sending side. If so, a `reserve` times out immediately.
     pub(super) is_half_closed: bool,
     is_producer: bool,
@@ -51,7 +51,7 @@ pub(super) enum Skipping {
 
 /// The kind of response that a request expects.
 #[derive(Debug)]
-pub(super) enum Expected {
+pub(super) enum ExpectedResponse {
     Put,
     /// `is_patient` is set if the client waits without a timeout.
     Reserved {
@@ -74,16 +74,16 @@ pub(super) enum Expected {
 
 impl Session {
     /// Initializes the session when the connection first sends data.
-    pub(super) fn enter(&mut self, shared: &Shared) {
+    pub(super) fn register(&mut self, shared: &Shared) {
         if self.shared.is_some() {
             return;
         }
-        self.used = DEFAULT_TUBE.to_owned();
-        self.watched = vec![DEFAULT_TUBE.to_owned()];
+        self.used_tube = DEFAULT_TUBE.to_owned();
+        self.watched_tubes = vec![DEFAULT_TUBE.to_owned()];
         let mut server = shared.lock();
         server.connections += 1;
-        server.connections_ever += 1;
-        server.change(DEFAULT_TUBE, |users| {
+        server.total_connections += 1;
+        server.update_tube(DEFAULT_TUBE, |users| {
             users.using += 1;
             users.watching += 1;
         });
@@ -91,11 +91,11 @@ impl Session {
         self.shared = Some(shared.clone());
     }
 
-    pub(super) fn used(&self) -> &str {
-        &self.used
+    pub(super) fn used_tube(&self) -> &str {
+        &self.used_tube
     }
 
-    pub(super) fn is_producer(&mut self) {
+    pub(super) fn mark_producer(&mut self) {
         if let Some(shared) = &self.shared
             && !std::mem::replace(&mut self.is_producer, true)
         {
@@ -103,7 +103,7 @@ impl Session {
         }
     }
 
-    fn is_worker(&mut self) {
+    fn mark_worker(&mut self) {
         if let Some(shared) = &self.shared
             && !std::mem::replace(&mut self.is_worker, true)
         {
@@ -112,118 +112,133 @@ impl Session {
     }
 
     /// Sets the response expected for the next request.
-    pub(super) fn expect(&mut self, expected: Expected) {
+    pub(super) fn expect(&mut self, expected: ExpectedResponse) {
         self.next = Some(expected);
     }
 
     /// Records the number assigned to the most recent request.
-    pub(super) fn asked(&mut self, number: u64) {
-        self.open.extend(self.next.take().map(|expected| (number, expected)));
+    pub(super) fn record_request(&mut self, number: u64) {
+        self.pending.extend(self.next.take().map(|expected| (number, expected)));
     }
 
-    pub(super) const fn takes(&self) -> Takes {
-        match (self.is_over, self.is_waiting) {
-            (true, _) => Takes::Nothing,
-            (false, true) => Takes::Later,
-            (false, false) => Takes::Next,
+    pub(super) const fn readiness(&self) -> RequestReadiness {
+        match (self.is_closed, self.is_waiting) {
+            (true, _) => RequestReadiness::Nothing,
+            (false, true) => RequestReadiness::Later,
+            (false, false) => RequestReadiness::Next,
         }
     }
 
     /// Returns the expected response and the request for the node, or, as `Err`, the response to a
     /// request that can be handled locally.
-    pub(super) fn ask(&mut self, request: Request<'_>) -> Result<(Expected, Word), Vec<u8>> {
-        let by = By::Connection;
-        let query = |query| (Expected::Found, Word::Query(query));
+    pub(super) fn translate_request(
+        &mut self,
+        request: Request<'_>,
+    ) -> Result<(ExpectedResponse, ServiceMessage), Vec<u8>> {
+        let by = LeaseHolder::Connection;
+        let query = |query| (ExpectedResponse::Found, ServiceMessage::Query(query));
         // Go through the log so that ages and remaining times are current.
-        let look = |query| Word::Command(Command::Look(query));
+        let look = |query| ServiceMessage::Command(Command::Look(query));
         Ok(match request {
             Request::Reserve { wait, .. } => {
-                self.is_worker();
-                self.wait(true);
-                let wait_ms = wait.map_or(LONG_MS, |wait| ms(wait).min(LONG_MS));
-                (Expected::Reserved { is_patient: wait.is_none() }, self.wanted(wait_ms))
+                self.mark_worker();
+                self.set_waiting(true);
+                let wait_ms = wait.map_or(LONG_MS, |wait| seconds_to_ms(wait).min(LONG_MS));
+                (
+                    ExpectedResponse::Reserved { is_patient: wait.is_none() },
+                    self.reserve_request(wait_ms),
+                )
             }
             Request::ReserveJob(id) => {
-                self.is_worker();
+                self.mark_worker();
                 let command = Command::ReserveJob { id };
-                (Expected::Reserved { is_patient: false }, Word::Command(command))
+                (ExpectedResponse::Reserved { is_patient: false }, ServiceMessage::Command(command))
             }
-            Request::Delete(id) => {
-                (Expected::Ended(id, "DELETED"), Word::Command(Command::Delete { id, by }))
-            }
+            Request::Delete(id) => (
+                ExpectedResponse::Ended(id, "DELETED"),
+                ServiceMessage::Command(Command::Delete { id, by }),
+            ),
             Request::Release { id, priority, delay } => {
-                let command = Command::Release { id, by, priority, delay_ms: ms(delay) };
-                (Expected::Ended(id, "RELEASED"), Word::Command(command))
+                let command = Command::Release { id, by, priority, delay_ms: seconds_to_ms(delay) };
+                (ExpectedResponse::Ended(id, "RELEASED"), ServiceMessage::Command(command))
             }
-            Request::Bury { id, priority } => {
-                (Expected::Ended(id, "BURIED"), Word::Command(Command::Bury { id, by, priority }))
-            }
-            Request::Touch(id) => {
-                (Expected::Done("TOUCHED"), Word::Command(Command::Touch { id, by }))
-            }
+            Request::Bury { id, priority } => (
+                ExpectedResponse::Ended(id, "BURIED"),
+                ServiceMessage::Command(Command::Bury { id, by, priority }),
+            ),
+            Request::Touch(id) => (
+                ExpectedResponse::Done("TOUCHED"),
+                ServiceMessage::Command(Command::Touch { id, by }),
+            ),
             Request::Peek(id) => query(Query::Job { id }),
-            Request::PeekFirst(status) => query(Query::First { tube: self.used.clone(), status }),
+            Request::PeekFirst(status) => {
+                query(Query::First { tube: self.used_tube.clone(), status })
+            }
             Request::Kick(most) => {
-                let command = Command::Kick { tube: self.used.clone(), most: most.into() };
-                (Expected::Kicked, Word::Command(command))
+                let command = Command::Kick { tube: self.used_tube.clone(), most: most.into() };
+                (ExpectedResponse::Kicked, ServiceMessage::Command(command))
             }
             Request::KickJob(id) => {
-                (Expected::Done("KICKED"), Word::Command(Command::KickJob { id }))
+                (ExpectedResponse::Done("KICKED"), ServiceMessage::Command(Command::KickJob { id }))
             }
-            Request::StatsJob(id) => (Expected::OfJob, look(Query::Job { id })),
+            Request::StatsJob(id) => (ExpectedResponse::OfJob, look(Query::Job { id })),
             Request::StatsTube(name) => {
                 let name = name.to_owned();
-                (Expected::OfTube(name.clone()), look(Query::Tube { name }))
+                (ExpectedResponse::OfTube(name.clone()), look(Query::Tube { name }))
             }
-            Request::Stats => (Expected::Figures, Word::Query(Query::Total)),
-            Request::ListTubes => (Expected::Tubes(Vec::new()), replies::tubes_after("")),
-            _ => return Err(self.choose(request)),
+            Request::Stats => (ExpectedResponse::Figures, ServiceMessage::Query(Query::Total)),
+            Request::ListTubes => {
+                (ExpectedResponse::Tubes(Vec::new()), replies::tubes_after_query(""))
+            }
+            _ => return Err(self.handle_tube_request(request)),
         })
     }
 
     /// Handles the requests that change or list the used and watched tubes.
-    fn choose(&mut self, request: Request<'_>) -> Vec<u8> {
+    fn handle_tube_request(&mut self, request: Request<'_>) -> Vec<u8> {
         let Some(shared) = &self.shared else { return Vec::new() };
         let mut server = shared.lock();
-        let place = |name: &str| self.watched.iter().position(|tube| tube == name);
+        let place = |name: &str| self.watched_tubes.iter().position(|tube| tube == name);
         match request {
             Request::Use(name) => {
-                server.change(name, |users| users.using += 1);
-                server.change(&self.used, |users| users.using -= 1);
-                name.clone_into(&mut self.used);
+                server.update_tube(name, |users| users.using += 1);
+                server.update_tube(&self.used_tube, |users| users.using -= 1);
+                name.clone_into(&mut self.used_tube);
             }
             Request::Watch(name) if place(name).is_none() => {
-                server.change(name, |users| users.watching += 1);
-                self.watched.push(name.to_owned());
+                server.update_tube(name, |users| users.watching += 1);
+                self.watched_tubes.push(name.to_owned());
             }
             Request::Ignore(name) => {
                 if let Some(place) = place(name) {
-                    if self.watched.len() == 1 {
+                    if self.watched_tubes.len() == 1 {
                         return b"NOT_IGNORED\r\n".to_vec();
                     }
-                    server.change(name, |users| users.watching -= 1);
+                    server.update_tube(name, |users| users.watching -= 1);
                     // As in beanstalkd, the last tube moves into the vacated position.
-                    self.watched.swap_remove(place);
+                    self.watched_tubes.swap_remove(place);
                 }
             }
             _ => {}
         }
         match request {
-            Request::ListWatched => replies::list(&self.watched),
-            Request::Use(_) | Request::ListUsed => format!("USING {}\r\n", self.used).into_bytes(),
-            _ => format!("WATCHING {}\r\n", self.watched.len()).into_bytes(),
+            Request::ListWatched => replies::encode_list(&self.watched_tubes),
+            Request::Use(_) | Request::ListUsed => {
+                format!("USING {}\r\n", self.used_tube).into_bytes()
+            }
+            _ => format!("WATCHING {}\r\n", self.watched_tubes.len()).into_bytes(),
         }
     }
 
     /// Builds a request to reserve a job from any watched tube.
-    fn wanted(&self, wait_ms: u64) -> Word {
-        let wanted = Reserve { tubes: self.watched.clone(), ..Reserve::default() };
-        let held = &self.held[self.held.len().saturating_sub(WARNED_JOBS_MAX)..];
-        Word::Wait { wanted, wait_ms, held: held.to_vec() }
+    fn reserve_request(&self, wait_ms: u64) -> ServiceMessage {
+        let wanted = Reserve { tubes: self.watched_tubes.clone(), ..Reserve::default() };
+        let held = &self.reserved_jobs[self.reserved_jobs.len().saturating_sub(WARNED_JOBS_MAX)..];
+        ServiceMessage::Wait { wanted, wait_ms, held: held.to_vec() }
     }
 
     /// Starts or stops waiting for a job. No other request is processed during the wait.
-    fn wait(&mut self, begins: bool) {
+    fn set_waiting(&mut self, begins: bool) {
         if let Some(shared) = &self.shared
             && std::mem::replace(&mut self.is_waiting, begins) != begins
         {
@@ -231,56 +246,58 @@ impl Session {
                 |count: &mut u64| *count = count.wrapping_add_signed(i64::from(begins) * 2 - 1);
             let mut server = shared.lock();
             change(&mut server.waiting);
-            for tube in &self.watched {
-                server.change(tube, |users| change(&mut users.waiting));
+            for tube in &self.watched_tubes {
+                server.update_tube(tube, |users| change(&mut users.waiting));
             }
         }
     }
 
     /// Writes the response to a request, or returns a follow-up request if more data is needed.
-    pub(super) fn answer(
+    pub(super) fn handle_response(
         &mut self,
         number: u64,
-        answer: Result<Answer, Refusal>,
+        answer: Result<QueueResponse, Refusal>,
         port: &Beanstalk,
         out: &mut Vec<u8>,
-    ) -> Option<Word> {
-        let place = self.open.iter().position(|(open, _)| *open == number)?;
-        let (_, expected) = self.open.remove(place)?;
+    ) -> Option<ServiceMessage> {
+        let place = self.pending.iter().position(|(open, _)| *open == number)?;
+        let (_, expected) = self.pending.remove(place)?;
         let expected = match (expected, &answer) {
-            (Expected::Reserved { is_patient: true }, Err(refusal))
+            (ExpectedResponse::Reserved { is_patient: true }, Err(refusal))
                 if refusal.code == code::NOT_YET && !self.is_half_closed =>
             {
-                self.expect(Expected::Reserved { is_patient: true });
-                return Some(self.wanted(LONG_MS));
+                self.expect(ExpectedResponse::Reserved { is_patient: true });
+                return Some(self.reserve_request(LONG_MS));
             }
-            (Expected::Reserved { .. }, _) => {
-                self.wait(false);
-                Expected::Reserved { is_patient: false }
+            (ExpectedResponse::Reserved { .. }, _) => {
+                self.set_waiting(false);
+                ExpectedResponse::Reserved { is_patient: false }
             }
-            (Expected::Ended(id, said), Ok(_)) => {
-                self.held.retain(|held| *held != id);
-                Expected::Ended(id, said)
+            (ExpectedResponse::Ended(id, said), Ok(_)) => {
+                self.reserved_jobs.retain(|held| *held != id);
+                ExpectedResponse::Ended(id, said)
             }
             (expected, _) => expected,
         };
-        if let (Expected::Reserved { .. }, Ok(Answer::Job(job))) = (&expected, &answer) {
-            self.held.push(job.id);
+        if let (ExpectedResponse::Reserved { .. }, Ok(QueueResponse::Job(job))) =
+            (&expected, &answer)
+        {
+            self.reserved_jobs.push(job.id);
         }
         match answer {
             Ok(answer) => {
-                let (expected, word) = replies::say(expected, answer, port, out)?;
+                let (expected, word) = replies::write_response(expected, answer, port, out)?;
                 self.expect(expected);
                 Some(word)
             }
             Err(refusal) if refusal.is_definite() => {
-                replies::refuse(&expected, &refusal, port, out);
+                replies::write_refusal(&expected, &refusal, port, out);
                 None
             }
             // The protocol cannot express an unknown outcome, so close the connection. Clients
             // treat that as indeterminate and reconnect.
             Err(_) => {
-                self.is_over = true;
+                self.is_closed = true;
                 None
             }
         }
@@ -289,13 +306,15 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        self.wait(false);
+        self.set_waiting(false);
         let Some(shared) = &self.shared else { return };
         let mut server = shared.lock();
         server.connections -= 1;
         server.producers -= u64::from(self.is_producer);
         server.workers -= u64::from(self.is_worker);
-        server.change(&self.used, |users| users.using -= 1);
-        self.watched.iter().for_each(|tube| server.change(tube, |users| users.watching -= 1));
+        server.update_tube(&self.used_tube, |users| users.using -= 1);
+        self.watched_tubes
+            .iter()
+            .for_each(|tube| server.update_tube(tube, |users| users.watching -= 1));
     }
 }

@@ -28,77 +28,77 @@ const OPEN_MAX: usize = 10_000;
 struct Shared {
     tally: Arc<Tally>,
     /// Accepted tasks not yet known to be complete, least recently checked first.
-    open: Mutex<VecDeque<String>>,
+    pending: Mutex<VecDeque<String>>,
 }
 
 /// Starts the clients of a queue.
-pub(super) fn tasks(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
+pub(super) fn start_clients(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
     let tally = Arc::new(Tally::new(cluster, pacer, PROMISE));
-    let shared = Arc::new(Shared { tally: Arc::clone(&tally), open: Mutex::default() });
+    let shared = Arc::new(Shared { tally: Arc::clone(&tally), pending: Mutex::default() });
     tally.start_clients(|| {
         let shared = Arc::clone(&shared);
-        move |user, slot| shared.act(user, slot)
+        move |user, slot| shared.run_operation(user, slot)
     });
     shared
 }
 
 impl Clients for Shared {
     fn put(self: Arc<Self>, count: u64) {
-        thread::spawn(move || Batch::new(&self.tally).follow(count));
+        thread::spawn(move || Batch::new(&self.tally).run(count));
     }
 
     /// Waits until every accepted task has finished.
     fn finish(&self) -> bool {
         let deadline = Instant::now() + FINISH_MAX;
         let mut client = self.tally.client();
-        let is_over = || !self.tally.is_busy() && lock(&self.open).is_empty();
+        let is_over = || !self.tally.is_busy() && lock(&self.pending).is_empty();
         while !is_over() && Instant::now() < deadline {
-            let Some(id) = self.next_open() else {
+            let Some(id) = self.next_pending() else {
                 thread::sleep(RETRY_DELAY);
                 continue;
             };
             let known = TaskRequest::Look { id: id.clone() }.ask_by(&mut client, TIMEOUT);
-            if !self.settle(id, &known) {
+            if !self.record_status(id, &known) {
                 thread::sleep(RETRY_DELAY);
             }
         }
-        self.tally.tell(0);
+        self.tally.publish_verdict(0);
         is_over()
     }
 }
 
 impl Shared {
-    fn next_open(&self) -> Option<String> {
-        lock(&self.open).pop_front()
+    fn next_pending(&self) -> Option<String> {
+        lock(&self.pending).pop_front()
     }
 
     /// Records the status of an accepted task. Returns `true` if it needs no further checks.
-    fn settle(&self, id: String, known: &RequestOutcome) -> bool {
+    fn record_status(&self, id: String, known: &RequestOutcome) -> bool {
         let is_gone = matches!(known, RequestOutcome::Refused(why) if why == "Task not found");
         let is_over = |status: &str| ["completed", "failed"].contains(&status);
         let is_settled = is_gone || matches!(known, RequestOutcome::Done(Some(it)) if is_over(it));
         if is_gone {
-            self.tally.lose(&[format!("{id} was accepted but has been lost.")]);
+            self.tally.report_losses(&[format!("{id} was accepted but has been lost.")]);
         } else if !is_settled {
-            lock(&self.open).push_back(id);
+            lock(&self.pending).push_back(id);
         }
         is_settled
     }
 
-    fn act(&self, user: &mut User, slot: Slot) {
+    fn run_operation(&self, user: &mut User, slot: Slot) {
         // Rotate each kind of request across all members.
         let at = slot.number / 3 + slot.number % 3;
         // Do two lookups per new task, so that the backlog does not grow.
         let adds = slot.number.is_multiple_of(3);
-        let open = if adds { None } else { self.next_open() };
+        let open = if adds { None } else { self.next_pending() };
         if let Some(id) = open {
-            let known = user.ask(&TaskRequest::Look { id: id.clone() }, at, slot);
-            self.settle(id, &known);
-        } else if lock(&self.open).len() < OPEN_MAX {
+            let known = user.send(&TaskRequest::Look { id: id.clone() }, at, slot);
+            self.record_status(id, &known);
+        } else if lock(&self.pending).len() < OPEN_MAX {
             let (kind, payload) = (KIND.to_owned(), slot.number.into());
             let task = TaskRequest::Enqueue { kind, payload, key: None };
-            if let RequestOutcome::Done(id) = user.change(&task, at, slot) {
-                lock(&self.open).extend(id);
+            if let RequestOutcome::Done(id) = user.send_write(&task, at, slot) {
+                lock(&self.pending).extend(id);
             }
         }
     }

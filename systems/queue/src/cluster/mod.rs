@@ -11,36 +11,36 @@ use crate::beanstalk::Limits;
 use crate::http::Settings;
 use crate::server::{Http, serve_with};
 use squall_tcp::Handle;
-use squall_view::wording::short;
+use squall_view::wording::format_truncated;
 
 use self::requests::TaskRequest;
 
 use squall_cluster::Failure;
 use squall_cluster::stop;
-use squall_cluster::{ClientProfile, Descriptor, Door, Start, serve_failure};
+use squall_cluster::{ClientProfile, Descriptor, Endpoint, StartConfig, serve_failure};
 
 /// The system's descriptor.
 pub static DESCRIPTOR: Descriptor = Descriptor {
     clients: ClientProfile {
         functions: &[("enqueue", &["type", "payload"]), ("look", &["task"])],
         parse: TaskRequest::parse,
-        load: Some(load::tasks),
+        load: Some(load::start_clients),
         // No default load, since it would distort the user's task counts.
         page_rate: 0,
         things: "tasks",
         example: "put 100, kill worker-2, load 12",
         hint: "add 100 tasks, then kill a worker.",
-        wording,
+        wording: describe_operation,
         ..ClientProfile::EXTERNAL
     },
     panel: Some(panel::PANEL),
-    worker: Some(worker::work),
+    worker: Some(worker::run_worker),
     ..Descriptor::new("queue", "a work queue over HTTP and the beanstalk protocol", DOORS, serve)
 };
 
-const DOORS: &[Door] = &[
-    Door::http(3_000),
-    Door {
+const DOORS: &[Endpoint] = &[
+    Endpoint::http(3_000),
+    Endpoint {
         protocol: "beanstalk",
         port: 11_300,
         client: "beanstalk ",
@@ -49,9 +49,9 @@ const DOORS: &[Door] = &[
     },
 ];
 
-fn wording(f: &str, value: &squall_history::Value) -> Option<String> {
+fn describe_operation(f: &str, value: &squall_history::Value) -> Option<String> {
     let (id, detail) = value.as_pair()?;
-    let (id, detail) = (short(id), short(detail));
+    let (id, detail) = (format_truncated(id), format_truncated(detail));
     Some(if f == "enqueue" {
         format!("added {id} ({detail})")
     } else {
@@ -60,7 +60,7 @@ fn wording(f: &str, value: &squall_history::Value) -> Option<String> {
 }
 
 /// Runs a member.
-fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
+fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     let settings = Settings::read(|name| env::var(name).ok()).map_err(Failure::configuration)?;
     let http = Http { address: start.doors[0], settings, entry: start.entry };
     let mut options = start.options;

@@ -21,7 +21,7 @@ const RUNNING: &str = "/running?limit=50";
 /// goes to the next member.
 fn fetch(client: &mut Client) -> Option<Value> {
     let mut known = |path| {
-        let reply = client.ask(path, None, TIMEOUT).ok()?;
+        let reply = client.request(path, None, TIMEOUT).ok()?;
         (reply.status == 200).then_some(reply.body)
     };
     let (stats, running) = (known("/stats")?, known(RUNNING)?);

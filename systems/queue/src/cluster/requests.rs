@@ -37,25 +37,25 @@ impl TaskRequest {
 }
 
 impl WebRequest for TaskRequest {
-    fn ask_by(&self, client: &mut Client, patience: Duration) -> RequestOutcome {
+    fn ask_by(&self, client: &mut Client, timeout: Duration) -> RequestOutcome {
         let text = |value: &Value| value.as_str().map(str::to_owned);
         match self {
             Self::Enqueue { kind, payload, key } => {
                 let task = json!({ "type": kind, "payload": payload, "idempotencyKey": key });
-                let reply = client.ask("/task", Some(&task), patience);
-                RequestOutcome::of(reply, true, |body| text(&body["taskId"]))
+                let reply = client.request("/task", Some(&task), timeout);
+                RequestOutcome::from_reply(reply, true, |body| text(&body["taskId"]))
             }
             Self::Look { id } => {
-                let reply = client.ask(&format!("/task/{id}"), None, patience);
-                RequestOutcome::of(reply, false, |body| text(&body["status"]))
+                let reply = client.request(&format!("/task/{id}"), None, timeout);
+                RequestOutcome::from_reply(reply, false, |body| text(&body["status"]))
             }
         }
     }
 }
 
 impl Request for TaskRequest {
-    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
-        self.ask_by(&mut Client::new(vec![format!("http://{at}")]), patience)
+    fn ask(&self, at: SocketAddr, timeout: Duration) -> RequestOutcome {
+        self.ask_by(&mut Client::new(vec![format!("http://{at}")]), timeout)
     }
 
     fn event(&self, found: Option<&str>) -> (&'static str, Value) {

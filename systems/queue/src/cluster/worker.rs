@@ -21,14 +21,14 @@ const BUSY_MAX: Duration = Duration::from_secs(3);
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Processes tasks until the process is stopped.
-pub(super) fn work(name: &str, members: &[String]) -> ! {
+pub(super) fn run_worker(name: &str, members: &[String]) -> ! {
     let mut client = Client::new(members.to_vec());
     let wanted = json!({
         "workerId": name, "leaseMs": LEASE.as_millis(), "waitMs": WAIT.as_millis(),
     });
     loop {
-        match client.ask("/dequeue", Some(&wanted), WAIT_TIMEOUT) {
-            Ok(Reply { status: 200, body: task }) => finish(&mut client, &task),
+        match client.request("/dequeue", Some(&wanted), WAIT_TIMEOUT) {
+            Ok(Reply { status: 200, body: task }) => process_task(&mut client, &task),
             Ok(Reply { status: 204, .. }) => {}
             // Retry with the next member.
             _ => thread::sleep(RETRY_DELAY),
@@ -37,19 +37,20 @@ pub(super) fn work(name: &str, members: &[String]) -> ! {
 }
 
 /// Runs a task and reports its result, retrying until a member responds. The report is idempotent.
-fn finish(client: &mut Client, task: &Value) {
+fn process_task(client: &mut Client, task: &Value) {
     let busy = Duration::from_millis(task["payload"]["takesMs"].as_u64().unwrap_or(0));
     thread::sleep(busy.min(BUSY_MAX));
-    let (end, mut report) = outcome(task);
+    let (end, mut report) = simulate_task(task);
     report["lease"] = task["lease"]["token"].clone();
     let path = format!("/{end}/{}", task["id"].as_str().unwrap_or_default());
-    while !matches!(client.ask(&path, Some(&report), TIMEOUT), Ok(reply) if reply.status < 500) {
+    while !matches!(client.request(&path, Some(&report), TIMEOUT), Ok(reply) if reply.status < 500)
+    {
         thread::sleep(RETRY_DELAY);
     }
 }
 
 /// Returns the simulated result of a task, based on its type.
-fn outcome(task: &Value) -> (&'static str, Value) {
+fn simulate_task(task: &Value) -> (&'static str, Value) {
     let payload = &task["payload"];
     let result = match task["type"].as_str().unwrap_or_default() {
         "fail" => return ("fail", json!({ "error": "tasks of type 'fail' always fail" })),

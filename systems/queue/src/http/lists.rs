@@ -7,53 +7,57 @@ use squall_node::Refusal;
 use squall_web::{Error, Json, Query};
 
 use super::task::{self, Task};
-use super::{AppState, TUBE, job, now_ms, number, refused, wrong};
-use crate::{Answer, By, Command, Job, LISTED_MAX, Query as Question, Reason, Status};
+use super::{
+    AppState, TUBE, expect_job, now_ms, parse_task_id, refusal_to_error, unexpected_response,
+};
+use crate::{
+    Command, Job, LISTED_MAX, LeaseHolder, Query as Question, QueueResponse, Reason, Status,
+};
 
 /// Pagination parameters.
 #[derive(Debug, Deserialize)]
-pub(super) struct Part {
-    #[serde(default = "listed_max")]
+pub(super) struct PageParams {
+    #[serde(default = "default_limit")]
     limit: u64,
     /// The `next` value of the previous page.
     #[serde(default)]
     after: u64,
 }
 
-const fn listed_max() -> u64 {
+const fn default_limit() -> u64 {
     LISTED_MAX
 }
 
 /// Handles `GET /pending`.
-pub(super) async fn pending(
+pub(super) async fn list_pending(
     State(shop): State<AppState>,
-    Query(Part { limit: most, after }): Query<Part>,
-) -> Result<Json<List>, Error> {
-    listed(shop.look(Question::pending(TUBE, after, most)).await, |job| job.id)
+    Query(PageParams { limit: most, after }): Query<PageParams>,
+) -> Result<Json<TaskPage>, Error> {
+    build_page(shop.query_through_log(Question::pending(TUBE, after, most)).await, |job| job.id)
 }
 
 /// Handles `GET /running`. Polling adds nothing to the log, because times are reported as of the
 /// last change.
-pub(super) async fn running(
+pub(super) async fn list_running(
     State(shop): State<AppState>,
-    Query(Part { limit: most, after }): Query<Part>,
-) -> Result<Json<List>, Error> {
+    Query(PageParams { limit: most, after }): Query<PageParams>,
+) -> Result<Json<TaskPage>, Error> {
     let question = Question::Reserved { tube: TUBE.to_owned(), after, most };
-    listed(shop.query(question).await, |job| job.id)
+    build_page(shop.query(question).await, |job| job.id)
 }
 
 /// Handles `GET /dlq`.
-pub(super) async fn dead(
+pub(super) async fn list_dead_letters(
     State(shop): State<AppState>,
-    Query(Part { limit: most, after }): Query<Part>,
-) -> Result<Json<List>, Error> {
+    Query(PageParams { limit: most, after }): Query<PageParams>,
+) -> Result<Json<TaskPage>, Error> {
     let question = Question::Buried { tube: TUBE.to_owned(), after, most };
-    listed(shop.look(question).await, |job| job.buried)
+    build_page(shop.query_through_log(question).await, |job| job.buried)
 }
 
 /// One page of a list. Task payloads are written verbatim, without being parsed again.
 #[derive(Debug, Serialize)]
-pub(super) struct List {
+pub(super) struct TaskPage {
     total: u64,
     tasks: Vec<Task>,
     /// The cursor for the next page.
@@ -61,14 +65,17 @@ pub(super) struct List {
 }
 
 /// Builds a page from a response. `place` returns a job's position in the list.
-fn listed(answer: Result<Answer, Refusal>, place: fn(&Job) -> u64) -> Result<Json<List>, Error> {
-    match answer.map_err(refused)? {
-        Answer::Jobs { total, jobs } => {
+fn build_page(
+    answer: Result<QueueResponse, Refusal>,
+    place: fn(&Job) -> u64,
+) -> Result<Json<TaskPage>, Error> {
+    match answer.map_err(refusal_to_error)? {
+        QueueResponse::Jobs { total, jobs } => {
             let (next, now) = (jobs.last().map(place), now_ms());
             let tasks = jobs.into_iter().map(|job| Task::new(job, now)).collect();
-            Ok(Json(List { total, tasks, next }))
+            Ok(Json(TaskPage { total, tasks, next }))
         }
-        other => Err(wrong(&other).into()),
+        other => Err(unexpected_response(&other).into()),
     }
 }
 
@@ -78,12 +85,16 @@ pub(super) async fn delete(
     State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, Error> {
-    let number = number(&id)?;
-    let letter = job(shop.look(Question::Job { id: number }).await.map_err(refused)?)?;
+    let number = parse_task_id(&id)?;
+    let letter = expect_job(
+        shop.query_through_log(Question::Job { id: number }).await.map_err(refusal_to_error)?,
+    )?;
     if letter.status != Status::Buried {
-        return Err(refused(Reason::NotFound.into()));
+        return Err(refusal_to_error(Reason::NotFound.into()));
     }
-    shop.change(Command::Delete { id: number, by: By::Connection }).await.map_err(refused)?;
+    shop.execute(Command::Delete { id: number, by: LeaseHolder::Connection })
+        .await
+        .map_err(refusal_to_error)?;
     Ok(Json(json!({ "taskId": id, "status": "deleted" })))
 }
 
@@ -91,6 +102,6 @@ pub(super) async fn requeue(
     State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, Error> {
-    shop.change(Command::KickJob { id: number(&id)? }).await.map_err(refused)?;
-    Ok(Json(json!({ "taskId": id, "status": task::status(Status::Ready) })))
+    shop.execute(Command::KickJob { id: parse_task_id(&id)? }).await.map_err(refusal_to_error)?;
+    Ok(Json(json!({ "taskId": id, "status": task::status_name(Status::Ready) })))
 }

@@ -22,7 +22,7 @@ mod work;
 
 mod lists;
 
-mod figures;
+mod stats;
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -34,8 +34,8 @@ use squall_tcp::MemberHandle;
 use squall_web::Error;
 use tokio::sync::Semaphore;
 
-use crate::door::Word;
-use crate::{Answer, Command, Job, Query, Reason};
+use crate::service::ServiceMessage;
+use crate::{Command, Job, Query, QueueResponse, Reason};
 
 pub use self::settings::Settings;
 
@@ -45,68 +45,68 @@ const TUBE: &str = "default";
 /// State shared by all route handlers.
 #[derive(Clone, Debug)]
 struct AppState {
-    node: MemberHandle<Word>,
+    node: MemberHandle<ServiceMessage>,
     settings: Settings,
     /// One permit per byte of the reports that wait for disk space.
-    kept_reports: Arc<Semaphore>,
+    pending_report_permits: Arc<Semaphore>,
 }
 
 /// Returns the routes for a member's web server.
-pub fn routes(node: MemberHandle<Word>, settings: Settings) -> Router {
+pub fn routes(node: MemberHandle<ServiceMessage>, settings: Settings) -> Router {
     Router::new()
-        .route("/task", post(produce::add))
-        .route("/task/{id}", get(produce::look).delete(produce::cancel))
-        .route("/dequeue", get(work::take_next).head(work::refuse_head).post(work::take))
+        .route("/task", post(produce::add_task))
+        .route("/task/{id}", get(produce::get_task).delete(produce::cancel))
+        .route("/dequeue", get(work::dequeue_by_query).head(work::refuse_head).post(work::dequeue))
         .route("/heartbeat/{id}", post(work::heartbeat))
         .route("/complete/{id}", post(work::complete))
         .route("/fail/{id}", post(work::fail))
-        .route("/pending", get(lists::pending))
-        .route("/running", get(lists::running))
-        .route("/dlq", get(lists::dead))
+        .route("/pending", get(lists::list_pending))
+        .route("/running", get(lists::list_running))
+        .route("/dlq", get(lists::list_dead_letters))
         .route("/dlq/{id}", delete(lists::delete))
         .route("/dlq/{id}/requeue", post(lists::requeue))
-        .route("/stats", get(figures::stats))
-        .route("/status", get(figures::status))
-        .route("/metrics", get(figures::metrics))
+        .route("/stats", get(stats::stats))
+        .route("/status", get(stats::status))
+        .route("/metrics", get(stats::metrics))
         .with_state(AppState {
             node,
             settings,
-            kept_reports: Arc::new(Semaphore::new(reports::KEPT_BYTES_MAX)),
+            pending_report_permits: Arc::new(Semaphore::new(reports::KEPT_BYTES_MAX)),
         })
 }
 
 impl AppState {
-    async fn change(&self, command: Command) -> Result<Answer, Refusal> {
-        self.ask(Word::Command(command)).await
+    async fn execute(&self, command: Command) -> Result<QueueResponse, Refusal> {
+        self.call(ServiceMessage::Command(command)).await
     }
 
     /// Runs a query through the log, so that ages and remaining times are current.
-    async fn look(&self, query: Query) -> Result<Answer, Refusal> {
-        self.change(Command::Look(query)).await
+    async fn query_through_log(&self, query: Query) -> Result<QueueResponse, Refusal> {
+        self.execute(Command::Look(query)).await
     }
 
-    async fn query(&self, query: Query) -> Result<Answer, Refusal> {
-        self.ask(Word::Query(query)).await
+    async fn query(&self, query: Query) -> Result<QueueResponse, Refusal> {
+        self.call(ServiceMessage::Query(query)).await
     }
 
-    async fn ask(&self, word: Word) -> Result<Answer, Refusal> {
+    async fn call(&self, word: ServiceMessage) -> Result<QueueResponse, Refusal> {
         match self.node.request(word).await? {
-            Word::Answer(answer) => Ok(answer),
-            other => Err(wrong(&other)),
+            ServiceMessage::Answer(answer) => Ok(answer),
+            other => Err(unexpected_response(&other)),
         }
     }
 }
 
 /// Builds the error for a response of the wrong type. This indicates a bug, so the outcome of the
 /// request is unknown.
-fn wrong(answer: &impl std::fmt::Debug) -> Refusal {
+fn unexpected_response(answer: &impl std::fmt::Debug) -> Refusal {
     Refusal { code: code::CRASH, text: format!("unexpected response: {answer:?}") }
 }
 
 /// Converts a refusal from the queue into an HTTP error.
-fn refused(refusal: Refusal) -> Error {
+fn refusal_to_error(refusal: Refusal) -> Error {
     use axum::http::StatusCode;
-    match Reason::of(&refusal) {
+    match Reason::from_refusal(&refusal) {
         Some(Reason::NotFound) => Error::new(StatusCode::NOT_FOUND, "Task not found"),
         Some(Reason::Stale) => Error::new(StatusCode::CONFLICT, "Stale lease"),
         Some(Reason::Conflict) => {
@@ -118,15 +118,15 @@ fn refused(refusal: Refusal) -> Error {
 }
 
 /// Parses the job number from a task id.
-fn number(id: &str) -> Result<u64, Error> {
+fn parse_task_id(id: &str) -> Result<u64, Error> {
     let number = id.strip_prefix(task::ID).and_then(|number| number.parse().ok());
-    number.ok_or_else(|| refused(Reason::NotFound.into()))
+    number.ok_or_else(|| refusal_to_error(Reason::NotFound.into()))
 }
 
-fn job(answer: Answer) -> Result<Box<Job>, Error> {
+fn expect_job(answer: QueueResponse) -> Result<Box<Job>, Error> {
     match answer {
-        Answer::Job(job) => Ok(job),
-        other => Err(wrong(&other).into()),
+        QueueResponse::Job(job) => Ok(job),
+        other => Err(unexpected_response(&other).into()),
     }
 }
 

@@ -8,11 +8,13 @@ use serde_json::{Value, json};
 use squall_node::Refusal;
 use squall_web::{Error, Json, Warnings};
 
-use super::fields::Whole;
-use super::figures::figures;
+use super::fields::WholeNumber;
+use super::stats::task_counts;
 use super::task::{self, Task};
-use super::{AppState, TUBE, job, now_ms, number, refused, wrong};
-use crate::{Answer, By, Command, Put, Query, Reason, Retry, Status, fingerprint};
+use super::{
+    AppState, TUBE, expect_job, now_ms, parse_task_id, refusal_to_error, unexpected_response,
+};
+use crate::{Command, LeaseHolder, Put, Query, QueueResponse, Reason, Retry, Status, fingerprint};
 
 /// Default number of attempts per task.
 const ATTEMPTS: u32 = 3;
@@ -26,35 +28,38 @@ const LIKE_SECONDS: std::ops::Range<u64> = 1_000_000_000..10_000_000_000;
 /// The request body of `POST /task`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Wanted {
+pub(super) struct NewTaskBody {
     #[serde(rename = "type", default)]
     kind: Value,
     payload: Option<Box<RawValue>>,
     priority: Option<String>,
     #[serde(alias = "execute_at", alias = "execute-at")]
-    execute_at: Option<Whole>,
+    execute_at: Option<WholeNumber>,
     #[serde(alias = "max_retries", alias = "max-retries")]
-    max_retries: Option<Whole>,
+    max_retries: Option<WholeNumber>,
     #[serde(alias = "idempotency_key", alias = "idempotency-key")]
     idempotency_key: Option<String>,
 }
 
-pub(super) async fn add(
+pub(super) async fn add_task(
     State(shop): State<AppState>,
     headers: HeaderMap,
     warnings: Warnings,
-    Json(wanted): Json<Wanted>,
+    Json(wanted): Json<NewTaskBody>,
 ) -> Result<(StatusCode, Json<Value>), Error> {
-    let execute_at = wanted.execute_at.map(|Whole(at)| at);
+    let execute_at = wanted.execute_at.map(|WholeNumber(at)| at);
     if execute_at.is_some_and(|at| LIKE_SECONDS.contains(&at)) {
         warnings.add("executeAt is in milliseconds, so this value is a date in 1970".to_owned());
     }
-    let put = wanted.put(&headers, &shop)?;
-    let answer = submit(&shop, put, execute_at).await.map_err(refused)?;
-    let Answer::Put { id, is_repeated } = answer else { return Err(wrong(&answer).into()) };
+    let put = wanted.into_put(&headers, &shop)?;
+    let answer = submit(&shop, put, execute_at).await.map_err(refusal_to_error)?;
+    let QueueResponse::Put { id, is_repeated } = answer else {
+        return Err(unexpected_response(&answer).into());
+    };
     // The task is enqueued, so report success even if the statistics are unavailable.
-    let stats = shop.query(Query::Total).await.map_or(Value::Null, |answer| figures(&answer));
-    let mut said = json!({ "taskId": task::id(id), "message": "Task enqueued", "stats": stats });
+    let stats = shop.query(Query::Total).await.map_or(Value::Null, |answer| task_counts(&answer));
+    let mut said =
+        json!({ "taskId": task::format_task_id(id), "message": "Task enqueued", "stats": stats });
     if is_repeated {
         said["duplicate"] = true.into();
     }
@@ -62,28 +67,32 @@ pub(super) async fn add(
 }
 
 /// Enqueues a task. With an idempotency key, only an identical task counts as a duplicate.
-async fn submit(shop: &AppState, put: Put, execute_at: Option<u64>) -> Result<Answer, Refusal> {
+async fn submit(
+    shop: &AppState,
+    put: Put,
+    execute_at: Option<u64>,
+) -> Result<QueueResponse, Refusal> {
     if !put.key.is_empty() {
         let options =
             format!("{} {} {}", put.priority, put.retry.attempts_max, execute_at.unwrap_or(0));
         let body = fingerprint::append(&put.body, &options).into();
-        match shop.change(Command::Put(Box::new(Put { body, ..put.clone() }))).await {
+        match shop.execute(Command::Put(Box::new(Put { body, ..put.clone() }))).await {
             // An older version may have stored the key without a fingerprint.
-            Err(refusal) if Reason::of(&refusal) == Some(Reason::Conflict) => {}
+            Err(refusal) if Reason::from_refusal(&refusal) == Some(Reason::Conflict) => {}
             answer => return answer,
         }
     }
-    shop.change(Command::Put(Box::new(put))).await
+    shop.execute(Command::Put(Box::new(put))).await
 }
 
-impl Wanted {
-    fn put(self, headers: &HeaderMap, shop: &AppState) -> Result<Put, Error> {
+impl NewTaskBody {
+    fn into_put(self, headers: &HeaderMap, shop: &AppState) -> Result<Put, Error> {
         let wrong = |text: &str| Error::new(StatusCode::BAD_REQUEST, text);
         let (Some(kind @ 1..), Some(payload)) = (self.kind.as_str().map(str::len), &self.payload)
         else {
             return Err(wrong("type and payload required"));
         };
-        if let Err(error) = task::readable(payload.get().as_bytes()) {
+        if let Err(error) = task::check_portable_json(payload.get().as_bytes()) {
             return Err(wrong(&format!("payload cannot be read by workers: {error}")));
         }
         let key = match headers.get("idempotency-key") {
@@ -94,8 +103,9 @@ impl Wanted {
             return Err(wrong("type or idempotency key too long"));
         }
         let priority = self.priority.as_deref().unwrap_or("normal");
-        let attempts_max =
-            self.max_retries.map_or(ATTEMPTS, |Whole(n)| u32::try_from(n).unwrap_or(u32::MAX));
+        let attempts_max = self
+            .max_retries
+            .map_or(ATTEMPTS, |WholeNumber(n)| u32::try_from(n).unwrap_or(u32::MAX));
         if attempts_max == 0 {
             return Err(wrong(
                 "maxRetries must be 1 or more, because it includes the first attempt",
@@ -104,9 +114,9 @@ impl Wanted {
         let settings = shop.settings;
         Ok(Put {
             tube: TUBE.to_owned(),
-            priority: task::priority(priority)
+            priority: task::parse_priority(priority)
                 .ok_or_else(|| wrong("priority must be high, normal or low"))?,
-            delay_ms: self.execute_at.map_or(0, |Whole(at)| at.saturating_sub(now_ms())),
+            delay_ms: self.execute_at.map_or(0, |WholeNumber(at)| at.saturating_sub(now_ms())),
             lease_ms: settings.lease_ms,
             body: payload.get().as_bytes().into(),
             kind: self.kind.as_str().unwrap_or_default().to_owned(),
@@ -122,12 +132,15 @@ impl Wanted {
     }
 }
 
-pub(super) async fn look(
+pub(super) async fn get_task(
     State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Task>, Error> {
-    let answer = shop.look(Query::Job { id: number(&id)? }).await.map_err(refused)?;
-    Ok(Json(Task::new(*job(answer)?, now_ms())))
+    let answer = shop
+        .query_through_log(Query::Job { id: parse_task_id(&id)? })
+        .await
+        .map_err(refusal_to_error)?;
+    Ok(Json(Task::new(*expect_job(answer)?, now_ms())))
 }
 
 /// `DELETE /task/{id}`: cancels a task that is waiting or scheduled, or deletes a dead letter.
@@ -135,16 +148,18 @@ pub(super) async fn cancel(
     State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, Error> {
-    let number = number(&id)?;
+    let number = parse_task_id(&id)?;
     // No connection holds an HTTP task, so this never deletes a running one.
-    match shop.change(Command::Delete { id: number, by: By::Connection }).await {
+    match shop.execute(Command::Delete { id: number, by: LeaseHolder::Connection }).await {
         Ok(_) => Ok(Json(json!({ "taskId": id, "status": "deleted" }))),
-        Err(refusal) if Reason::of(&refusal) == Some(Reason::NotFound) => {
-            let status = job(shop.query(Query::Job { id: number }).await.map_err(refused)?)?.status;
+        Err(refusal) if Reason::from_refusal(&refusal) == Some(Reason::NotFound) => {
+            let status =
+                expect_job(shop.query(Query::Job { id: number }).await.map_err(refusal_to_error)?)?
+                    .status;
             let text =
                 if status == Status::Completed { "Task is completed" } else { "Task is running" };
             Err(Error::new(StatusCode::CONFLICT, text))
         }
-        Err(refusal) => Err(refused(refusal)),
+        Err(refusal) => Err(refusal_to_error(refusal)),
     }
 }

@@ -10,8 +10,8 @@ use squall_node::{Refusal, code};
 use squall_replica::is_disk_full;
 use squall_web::Error;
 
-use super::{AppState, refused};
-use crate::{Answer, By, Command};
+use super::{AppState, refusal_to_error};
+use crate::{Command, LeaseHolder, QueueResponse};
 
 /// Maximum memory for buffered reports. Beyond it, workers must retry their reports themselves.
 pub(super) const KEPT_BYTES_MAX: usize = 64 << 20;
@@ -24,17 +24,18 @@ impl AppState {
     pub(super) async fn complete(
         &self,
         id: u64,
-        by: By,
+        by: LeaseHolder,
         result: Arc<[u8]>,
-    ) -> Result<Answer, Error> {
+    ) -> Result<QueueResponse, Error> {
         let size = u32::try_from(result.len() + REPORT_BYTES).unwrap_or(u32::MAX);
         let command = Command::Complete { id, by, result };
-        let refusal = match self.change(command.clone()).await {
+        let refusal = match self.execute(command.clone()).await {
             Err(refusal) if is_disk_full(&refusal) => refusal,
-            answer => return answer.map_err(refused),
+            answer => return answer.map_err(refusal_to_error),
         };
-        let Ok(permit) = Arc::clone(&self.kept_reports).try_acquire_many_owned(size) else {
-            return Err(refused(refusal));
+        let Ok(permit) = Arc::clone(&self.pending_report_permits).try_acquire_many_owned(size)
+        else {
+            return Err(refusal_to_error(refusal));
         };
         let shop = self.clone();
         tokio::spawn(async move {
@@ -42,11 +43,12 @@ impl AppState {
                 [code::TIMEOUT, code::TEMPORARILY_UNAVAILABLE, code::ABORT].contains(&refusal.code)
             };
             tokio::time::sleep(RETRY_EVERY).await;
-            while shop.change(command.clone()).await.is_err_and(may_pass) {
+            while shop.execute(command.clone()).await.is_err_and(may_pass) {
                 tokio::time::sleep(RETRY_EVERY).await;
             }
             drop(permit);
         });
-        Err(refused(refusal).with("detail", "the result will be stored once there is space"))
+        Err(refusal_to_error(refusal)
+            .with_field("detail", "the result will be stored once there is space"))
     }
 }

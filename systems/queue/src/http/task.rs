@@ -13,7 +13,7 @@ pub(super) const ID: &str = "task-";
 const PRIORITIES: [(&str, u32); 3] = [("high", 512), ("normal", 1_024), ("low", 2_048)];
 
 /// Returns the numeric value of a named priority, or `None` if the name is unknown.
-pub(super) fn priority(name: &str) -> Option<u32> {
+pub(super) fn parse_priority(name: &str) -> Option<u32> {
     PRIORITIES.iter().find(|(known, _)| *known == name).map(|(_, number)| *number)
 }
 
@@ -61,14 +61,14 @@ struct Lease {
 }
 
 /// Returns the task id for a job number.
-pub(super) fn id(number: u64) -> String {
+pub(super) fn format_task_id(number: u64) -> String {
     format!("{ID}{number}")
 }
 
 /// Converts bytes to JSON. Bodies from other protocols may be arbitrary and become strings, as does
 /// valid JSON that common parsers reject, such as lone surrogates or very deep nesting.
-fn json(bytes: &[u8]) -> Box<RawValue> {
-    readable(bytes).and_then(|()| serde_json::from_slice(bytes)).unwrap_or_else(|_| {
+fn bytes_to_json(bytes: &[u8]) -> Box<RawValue> {
+    check_portable_json(bytes).and_then(|()| serde_json::from_slice(bytes)).unwrap_or_else(|_| {
         to_raw_value(&String::from_utf8_lossy(bytes)).expect("a string always serializes")
     })
 }
@@ -77,12 +77,12 @@ fn json(bytes: &[u8]) -> Box<RawValue> {
 ///
 /// # Errors
 /// Returns the parse error if they cannot.
-pub(super) fn readable(bytes: &[u8]) -> Result<(), serde_json::Error> {
+pub(super) fn check_portable_json(bytes: &[u8]) -> Result<(), serde_json::Error> {
     serde_json::from_slice::<Value>(bytes).map(drop)
 }
 
 /// Returns the name of a status in the HTTP API.
-pub(super) const fn status(status: Status) -> &'static str {
+pub(super) const fn status_name(status: Status) -> &'static str {
     match status {
         Status::Ready | Status::Delayed => "pending",
         Status::Reserved => "processing",
@@ -103,10 +103,10 @@ impl Task {
             expires_at: now_ms.saturating_add(job.left_ms),
         });
         Self {
-            id: id(job.id),
+            id: format_task_id(job.id),
             kind: job.kind,
-            payload: json(&job.body),
-            status: status(job.status),
+            payload: bytes_to_json(&job.body),
+            status: status_name(job.status),
             created_at: now_ms.saturating_sub(job.age_ms),
             retries: failures,
             max_retries: job.retry.attempts_max,
@@ -115,7 +115,7 @@ impl Task {
             next_attempt_at: later.filter(|_| failures > 0),
             lease,
             idempotency_key: job.key,
-            result: (job.status == Status::Completed).then(|| json(&job.result)),
+            result: (job.status == Status::Completed).then(|| bytes_to_json(&job.result)),
             error: job.error,
         }
     }

@@ -12,11 +12,14 @@ use serde_json::{Value, json};
 use squall_node::code;
 use squall_web::{Error, Json, Warnings};
 
-use super::fields::{Names, Whole};
+use super::fields::{NameList, WholeNumber};
 use super::task::{self, Task};
-use super::{AppState, Settings, TUBE, job, now_ms, number, refused, wrong};
-use crate::door::Word;
-use crate::{Answer, By, Command, Query, Reserve, Retry, Status};
+use super::{
+    AppState, Settings, TUBE, expect_job, now_ms, parse_task_id, refusal_to_error,
+    unexpected_response,
+};
+use crate::service::ServiceMessage;
+use crate::{Command, LeaseHolder, Query, QueueResponse, Reserve, Retry, Status};
 
 /// Maximum lease duration (one day).
 pub(super) const LEASE_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
@@ -30,21 +33,21 @@ const ERROR_CHARS_MAX: usize = 1_000;
 /// The request body of `POST /dequeue`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct Wanted {
+pub(super) struct DequeueBody {
     #[serde(alias = "worker_id", alias = "worker-id", alias = "workerID")]
     worker_id: String,
-    types: Option<Names>,
+    types: Option<NameList>,
     #[serde(rename = "type")]
-    kind: Option<Names>,
+    kind: Option<NameList>,
     #[serde(alias = "lease_ms", alias = "lease-ms")]
-    lease_ms: Whole,
+    lease_ms: WholeNumber,
     #[serde(alias = "wait_ms", alias = "wait-ms")]
-    wait_ms: Whole,
+    wait_ms: WholeNumber,
 }
 
 /// `GET /dequeue`, with the fields of the body as query parameters. It changes the queue, so
 /// requests that a browser makes on its own are refused.
-pub(super) async fn take_next(
+pub(super) async fn dequeue_by_query(
     state: State<AppState>,
     headers: HeaderMap,
     warnings: Warnings,
@@ -66,10 +69,10 @@ pub(super) async fn take_next(
         }
     }
     fields.insert("types".to_owned(), types.into());
-    let wanted = warnings.read(json!(fields)).map_err(|error| {
-        Error::new(StatusCode::BAD_REQUEST, "Invalid query").with("detail", error.to_string())
+    let wanted = warnings.deserialize(json!(fields)).map_err(|error| {
+        Error::new(StatusCode::BAD_REQUEST, "Invalid query").with_field("detail", error.to_string())
     })?;
-    take(state, Json(wanted)).await
+    dequeue(state, Json(wanted)).await
 }
 
 /// Rejects `HEAD /dequeue`, which would otherwise take a task and discard it.
@@ -77,9 +80,9 @@ pub(super) async fn refuse_head() -> impl IntoResponse {
     (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, "GET, POST")])
 }
 
-pub(super) async fn take(
+pub(super) async fn dequeue(
     State(shop): State<AppState>,
-    Json(wanted): Json<Wanted>,
+    Json(wanted): Json<DequeueBody>,
 ) -> Result<Response, Error> {
     let kinds: Vec<String> =
         wanted.types.into_iter().chain(wanted.kind).flat_map(Vec::from).collect();
@@ -93,10 +96,10 @@ pub(super) async fn take(
         worker: Some(wanted.worker_id),
     };
     let wait_ms = wanted.wait_ms.0.min(WAIT_MS_MAX);
-    match shop.ask(Word::Wait { wanted: reserve, wait_ms, held: Vec::new() }).await {
-        Ok(answer) => Ok(Json(Task::new(*job(answer)?, now_ms())).into_response()),
+    match shop.call(ServiceMessage::Wait { wanted: reserve, wait_ms, held: Vec::new() }).await {
+        Ok(answer) => Ok(Json(Task::new(*expect_job(answer)?, now_ms())).into_response()),
         Err(refusal) if refusal.code == code::NOT_YET => Ok(StatusCode::NO_CONTENT.into_response()),
-        Err(refusal) => Err(refused(refusal)),
+        Err(refusal) => Err(refusal_to_error(refusal)),
     }
 }
 
@@ -117,16 +120,16 @@ pub(super) struct Report {
 }
 
 impl Report {
-    fn by(&self, shop: &AppState) -> Result<By, Error> {
+    fn lease_holder(&self, shop: &AppState) -> Result<LeaseHolder, Error> {
         let lease = if self.lease.is_null() { &self.token } else { &self.lease };
         let token = lease.get("token").unwrap_or(lease);
-        match Whole::of(token) {
-            Some(Whole(token)) => Ok(By::Token(token)),
+        match WholeNumber::from_json(token) {
+            Some(WholeNumber(token)) => Ok(LeaseHolder::Token(token)),
             None if !token.is_null() => Err(Error::new(StatusCode::BAD_REQUEST, "Invalid lease")),
             None if shop.settings.requires_lease => {
                 Err(Error::new(StatusCode::PRECONDITION_REQUIRED, "Lease required"))
             }
-            None => Ok(By::Anyone),
+            None => Ok(LeaseHolder::Anyone),
         }
     }
 }
@@ -136,12 +139,12 @@ pub(super) async fn heartbeat(
     Path(id): Path<String>,
     Json(report): Json<Report>,
 ) -> Result<Json<Value>, Error> {
-    let touch = Command::Touch { id: number(&id)?, by: report.by(&shop)? };
-    match shop.change(touch).await.map_err(refused)? {
-        Answer::Touched { lease_ms } => {
+    let touch = Command::Touch { id: parse_task_id(&id)?, by: report.lease_holder(&shop)? };
+    match shop.execute(touch).await.map_err(refusal_to_error)? {
+        QueueResponse::Touched { lease_ms } => {
             Ok(Json(json!({ "expiresAt": now_ms().saturating_add(lease_ms) })))
         }
-        other => Err(wrong(&other).into()),
+        other => Err(unexpected_response(&other).into()),
     }
 }
 
@@ -150,10 +153,10 @@ pub(super) async fn complete(
     Path(id): Path<String>,
     Json(report): Json<Report>,
 ) -> Result<Json<Value>, Error> {
-    let (number, by) = (number(&id)?, report.by(&shop)?);
+    let (number, by) = (parse_task_id(&id)?, report.lease_holder(&shop)?);
     let result = report.result.as_ref().map_or("null", |result| result.get()).as_bytes().into();
     shop.complete(number, by, result).await?;
-    Ok(Json(json!({ "taskId": id, "status": task::status(Status::Completed) })))
+    Ok(Json(json!({ "taskId": id, "status": task::status_name(Status::Completed) })))
 }
 
 pub(super) async fn fail(
@@ -161,32 +164,32 @@ pub(super) async fn fail(
     Path(id): Path<String>,
     Json(report): Json<Report>,
 ) -> Result<Json<Value>, Error> {
-    let (id, by) = (number(&id)?, report.by(&shop)?);
+    let (id, by) = (parse_task_id(&id)?, report.lease_holder(&shop)?);
     let error = match report.error {
         Value::String(text) => text,
         Value::Null => String::new(),
         other => other.to_string(),
     };
     let error = error.chars().take(ERROR_CHARS_MAX).collect();
-    let job = job(shop.query(Query::Job { id }).await.map_err(refused)?)?;
+    let job = expect_job(shop.query(Query::Job { id }).await.map_err(refusal_to_error)?)?;
     let command = if job.retry == Retry::default() {
         // A beanstalk job has no retry policy; its clients specify a delay on release. Without a
         // delay, the job would go straight back to the front of the queue and be retried endlessly.
         let Settings { backoff_ms, backoff_max_ms, .. } = shop.settings;
         let usual = Retry { attempts_max: 0, backoff_ms, backoff_max_ms };
-        let delay_ms = usual.pause_max_ms(job.counts.failures);
+        let delay_ms = usual.backoff_max_ms(job.counts.failures);
         Command::Release { id, by, priority: job.priority, delay_ms }
     } else {
         Command::Fail { id, by, error }
     };
-    match shop.change(command).await.map_err(refused)? {
-        Answer::Failed { status, failures, delay_ms } => {
-            let mut said = json!({ "status": task::status(status), "retries": failures });
+    match shop.execute(command).await.map_err(refusal_to_error)? {
+        QueueResponse::Failed { status, failures, delay_ms } => {
+            let mut said = json!({ "status": task::status_name(status), "retries": failures });
             if status != Status::Buried {
                 said["nextAttemptAt"] = now_ms().saturating_add(delay_ms).into();
             }
             Ok(Json(said))
         }
-        other => Err(wrong(&other).into()),
+        other => Err(unexpected_response(&other).into()),
     }
 }

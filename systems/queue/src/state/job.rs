@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::code::{choice, record};
+use crate::codec::{choice, record};
 use crate::command::{Counts, Retry, Tube};
 
-/// A stored job. A million may be queued, so rarely used fields are in [`More`].
+/// A stored job. A million may be queued, so rarely used fields are in [`JobExtras`].
 #[derive(Clone, Debug)]
 pub(super) struct StoredJob {
     pub(super) body: Arc<[u8]>,
@@ -14,13 +14,13 @@ pub(super) struct StoredJob {
     /// When the job was put, on the group's clock.
     pub(super) put_ms: u64,
     pub(super) lease_ms: u64,
-    pub(super) place: Place,
-    pub(super) more: Option<Arc<More>>,
+    pub(super) state: JobState,
+    pub(super) extras: Option<Arc<JobExtras>>,
 }
 
 /// The state of a job. Each state has its own index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum JobState {
     Ready,
     /// Delayed until the given time.
     Delayed(u64),
@@ -34,7 +34,7 @@ pub(super) enum Place {
 
 /// Fields that only some jobs need.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct More {
+pub(super) struct JobExtras {
     pub(super) kind: String,
     pub(super) key: String,
     pub(super) retry: Retry,
@@ -72,52 +72,52 @@ pub(super) struct Connection {
 
 /// A job that was put with an idempotency key.
 #[derive(Clone, Debug)]
-pub(super) struct Keyed {
+pub(super) struct KeyedJob {
     pub(super) id: u64,
     /// Hash of the job's tube, kind and body.
     pub(super) digest: u64,
     /// Sequence number that orders the keys by age.
-    pub(super) place: u64,
+    pub(super) sequence: u64,
     pub(super) put_ms: u64,
 }
 
 /// A tube and its statistics.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StoredTube {
-    pub(super) figures: Tube,
+    pub(super) stats: Tube,
     pub(super) paused_until_ms: u64,
     /// Sequence number assigned when the tube became empty, or 0 if it has jobs.
-    pub(super) idle: u64,
+    pub(super) idle_sequence: u64,
 }
 
-record!(StoredJob { body, tube, priority, put_ms, lease_ms, place, more });
-choice!(Place { 0 Ready, 1 Delayed(until), 2 Reserved, 3 Buried(place), 4 Completed(place), });
-record!(More { kind, key, retry, delay_ms, counts, token, worker, is_dead, error, result });
+record!(StoredJob { body, tube, priority, put_ms, lease_ms, state, extras });
+choice!(JobState { 0 Ready, 1 Delayed(until), 2 Reserved, 3 Buried(place), 4 Completed(place), });
+record!(JobExtras { kind, key, retry, delay_ms, counts, token, worker, is_dead, error, result });
 record!(Lease { token, lease_ms, until_ms, due_ms, owner });
 record!(Connection { client, first });
-record!(Keyed { id, digest, place, put_ms });
-record!(StoredTube { figures, paused_until_ms, idle });
+record!(KeyedJob { id, digest, sequence, put_ms });
+record!(StoredTube { stats, paused_until_ms, idle_sequence });
 
 impl StoredJob {
     /// Returns the optional fields for modification, allocating them if necessary.
-    pub(super) fn more_mut(&mut self) -> &mut More {
-        Arc::make_mut(self.more.get_or_insert_default())
+    pub(super) fn extras_mut(&mut self) -> &mut JobExtras {
+        Arc::make_mut(self.extras.get_or_insert_default())
     }
 
     pub(super) fn retry(&self) -> Retry {
-        self.more.as_ref().map(|more| more.retry).unwrap_or_default()
+        self.extras.as_ref().map(|more| more.retry).unwrap_or_default()
     }
 
     pub(super) fn token(&self) -> u64 {
-        self.more.as_ref().map_or(0, |more| more.token)
+        self.extras.as_ref().map_or(0, |more| more.token)
     }
 
     pub(super) fn is_dead(&self) -> bool {
-        self.more.as_ref().is_some_and(|more| more.is_dead)
+        self.extras.as_ref().is_some_and(|more| more.is_dead)
     }
 
     /// Returns the size of the job's body and result, in bytes.
     pub(super) fn size(&self) -> u64 {
-        self.body.len() as u64 + self.more.as_ref().map_or(0, |more| more.result.len() as u64)
+        self.body.len() as u64 + self.extras.as_ref().map_or(0, |more| more.result.len() as u64)
     }
 }

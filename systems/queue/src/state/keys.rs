@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use squall_node::{hash_bytes, mix};
 
-use super::job::Keyed;
+use super::job::KeyedJob;
 use super::{Queue, Rule};
 use crate::Reason;
 use crate::command::Put;
@@ -16,35 +16,37 @@ pub const KEYS_MAX: usize = 1_000_000;
 
 impl Queue {
     /// Returns the id of the job that was previously put with the same key, if any.
-    pub(super) fn job_of_key(&self, put: &Put) -> Result<Option<u64>, Reason> {
-        let keyed = self.keys.get(&put.key[..]).filter(|it| !self.is_old(it));
-        let Some(keyed) = keyed.filter(|_| self.holds(Rule::Keys)) else { return Ok(None) };
+    pub(super) fn find_job_by_key(&self, put: &Put) -> Result<Option<u64>, Reason> {
+        let keyed = self.keys.get(&put.key[..]).filter(|it| !self.is_key_expired(it));
+        let Some(keyed) = keyed.filter(|_| self.is_rule_enabled(Rule::Keys)) else {
+            return Ok(None);
+        };
         if keyed.digest == digest(put) { Ok(Some(keyed.id)) } else { Err(Reason::Conflict) }
     }
 
     /// Records the idempotency key of a new job, if it has one.
-    pub(super) fn remember_key(&mut self, put: &Put, id: u64) {
+    pub(super) fn record_key(&mut self, put: &Put, id: u64) {
         if put.key.is_empty() {
             return;
         }
-        let (key, place): (Arc<str>, u64) = (Arc::from(&put.key[..]), self.next());
-        let keyed = Keyed { id, digest: digest(put), place, put_ms: self.now_ms };
+        let (key, sequence): (Arc<str>, u64) = (Arc::from(&put.key[..]), self.next_sequence());
+        let keyed = KeyedJob { id, digest: digest(put), sequence, put_ms: self.now_ms };
         if let Some(before) = self.keys.insert(Arc::clone(&key), keyed) {
-            self.key_ages.remove(&before.place);
+            self.key_ages.remove(&before.sequence);
         }
-        self.key_ages.insert(place, key);
-        while let Some((place, oldest)) = self.key_ages.first() {
-            let is_old = self.keys.get(&**oldest).is_none_or(|it| self.is_old(it));
+        self.key_ages.insert(sequence, key);
+        while let Some((sequence, oldest)) = self.key_ages.first() {
+            let is_old = self.keys.get(&**oldest).is_none_or(|it| self.is_key_expired(it));
             if !is_old && self.keys.len() <= KEYS_MAX {
                 return;
             }
-            let (place, oldest) = (*place, Arc::clone(oldest));
-            self.key_ages.remove(&place);
+            let (sequence, oldest) = (*sequence, Arc::clone(oldest));
+            self.key_ages.remove(&sequence);
             self.keys.remove(&*oldest);
         }
     }
 
-    const fn is_old(&self, keyed: &Keyed) -> bool {
+    const fn is_key_expired(&self, keyed: &KeyedJob) -> bool {
         self.now_ms >= keyed.put_ms.saturating_add(KEYS_MS)
     }
 }

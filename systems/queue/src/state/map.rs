@@ -51,7 +51,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     }
 
     /// Returns the entries from `key` onward.
-    pub(crate) fn from<Q: Ord + ?Sized>(
+    pub(crate) fn iter_from<Q: Ord + ?Sized>(
         &self,
         key: &Q,
     ) -> impl Iterator<Item = (&K, &V)> + use<'_, K, V, Q>

@@ -4,11 +4,11 @@ mod apply;
 mod keys;
 mod leases;
 
-mod ends;
+mod attempts;
 
 mod queries;
 
-mod lists;
+mod indexes;
 mod tubes;
 
 mod job;
@@ -19,25 +19,25 @@ mod snapshot;
 use std::sync::Arc;
 
 use squall_node::{Refusal, WireError, hash_bytes, hash_text, mix};
-use squall_replica::{Applied, Owner, Source, State};
+use squall_replica::{ApplyContext, Owner, SnapshotSource, State};
 
 pub use self::apply::KICKED_MAX;
-pub use self::ends::TICKED_MAX;
-use self::job::{Connection, Keyed, Lease, StoredJob, StoredTube};
+pub use self::attempts::TICKED_MAX;
+pub use self::indexes::{COMPLETED_BYTES_MAX, COMPLETED_MAX};
+use self::job::{Connection, KeyedJob, Lease, StoredJob, StoredTube};
 pub use self::keys::{KEYS_MAX, KEYS_MS};
 pub use self::leases::{SEARCHED_MAX, SOON_MS};
-pub use self::lists::{COMPLETED_BYTES_MAX, COMPLETED_MAX};
 use self::map::Map;
 pub use self::queries::LISTED_MAX;
 pub use self::rules::{Known, RULES, Rule};
 pub use self::tubes::IDLE_TUBES_MAX;
-use crate::command::{Answer, Command, Query, Tube};
+use crate::command::{Command, Query, QueueResponse, Tube};
 
 /// The work queue of a group. Clones are cheap, because they share data until it is modified.
 ///
 /// - Every job is in `jobs` and, according to its `place`, in exactly one of `ready`, `delayed`,
 ///   `leases`, `buried` and `completed`.
-/// - `due` contains every delayed job and every lease that can expire.
+/// - `deadlines` contains every delayed job and every lease that can expire.
 /// - `held` contains every lease that belongs to a connection.
 /// - A tube's `figures` count all its jobs except completed ones.
 #[derive(Clone, Debug, Default)]
@@ -52,21 +52,21 @@ pub struct Queue {
     buried: Map<(u32, u64), u64>,
     completed: Map<u64, u64>,
     /// Job deadlines, ordered by (time, job).
-    due: Map<(u64, u64), ()>,
+    deadlines: Map<(u64, u64), ()>,
     held: Map<(Connection, u64), ()>,
     tubes: Map<u32, StoredTube>,
-    names: Map<Arc<str>, u32>,
+    tube_ids: Map<Arc<str>, u32>,
     /// Empty tubes, in the order in which they became empty.
-    idle: Map<u64, u32>,
+    idle_tubes: Map<u64, u32>,
     /// Paused tubes, ordered by the time at which they resume.
     pauses: Map<(u64, u32), ()>,
-    keys: Map<Arc<str>, Keyed>,
+    keys: Map<Arc<str>, KeyedJob>,
     /// Idempotency keys, oldest first.
     key_ages: Map<u64, Arc<str>>,
     /// The accumulated statistics of evicted tubes.
-    forgotten: Tube,
+    evicted_stats: Tube,
     /// The last sequence number issued. Job ids have a separate counter.
-    count: u64,
+    last_sequence: u64,
     last_id: u64,
     last_tube: u32,
     /// The difference between a new fencing token and its log index. A restore raises it.
@@ -79,10 +79,11 @@ pub struct Queue {
     /// Topics that have changed since the last call to [`State::touched`].
     topics: Vec<u64>,
     /// The disabled rule, if any; see [`Rule`].
-    without: Option<Rule>,
+    disabled_rule: Option<Rule>,
 }
 
-/// Returns the topic to wait on for any job in a tube; see [`Ask::Wait`](squall_replica::Ask).
+/// Returns the topic to wait on for any job in a tube; see
+/// [`Ask::Wait`](squall_replica::StateOperation).
 #[must_use]
 pub const fn tube_topic(tube: &str) -> u64 {
     hash_text(tube)
@@ -104,11 +105,11 @@ pub const fn job_topic(id: u64) -> u64 {
 impl Queue {
     /// Creates an empty queue with one rule disabled.
     fn without(rule: Rule) -> Self {
-        Self { without: Some(rule), ..Self::default() }
+        Self { disabled_rule: Some(rule), ..Self::default() }
     }
 
-    fn holds(&self, rule: Rule) -> bool {
-        rule.holds(self.without)
+    fn is_rule_enabled(&self, rule: Rule) -> bool {
+        rule.is_enabled(self.disabled_rule)
     }
 }
 
@@ -120,25 +121,25 @@ const RESUMED_TOKEN_MAX: u64 = 3 << 51;
 
 impl State for Queue {
     type Command = Command;
-    type Answer = Answer;
+    type Answer = QueueResponse;
     type Query = Query;
     type View = Self;
 
     const KNOWS_OWNERS: bool = true;
     const IS_COMPARABLE: bool = true;
 
-    fn apply(&mut self, at: Applied, command: &Command) -> Result<Answer, Refusal> {
+    fn apply(&mut self, at: ApplyContext, command: &Command) -> Result<QueueResponse, Refusal> {
         self.apply_for(at, &Owner::default(), command)
     }
 
     fn apply_for(
         &mut self,
-        at: Applied,
+        at: ApplyContext,
         who: &Owner,
         command: &Command,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<QueueResponse, Refusal> {
         self.now_ms = at.time_ms;
-        self.take(at, who, command)
+        self.execute(at, who, command)
     }
 
     fn bytes(&self) -> usize {
@@ -154,28 +155,28 @@ impl State for Queue {
     }
 
     fn is_too_early(&self, who: &Owner, command: &Command) -> bool {
-        matches!(command, Command::Reserve(wanted) if self.has_nothing_for(who, wanted))
+        matches!(command, Command::Reserve(wanted) if self.would_block(who, wanted))
     }
 
     fn deadline(&self) -> Option<u64> {
-        let (job, tube) = (self.due.first(), self.pauses.first());
+        let (job, tube) = (self.deadlines.first(), self.pauses.first());
         let (job, tube) = (job.map(|((at, _), ())| *at), tube.map(|((at, _), ())| *at));
         job.into_iter().chain(tube).min()
     }
 
-    fn tick(&mut self, at: Applied) {
+    fn tick(&mut self, at: ApplyContext) {
         self.now_ms = at.time_ms;
-        self.pass_deadlines(at);
+        self.process_deadlines(at);
     }
 
     /// The original queue logged less than one entry per microsecond, so its tokens are all below
     /// the current time.
-    fn resume(&mut self, at: Applied, unix_us: u64) {
+    fn resume(&mut self, at: ApplyContext, unix_us: u64) {
         let offset = unix_us.min(RESUMED_TOKEN_MAX).saturating_sub(at.index.0);
         self.token_offset = self.token_offset.max(offset);
     }
 
-    fn left(&mut self, at: Applied, who: &Owner) {
+    fn left(&mut self, at: ApplyContext, who: &Owner) {
         self.now_ms = at.time_ms;
         self.release_all(at, who);
     }
@@ -188,35 +189,35 @@ impl State for Queue {
         self.clone()
     }
 
-    fn query(view: &Self, query: &Query) -> Result<Answer, Refusal> {
-        view.tell(query).map_err(Refusal::from)
+    fn query(view: &Self, query: &Query) -> Result<QueueResponse, Refusal> {
+        view.execute_query(query).map_err(Refusal::from)
     }
 
     fn snapshot(view: &Self, sink: &mut dyn FnMut(&[u8])) {
         let (mut view, mut cursor) = (view.clone(), Some(0));
         while let Some(at) = cursor {
-            cursor = view.write_from(at, sink);
+            cursor = view.write_snapshot_batch(at, sink);
         }
     }
 
-    fn restore(from: &mut Source<'_>) -> Result<Self, WireError> {
+    fn restore(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
         let (mut queue, mut cursor) = (Self::default(), Some(0));
         while let Some(at) = cursor {
-            cursor = queue.read_from(at, from)?;
+            cursor = queue.read_snapshot_batch(at, from)?;
         }
         Ok(queue)
     }
 
     fn snapshot_from(view: &mut Self, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
-        view.write_from(cursor, sink)
+        view.write_snapshot_batch(cursor, sink)
     }
 
     fn restore_from(
         state: &mut Self,
         cursor: u64,
-        from: &mut Source<'_>,
+        from: &mut SnapshotSource<'_>,
     ) -> Result<Option<u64>, WireError> {
-        state.read_from(cursor, from)
+        state.read_snapshot_batch(cursor, from)
     }
 
     fn digest(&self) -> u64 {

@@ -49,7 +49,7 @@ impl Rule {
     /// Returns whether this rule is enabled, given the disabled rule `without`.
     #[inline]
     #[must_use]
-    pub(super) fn holds(self, without: Option<Self>) -> bool {
+    pub(super) fn is_enabled(self, without: Option<Self>) -> bool {
         without != Some(self)
     }
 }

@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use squall_node::WireError;
 use squall_node::binary::{Reader, put_bytes, put_u64};
-use squall_replica::Source;
+use squall_replica::SnapshotSource;
 
-use super::job::{Keyed, Lease, Place, StoredJob, StoredTube};
+use super::job::{JobState, KeyedJob, Lease, StoredJob, StoredTube};
 use super::{Queue, RULES, Rule};
-use crate::code::{Code, record, whole};
+use crate::codec::{Codec, decode_exact, record};
 use crate::command::Tube;
 
 /// The snapshot format version. Later releases must also be able to read this version.
@@ -30,16 +30,16 @@ const LEASES: u64 = 3;
 const JOBS: u64 = 4;
 
 /// The snapshot header, which holds the queue's scalar fields.
-struct Head {
-    count: u64,
+struct SnapshotHeader {
+    last_sequence: u64,
     last_id: u64,
     last_tube: u32,
     now_ms: u64,
-    forgotten: Tube,
-    without: u32,
+    evicted_stats: Tube,
+    disabled_rule: u32,
 }
 
-record!(Head { count, last_id, last_tube, now_ms, forgotten, without });
+record!(SnapshotHeader { last_sequence, last_id, last_tube, now_ms, evicted_stats, disabled_rule });
 
 const fn cursor(section: u64, row: u64) -> u64 {
     section << SECTION | row
@@ -48,10 +48,14 @@ const fn cursor(section: u64, row: u64) -> u64 {
 impl Queue {
     /// Writes a batch of rows and returns the next cursor. All ids start at 1, so row 0 marks the
     /// start of a section.
-    pub(super) fn write_from(&mut self, at: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
+    pub(super) fn write_snapshot_batch(
+        &mut self,
+        at: u64,
+        sink: &mut dyn FnMut(&[u8]),
+    ) -> Option<u64> {
         let mut out = Vec::new();
         if at == 0 {
-            if !self.holds(Rule::KeepReserved) {
+            if !self.is_rule_enabled(Rule::KeepReserved) {
                 let reserved: Vec<u64> = self.leases.iter().map(|(id, _)| *id).collect();
                 reserved.into_iter().for_each(|id| self.remove(id));
             }
@@ -62,7 +66,7 @@ impl Queue {
                     put_u64(&mut out, offset);
                 }
             }
-            put_row(&mut out, &self.head());
+            encode_row(&mut out, &self.snapshot_header());
         }
         let (section, row) = (TUBES.max(at >> SECTION), at & (cursor(1, 0) - 1));
         if row == 0 {
@@ -77,15 +81,15 @@ impl Queue {
         let next = match section {
             TUBES => {
                 let from = u32::try_from(row).unwrap_or(u32::MAX);
-                put_rows(&mut out, self.tubes.from(&from), |tube, _| u64::from(*tube))
+                encode_rows(&mut out, self.tubes.iter_from(&from), |tube, _| u64::from(*tube))
             }
             KEYS => {
-                let names = self.key_ages.from(&row).map(|(_, name)| name);
+                let names = self.key_ages.iter_from(&row).map(|(_, name)| name);
                 let keys = names.filter_map(|name| Some((name, self.keys.get(&**name)?)));
-                put_rows(&mut out, keys, |_, keyed| keyed.place)
+                encode_rows(&mut out, keys, |_, keyed| keyed.sequence)
             }
-            LEASES => put_rows(&mut out, self.leases.from(&row), |id, _| *id),
-            _ => put_rows(&mut out, self.jobs.from(&row), |id, _| *id),
+            LEASES => encode_rows(&mut out, self.leases.iter_from(&row), |id, _| *id),
+            _ => encode_rows(&mut out, self.jobs.iter_from(&row), |id, _| *id),
         };
         sink(&out);
         match next {
@@ -94,25 +98,25 @@ impl Queue {
         }
     }
 
-    fn head(&self) -> Head {
-        Head {
-            count: self.count,
+    fn snapshot_header(&self) -> SnapshotHeader {
+        SnapshotHeader {
+            last_sequence: self.last_sequence,
             last_id: self.last_id,
             last_tube: self.last_tube,
             now_ms: self.now_ms,
-            forgotten: self.forgotten.clone(),
-            without: self.without.map_or(0, |rule| rule as u32),
+            evicted_stats: self.evicted_stats.clone(),
+            disabled_rule: self.disabled_rule.map_or(0, |rule| rule as u32),
         }
     }
 
     /// Reads a batch of rows and returns the next cursor.
-    pub(super) fn read_from(
+    pub(super) fn read_snapshot_batch(
         &mut self,
         at: u64,
-        from: &mut Source<'_>,
+        from: &mut SnapshotSource<'_>,
     ) -> Result<Option<u64>, WireError> {
         if at == 0 {
-            *self = Self::read_head(from)?;
+            *self = Self::read_header(from)?;
             return Ok(Some(cursor(TUBES, from.u64()?)));
         }
         let (mut section, mut left) = (at >> SECTION, at & (cursor(1, 0) - 1));
@@ -130,7 +134,7 @@ impl Queue {
         Ok(Some(cursor(section, left)))
     }
 
-    fn read_head(from: &mut Source<'_>) -> Result<Self, WireError> {
+    fn read_header(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
         let token_offset = match from.u64()? {
             VERSION => 0,
             VERSION_WITH_OFFSET => from.u64()?,
@@ -139,16 +143,16 @@ impl Queue {
                 return Err(WireError::Malformed(text));
             }
         };
-        let head: Head = whole(&from.bytes()?)?;
-        let without = RULES.iter().find(|known| known.rule as u32 == head.without);
+        let head: SnapshotHeader = decode_exact(&from.bytes()?)?;
+        let without = RULES.iter().find(|known| known.rule as u32 == head.disabled_rule);
         Ok(Self {
             token_offset,
-            count: head.count,
+            last_sequence: head.last_sequence,
             last_id: head.last_id,
             last_tube: head.last_tube,
             now_ms: head.now_ms,
-            forgotten: head.forgotten,
-            without: without.map(|known| known.rule),
+            evicted_stats: head.evicted_stats,
+            disabled_rule: without.map(|known| known.rule),
             ..Self::default()
         })
     }
@@ -158,10 +162,11 @@ impl Queue {
         let mut from = Reader::new(bytes);
         match section {
             TUBES => {
-                let (tube, pipe) = (u32::take(&mut from)?, StoredTube::take(&mut from)?);
-                self.names.insert(Arc::from(&pipe.figures.name[..]), tube);
-                if pipe.idle != 0 {
-                    self.idle.insert(pipe.idle, tube);
+                let (tube, pipe) =
+                    (u32::decode_from(&mut from)?, StoredTube::decode_from(&mut from)?);
+                self.tube_ids.insert(Arc::from(&pipe.stats.name[..]), tube);
+                if pipe.idle_sequence != 0 {
+                    self.idle_tubes.insert(pipe.idle_sequence, tube);
                 }
                 if pipe.paused_until_ms != 0 {
                     self.pauses.insert((pipe.paused_until_ms, tube), ());
@@ -169,36 +174,37 @@ impl Queue {
                 self.tubes.insert(tube, pipe);
             }
             KEYS => {
-                let (key, keyed) = (Arc::<str>::take(&mut from)?, Keyed::take(&mut from)?);
-                self.key_ages.insert(keyed.place, Arc::clone(&key));
+                let (key, keyed) =
+                    (Arc::<str>::decode_from(&mut from)?, KeyedJob::decode_from(&mut from)?);
+                self.key_ages.insert(keyed.sequence, Arc::clone(&key));
                 self.keys.insert(key, keyed);
             }
             LEASES => {
-                let (id, lease) = (u64::take(&mut from)?, Lease::take(&mut from)?);
+                let (id, lease) = (u64::decode_from(&mut from)?, Lease::decode_from(&mut from)?);
                 self.leases.insert(id, lease);
             }
             _ => {
-                let (id, job) = (u64::take(&mut from)?, StoredJob::take(&mut from)?);
+                let (id, job) = (u64::decode_from(&mut from)?, StoredJob::decode_from(&mut from)?);
                 self.bytes += job.size();
-                if matches!(job.place, Place::Completed(_)) {
+                if matches!(job.state, JobState::Completed(_)) {
                     self.completed_bytes += job.size();
                 }
                 self.jobs.insert(id, job);
-                self.enter(id);
+                self.add_to_index(id);
             }
         }
         from.end()
     }
 }
 
-fn put_row(out: &mut Vec<u8>, value: &impl Code) {
+fn encode_row(out: &mut Vec<u8>, value: &impl Codec) {
     let mut bytes = Vec::new();
-    value.put(&mut bytes);
+    value.encode_to(&mut bytes);
     put_bytes(out, &bytes);
 }
 
 /// Writes up to [`ROWS`] rows, and returns the number of the next row, if any.
-fn put_rows<'m, K: Code + 'm, V: Code + 'm>(
+fn encode_rows<'m, K: Codec + 'm, V: Codec + 'm>(
     out: &mut Vec<u8>,
     rows: impl Iterator<Item = (&'m K, &'m V)>,
     number: impl Fn(&K, &V) -> u64,
@@ -209,8 +215,8 @@ fn put_rows<'m, K: Code + 'm, V: Code + 'm>(
             return Some(number(key, value));
         }
         bytes.clear();
-        key.put(&mut bytes);
-        value.put(&mut bytes);
+        key.encode_to(&mut bytes);
+        value.encode_to(&mut bytes);
         put_bytes(out, &bytes);
     }
     None

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::job::{Place, StoredTube};
+use super::job::{JobState, StoredTube};
 use super::{Queue, tube_topic};
 use crate::command::Tube;
 
@@ -15,77 +15,78 @@ const URGENT: u32 = 1_024;
 
 impl Queue {
     /// Returns the id of a tube, creating the tube if necessary.
-    pub(super) fn tube(&mut self, name: &str) -> u32 {
-        if let Some(&tube) = self.names.get(name) {
+    pub(super) fn get_or_create_tube(&mut self, name: &str) -> u32 {
+        if let Some(&tube) = self.tube_ids.get(name) {
             return tube;
         }
         self.last_tube = self.last_tube.wrapping_add(1);
-        let figures = Tube { name: name.to_owned(), ..Tube::default() };
-        self.tubes.insert(self.last_tube, StoredTube { figures, ..StoredTube::default() });
-        self.names.insert(Arc::from(name), self.last_tube);
+        let stats = Tube { name: name.to_owned(), ..Tube::default() };
+        self.tubes.insert(self.last_tube, StoredTube { stats, ..StoredTube::default() });
+        self.tube_ids.insert(Arc::from(name), self.last_tube);
         self.last_tube
     }
 
     /// Updates the statistics of a tube, unless it has been evicted.
-    pub(super) fn note(&mut self, tube: u32, change: impl FnOnce(&mut Tube)) {
+    pub(super) fn update_tube_stats(&mut self, tube: u32, change: impl FnOnce(&mut Tube)) {
         if let Some(pipe) = self.tubes.get_mut(&tube) {
-            change(&mut pipe.figures);
+            change(&mut pipe.stats);
         }
     }
 
     /// Adds `by` (1 or -1) to the counters for the job's current state.
     pub(super) fn count_job(&mut self, id: u64, by: i64) {
         let Some(job) = self.jobs.get(&id) else { return };
-        let (place, is_urgent, is_dead) = (job.place, job.priority < URGENT, job.is_dead());
+        let (place, is_urgent, is_dead) = (job.state, job.priority < URGENT, job.is_dead());
         let add = |figure: &mut u64| *figure = figure.wrapping_add_signed(by);
-        self.note(job.tube, |tube| match place {
-            Place::Ready => {
+        self.update_tube_stats(job.tube, |tube| match place {
+            JobState::Ready => {
                 add(&mut tube.ready);
                 if is_urgent {
                     add(&mut tube.urgent);
                 }
             }
-            Place::Delayed(_) => add(&mut tube.delayed),
-            Place::Reserved => add(&mut tube.reserved),
-            Place::Buried(_) => {
+            JobState::Delayed(_) => add(&mut tube.delayed),
+            JobState::Reserved => add(&mut tube.reserved),
+            JobState::Buried(_) => {
                 add(&mut tube.buried);
                 if is_dead {
                     add(&mut tube.dead);
                 }
             }
-            Place::Completed(_) => {}
+            JobState::Completed(_) => {}
         });
     }
 
     /// Updates a tube's idle status after a change, and evicts excess idle tubes.
-    pub(super) fn settle(&mut self, tube: u32) {
+    pub(super) fn update_idle_status(&mut self, tube: u32) {
         let Some(pipe) = self.tubes.get(&tube) else { return };
-        let (since, is_idle) = (pipe.idle, pipe.figures.jobs() == 0 && pipe.paused_until_ms == 0);
+        let (since, is_idle) =
+            (pipe.idle_sequence, pipe.stats.jobs() == 0 && pipe.paused_until_ms == 0);
         if is_idle == (since != 0) {
             return;
         }
-        self.idle.remove(&since);
-        let since = if is_idle { self.next() } else { 0 };
+        self.idle_tubes.remove(&since);
+        let since = if is_idle { self.next_sequence() } else { 0 };
         if is_idle {
-            self.idle.insert(since, tube);
+            self.idle_tubes.insert(since, tube);
         }
         if let Some(pipe) = self.tubes.get_mut(&tube) {
-            pipe.idle = since;
+            pipe.idle_sequence = since;
         }
-        while self.idle.len() > IDLE_TUBES_MAX {
-            let Some((&since, &tube)) = self.idle.first() else { return };
-            self.idle.remove(&since);
+        while self.idle_tubes.len() > IDLE_TUBES_MAX {
+            let Some((&since, &tube)) = self.idle_tubes.first() else { return };
+            self.idle_tubes.remove(&since);
             if let Some(pipe) = self.tubes.remove(&tube) {
-                self.names.remove(&pipe.figures.name[..]);
-                self.forgotten.add(&pipe.figures);
+                self.tube_ids.remove(&pipe.stats.name[..]);
+                self.evicted_stats.add(&pipe.stats);
             }
         }
     }
 
     /// Returns the next sequence number, used to order jobs, keys and tubes.
-    pub(super) const fn next(&mut self) -> u64 {
-        self.count += 1;
-        self.count
+    pub(super) const fn next_sequence(&mut self) -> u64 {
+        self.last_sequence += 1;
+        self.last_sequence
     }
 
     /// Stops handing out a tube's jobs for `pause_ms`.
@@ -94,24 +95,24 @@ impl Queue {
         let until = self.now_ms.saturating_add(pause_ms.max(1));
         if let Some(pipe) = self.tubes.get_mut(&tube) {
             pipe.paused_until_ms = until;
-            pipe.figures.pause_ms = pause_ms;
-            pipe.figures.pauses += 1;
+            pipe.stats.pause_ms = pause_ms;
+            pipe.stats.pauses += 1;
             self.pauses.insert((until, tube), ());
         }
-        self.settle(tube);
+        self.update_idle_status(tube);
     }
 
     /// Resumes a tube if it is paused.
     pub(super) fn resume(&mut self, tube: u32) {
         let Some(pipe) = self.tubes.get_mut(&tube) else { return };
         let until = core::mem::take(&mut pipe.paused_until_ms);
-        pipe.figures.pause_ms = 0;
+        pipe.stats.pause_ms = 0;
         if until != 0 {
             self.pauses.remove(&(until, tube));
             // Each waiter that gets a job wakes the next one.
-            self.topics.push(tube_topic(&pipe.figures.name));
+            self.topics.push(tube_topic(&pipe.stats.name));
         }
-        self.settle(tube);
+        self.update_idle_status(tube);
     }
 }
 

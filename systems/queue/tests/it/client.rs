@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use squall_node::Refusal;
-use squall_queue::{Answer, By, Command, Job, Put, Query, Queue, Reason, Reserve, Retry};
+use squall_queue::{
+    Command, Job, LeaseHolder, Put, Query, Queue, QueueResponse, Reason, Reserve, Retry,
+};
 use squall_raft::Index;
-use squall_replica::{Applied, Owner, State};
+use squall_replica::{ApplyContext, Owner, State};
 
 /// A queue with a simulated log index and clock.
 #[derive(Debug, Default)]
-pub(crate) struct Clock {
+pub(crate) struct TestQueue {
     pub(crate) queue: Queue,
     pub(crate) index: u64,
     pub(crate) now_ms: u64,
@@ -32,7 +34,7 @@ pub(crate) fn put(body: &str) -> Put {
 }
 
 /// Returns a request that reserves any job in the tube `t` for `worker`.
-pub(crate) fn for_worker(worker: &str) -> Reserve {
+pub(crate) fn reserve_request(worker: &str) -> Reserve {
     Reserve { tubes: vec!["t".to_owned()], worker: Some(worker.to_owned()), ..Reserve::default() }
 }
 
@@ -41,19 +43,19 @@ pub(crate) fn owner(client: &str) -> Owner {
 }
 
 pub(crate) fn reason(refusal: &Refusal) -> Option<Reason> {
-    Reason::of(refusal)
+    Reason::from_refusal(refusal)
 }
 
-impl Clock {
-    pub(crate) fn at(&mut self) -> Applied {
+impl TestQueue {
+    pub(crate) fn next_applied(&mut self) -> ApplyContext {
         self.index += 1;
-        Applied { index: Index(self.index), time_ms: self.now_ms }
+        ApplyContext { index: Index(self.index), time_ms: self.now_ms }
     }
 
     /// Applies a command from the connection `who`. Asserts that a refused command leaves the state
     /// unchanged.
-    pub(crate) fn ask(&mut self, who: &str, command: Command) -> Result<Answer, Refusal> {
-        let at = self.at();
+    pub(crate) fn apply(&mut self, who: &str, command: Command) -> Result<QueueResponse, Refusal> {
+        let at = self.next_applied();
         // The state includes the time of its last entry, so advance that before taking the digest.
         self.queue.apply(at, &Command::Look(Query::Total))?;
         let before = self.queue.digest();
@@ -63,16 +65,16 @@ impl Clock {
     }
 
     pub(crate) fn put(&mut self, put: Put) -> u64 {
-        match self.ask("p", Command::Put(Box::new(put))) {
-            Ok(Answer::Put { id, .. }) => id,
+        match self.apply("p", Command::Put(Box::new(put))) {
+            Ok(QueueResponse::Put { id, .. }) => id,
             other => panic!("not put: {other:?}"),
         }
     }
 
     /// Reserves the next job for `worker`, if there is one.
     pub(crate) fn reserve(&mut self, worker: &str) -> Option<Job> {
-        match self.ask(worker, Command::Reserve(for_worker(worker))) {
-            Ok(Answer::Job(job)) => Some(*job),
+        match self.apply(worker, Command::Reserve(reserve_request(worker))) {
+            Ok(QueueResponse::Job(job)) => Some(*job),
             Ok(other) => panic!("no job: {other:?}"),
             Err(refusal) => {
                 assert_eq!(refusal, squall_replica::not_yet());
@@ -82,27 +84,27 @@ impl Clock {
     }
 
     /// Reserves the next job and returns its body.
-    pub(crate) fn next(&mut self) -> String {
+    pub(crate) fn reserve_next_body(&mut self) -> String {
         let job = self.reserve("w").expect("a job is ready");
         String::from_utf8_lossy(&job.body).into_owned()
     }
 
-    pub(crate) fn fail(&mut self, job: &Job) -> Result<Answer, Refusal> {
-        let (id, by) = (job.id, By::Token(job.token));
-        self.ask("w", Command::Fail { id, by, error: "no luck".to_owned() })
+    pub(crate) fn fail(&mut self, job: &Job) -> Result<QueueResponse, Refusal> {
+        let (id, by) = (job.id, LeaseHolder::Token(job.token));
+        self.apply("w", Command::Fail { id, by, error: "no luck".to_owned() })
     }
 
-    pub(crate) fn complete(&mut self, job: &Job) -> Result<Answer, Refusal> {
-        let (id, by) = (job.id, By::Token(job.token));
-        self.ask("w", Command::Complete { id, by, result: Arc::from(&b"done"[..]) })
+    pub(crate) fn complete(&mut self, job: &Job) -> Result<QueueResponse, Refusal> {
+        let (id, by) = (job.id, LeaseHolder::Token(job.token));
+        self.apply("w", Command::Complete { id, by, result: Arc::from(&b"done"[..]) })
     }
 
     /// Advances the clock, processing each deadline when it is due, as a leader would.
-    pub(crate) fn pass(&mut self, ms: u64) {
+    pub(crate) fn advance_time(&mut self, ms: u64) {
         let until = self.now_ms + ms;
         while let Some(deadline) = self.queue.deadline().filter(|it| *it <= until) {
             self.now_ms = self.now_ms.max(deadline);
-            let at = self.at();
+            let at = self.next_applied();
             self.queue.tick(at);
         }
         self.now_ms = until;
@@ -110,7 +112,7 @@ impl Clock {
 
     pub(crate) fn job(&self, id: u64) -> Option<Job> {
         match Queue::query(&self.queue.view(), &Query::Job { id }) {
-            Ok(Answer::Job(job)) => Some(*job),
+            Ok(QueueResponse::Job(job)) => Some(*job),
             Ok(other) => panic!("no job: {other:?}"),
             Err(_) => None,
         }

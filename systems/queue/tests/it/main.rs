@@ -3,7 +3,7 @@
 mod client;
 mod deadlines;
 mod failures;
-mod jobs;
+mod json_lines;
 mod ordering;
 mod snapshots;
 

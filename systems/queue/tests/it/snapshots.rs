@@ -4,22 +4,26 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use squall_node::{Bytes, Wire};
-use squall_queue::{Answer, By, Command, Put, Query, Queue, Retry, Status};
-use squall_replica::{Source, State};
+use squall_queue::{Command, LeaseHolder, Put, Query, Queue, QueueResponse, Retry, Status};
+use squall_replica::{SnapshotSource, State};
 
-use crate::client::{Clock, for_worker, put};
+use crate::client::{TestQueue, put, reserve_request};
 
 /// Returns a copy of `queue`, restored from a snapshot.
-fn restored(queue: &Queue) -> Queue {
+fn snapshot_round_trip(queue: &Queue) -> Queue {
     let mut pieces = Vec::new();
     Queue::snapshot(&queue.view(), &mut |piece| pieces.push(Bytes::from(piece)));
     let mut pieces = pieces.into_iter();
-    Queue::restore(&mut Source::new(&mut || pieces.next())).expect("its own snapshot")
+    Queue::restore(&mut SnapshotSource::new(&mut || pieces.next())).expect("its own snapshot")
 }
 
 fn any_command() -> impl Strategy<Value = Command> {
     let id = 1..12_u64;
-    let by = prop_oneof![Just(By::Anyone), Just(By::Connection), (0..60_u64).prop_map(By::Token)];
+    let by = prop_oneof![
+        Just(LeaseHolder::Anyone),
+        Just(LeaseHolder::Connection),
+        (0..60_u64).prop_map(LeaseHolder::Token)
+    ];
     let tube = prop_oneof![Just("t".to_owned()), Just("u".to_owned())];
     let retry = Retry { attempts_max: 2, backoff_ms: 3, backoff_max_ms: 9 };
     let new = (tube.clone(), 0..3_u32, 0..20_u64, 0..4_u64).prop_map(
@@ -31,7 +35,7 @@ fn any_command() -> impl Strategy<Value = Command> {
         },
     );
     let reserve = any::<bool>().prop_map(|is_named| {
-        let mut wanted = for_worker("w");
+        let mut wanted = reserve_request("w");
         wanted.worker = wanted.worker.filter(|_| is_named);
         wanted.tubes.push("u".to_owned());
         Command::Reserve(wanted)
@@ -58,26 +62,26 @@ fn any_command() -> impl Strategy<Value = Command> {
 
 #[test]
 fn empty_queue_survives_a_snapshot() {
-    assert_eq!(restored(&Queue::default()).digest(), Queue::default().digest());
+    assert_eq!(snapshot_round_trip(&Queue::default()).digest(), Queue::default().digest());
 }
 
 #[test]
 fn tokens_after_a_restore_exceed_the_time_and_stay_exact_in_json() {
     for unix_us in [1_800_000_000_000_000, u64::MAX] {
-        let mut clock = Clock::default();
+        let mut clock = TestQueue::default();
         clock.put(put("x"));
-        let at = clock.at();
+        let at = clock.next_applied();
         clock.queue.resume(at, unix_us);
         // A second restore, on a machine whose clock is behind.
         clock.queue.resume(at, 5);
-        clock.queue = restored(&clock.queue);
+        clock.queue = snapshot_round_trip(&clock.queue);
         let token = clock.reserve("w").unwrap().token;
         assert!((1_800_000_000_000_000..1 << 53).contains(&token), "{token}");
     }
 }
 
 /// Counts the jobs in each status by looking them up one by one.
-fn counted(clock: &Clock) -> BTreeMap<Status, u64> {
+fn count_by_status(clock: &TestQueue) -> BTreeMap<Status, u64> {
     let mut counts = BTreeMap::new();
     for job in (1..500).filter_map(|id| clock.job(id)) {
         *counts.entry(job.status).or_default() += 1;
@@ -91,29 +95,29 @@ proptest! {
         steps in prop::collection::vec((any_command(), 0..3_usize, 0..8_u64), 1..120),
         rest in prop::collection::vec((any_command(), 0..3_usize, 0..8_u64), 1..40),
     ) {
-        let mut clock = Clock::default();
+        let mut clock = TestQueue::default();
         let clients = ["a", "b", "c"];
         for (command, who, pause) in steps {
-            clock.pass(pause);
-            clock.ask(clients[who], command).ok();
+            clock.advance_time(pause);
+            clock.apply(clients[who], command).ok();
         }
-        let Ok(Answer::Tube(all)) = Queue::query(&clock.queue, &Query::Total) else {
+        let Ok(QueueResponse::Tube(all)) = Queue::query(&clock.queue, &Query::Total) else {
             panic!("no figures")
         };
-        let counts = counted(&clock);
+        let counts = count_by_status(&clock);
         let count = |status| counts.get(&status).copied().unwrap_or(0);
         let figures = [all.ready, all.delayed, all.reserved, all.buried];
         let statuses = [Status::Ready, Status::Delayed, Status::Reserved, Status::Buried];
         prop_assert_eq!(figures, statuses.map(count));
-        let queue = restored(&clock.queue);
+        let queue = snapshot_round_trip(&clock.queue);
         prop_assert_eq!(queue.digest(), clock.queue.digest());
         // The restored queue must behave identically from here on.
-        let mut other = Clock { queue, index: clock.index, now_ms: clock.now_ms };
+        let mut other = TestQueue { queue, index: clock.index, now_ms: clock.now_ms };
         for (command, who, pause) in rest {
-            clock.pass(pause);
-            other.pass(pause);
-            let answer = clock.ask(clients[who], command.clone());
-            prop_assert_eq!(answer, other.ask(clients[who], command));
+            clock.advance_time(pause);
+            other.advance_time(pause);
+            let answer = clock.apply(clients[who], command.clone());
+            prop_assert_eq!(answer, other.apply(clients[who], command));
         }
         prop_assert_eq!(other.queue.digest(), clock.queue.digest());
     }
@@ -129,18 +133,18 @@ proptest! {
     #[test]
     fn decoding_arbitrary_bytes_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..80)) {
         Command::decode("", squall_node::Form::Binary, &bytes).ok();
-        Answer::decode("", squall_node::Form::Binary, &bytes).ok();
+        QueueResponse::decode("", squall_node::Form::Binary, &bytes).ok();
     }
 }
 
 #[test]
 fn view_is_unaffected_by_later_commands() {
-    let mut clock = Clock::default();
+    let mut clock = TestQueue::default();
     for _ in 0..10_000 {
         clock
             .queue
             .apply(
-                squall_replica::Applied { index: squall_raft::Index(1), time_ms: 0 },
+                squall_replica::ApplyContext { index: squall_raft::Index(1), time_ms: 0 },
                 &Command::Put(Box::new(put("a"))),
             )
             .expect("it is put");
@@ -150,8 +154,8 @@ fn view_is_unaffected_by_later_commands() {
     while clock
         .queue
         .apply(
-            squall_replica::Applied { index: squall_raft::Index(2), time_ms: 0 },
-            &Command::Reserve(for_worker("w")),
+            squall_replica::ApplyContext { index: squall_raft::Index(2), time_ms: 0 },
+            &Command::Reserve(reserve_request("w")),
         )
         .is_ok()
     {}

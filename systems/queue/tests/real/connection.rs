@@ -17,13 +17,13 @@ impl Connection {
         Self(BufReader::new(stream))
     }
 
-    pub(crate) fn say(&mut self, bytes: &[u8]) {
+    pub(crate) fn send(&mut self, bytes: &[u8]) {
         self.0.get_mut().write_all(bytes).expect("it is heard");
     }
 
     /// Reads a reply line and its body, if any. Returns an empty string if the connection is
     /// closed.
-    pub(crate) fn hear(&mut self) -> String {
+    pub(crate) fn read_reply(&mut self) -> String {
         let mut reply = Vec::new();
         self.0.read_until(b'\n', &mut reply).expect("an answer");
         let line = String::from_utf8_lossy(&reply).into_owned();
@@ -40,8 +40,8 @@ impl Connection {
         String::from_utf8_lossy(&reply).into_owned()
     }
 
-    pub(crate) fn ask(&mut self, bytes: &[u8]) -> String {
-        self.say(bytes);
-        self.hear()
+    pub(crate) fn call(&mut self, bytes: &[u8]) -> String {
+        self.send(bytes);
+        self.read_reply()
     }
 }

@@ -10,7 +10,7 @@ use squall_queue::beanstalk::Limits;
 
 use crate::beanstalkd::Beanstalkd;
 use crate::connection::Connection;
-use crate::member::Running;
+use crate::member::RunningMember;
 
 /// Default number of request sequences. `SQUALL_SEQUENCES` overrides it.
 const SEQUENCES: u64 = 60;
@@ -19,41 +19,41 @@ const CLIENTS: usize = 3;
 
 /// The ids that the two servers assigned to each job in a sequence.
 #[derive(Default)]
-struct Jobs(Vec<[u64; 2]>);
+struct JobIds(Vec<[u64; 2]>);
 
 #[test]
 #[ignore = "needs beanstalkd"]
 fn responses_match_beanstalkd() {
     let peer = Beanstalkd::start();
-    let member = Running::start(Limits::default());
+    let member = RunningMember::start(Limits::default());
     let count = env::var("SQUALL_SEQUENCES").ok().and_then(|it| it.parse().ok());
     for sequence in 0..count.unwrap_or(SEQUENCES) {
         let mut random = Random::new(draw_key(sequence, 0x6265_616e, 0, 0));
         let mut clients: Vec<[Connection; 2]> =
             (0..CLIENTS).map(|_| [peer.address, member.address].map(Connection::open)).collect();
-        let (mut jobs, mut said) = (Jobs::default(), Vec::new());
+        let (mut jobs, mut said) = (JobIds::default(), Vec::new());
         let tubes = ["a", "b", "c"].map(|name| format!("s{sequence}-{name}"));
         let begin = format!("watch {0}\r\nignore default\r\nuse {0}\r\n", tubes[0]);
         for client in clients.iter_mut().flatten() {
-            client.say(begin.as_bytes());
-            (0..3).for_each(|_| drop(client.hear()));
+            client.send(begin.as_bytes());
+            (0..3).for_each(|_| drop(client.read_reply()));
         }
         for _ in 0..REQUESTS {
             let at = usize::try_from(random.below(CLIENTS as u64)).expect("few clients");
-            let request = draw(&mut random, &tubes, jobs.0.len() as u64);
+            let request = random_request(&mut random, &tubes, jobs.0.len() as u64);
             let mut answers = [0, 1].map(|server| {
-                let text = jobs.put_ids(&request, server);
-                let mut answer = clients[at][server].ask(text.as_bytes());
+                let text = jobs.substitute_ids(&request, server);
+                let mut answer = clients[at][server].call(text.as_bytes());
                 if request == NO_END {
-                    answer += &clients[at][server].hear();
+                    answer += &clients[at][server].read_reply();
                 }
                 answer
             });
-            if let [Some(theirs), Some(ours)] = answers.each_ref().map(|it| inserted(it)) {
+            if let [Some(theirs), Some(ours)] = answers.each_ref().map(|it| parse_inserted_id(it)) {
                 jobs.0.push([theirs, ours]);
             }
             for (server, answer) in answers.iter_mut().enumerate() {
-                *answer = jobs.masked(answer, server, &tubes);
+                *answer = jobs.mask_response(answer, server, &tubes);
             }
             let [theirs, ours] = answers;
             said.push(format!("{at}: {request:?} {theirs:?}"));
@@ -63,7 +63,7 @@ fn responses_match_beanstalkd() {
 }
 
 /// Returns a random request. A placeholder such as `#3` stands for the id of the fourth job.
-fn draw(random: &mut Random, tubes: &[String], jobs: u64) -> String {
+fn random_request(random: &mut Random, tubes: &[String], jobs: u64) -> String {
     let job = format!("#{}", random.below(jobs + 1));
     let tube = random.pick(tubes).cloned().unwrap_or_default();
     let priority = random.below(3) * 1_000;
@@ -132,12 +132,12 @@ const WRONG: &[&str] = &[
     "stats x",
 ];
 
-fn inserted(answer: &str) -> Option<u64> {
+fn parse_inserted_id(answer: &str) -> Option<u64> {
     answer.strip_prefix("INSERTED ")?.trim_end().parse().ok()
 }
 
-impl Jobs {
-    fn put_ids(&self, request: &str, server: usize) -> String {
+impl JobIds {
+    fn substitute_ids(&self, request: &str, server: usize) -> String {
         let Some((before, rest)) = request.split_once('#') else { return format!("{request}\r\n") };
         let digits = rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len());
         let at: usize = rest[..digits].parse().expect("a number");
@@ -146,7 +146,7 @@ impl Jobs {
     }
 
     /// Returns a response with the parts that legitimately differ masked out.
-    fn masked(&self, answer: &str, server: usize, tubes: &[String]) -> String {
+    fn mask_response(&self, answer: &str, server: usize, tubes: &[String]) -> String {
         let number = |word: &str| {
             let id = word.parse::<u64>().ok()?;
             Some(format!("#{}", self.0.iter().position(|ids| ids[server] == id)?))

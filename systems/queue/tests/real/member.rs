@@ -8,19 +8,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 
 use squall_queue::beanstalk::{Beanstalk, Limits};
-use squall_queue::door::Doors;
 use squall_queue::node;
+use squall_queue::service::QueueService;
 use squall_tcp::{Member, Options, Peer};
 
 /// A member that serves beanstalk clients until it is dropped.
-pub(crate) struct Running {
+pub(crate) struct RunningMember {
     pub(crate) address: SocketAddr,
     data: PathBuf,
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Running {
+impl RunningMember {
     pub(crate) fn start(limits: Limits) -> Self {
         let data = tempfile::tempdir().expect("a temporary directory").keep();
         let local_port = "127.0.0.1:0";
@@ -34,7 +34,7 @@ impl Running {
             fail_sync: None,
             remark: |text| println!("{text}"),
         };
-        let make = |recovers| node::<Doors>(squall_replica::Options::local(recovers));
+        let make = |recovers| node::<QueueService>(squall_replica::Options::local(recovers));
         let member = Member::open(options, make, Beanstalk::new(limits)).expect("it starts");
         let address = member.clients_address().expect("it has an address");
         let stop = Arc::new(AtomicBool::new(false));
@@ -46,7 +46,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningMember {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         // Wake the member so that it checks the stop flag.

@@ -3,50 +3,50 @@
 use squall_queue::beanstalk::Limits;
 
 use crate::connection::Connection;
-use crate::member::Running;
+use crate::member::RunningMember;
 
 #[test]
 fn a_worker_waits_for_a_job() {
-    let member = Running::start(Limits::default());
+    let member = RunningMember::start(Limits::default());
     let (mut worker, mut producer) =
         (Connection::open(member.address), Connection::open(member.address));
     // The second request is queued behind the blocking `reserve`.
-    worker.say(b"reserve\r\nlist-tube-used\r\n");
-    assert_eq!(producer.ask(b"put 1 0 10 3\r\nabc\r\n"), "INSERTED 1\r\n");
-    assert_eq!(worker.hear(), "RESERVED 1 3\r\nabc\r\n");
-    assert_eq!(worker.hear(), "USING default\r\n");
-    assert_eq!(worker.ask(b"delete 1\r\n"), "DELETED\r\n");
-    assert_eq!(worker.ask(b"reserve-with-timeout 0\r\n"), "TIMED_OUT\r\n");
+    worker.send(b"reserve\r\nlist-tube-used\r\n");
+    assert_eq!(producer.call(b"put 1 0 10 3\r\nabc\r\n"), "INSERTED 1\r\n");
+    assert_eq!(worker.read_reply(), "RESERVED 1 3\r\nabc\r\n");
+    assert_eq!(worker.read_reply(), "USING default\r\n");
+    assert_eq!(worker.call(b"delete 1\r\n"), "DELETED\r\n");
+    assert_eq!(worker.call(b"reserve-with-timeout 0\r\n"), "TIMED_OUT\r\n");
 }
 
 #[test]
 fn closing_a_connection_releases_its_jobs_to_others() {
-    let member = Running::start(Limits::default());
+    let member = RunningMember::start(Limits::default());
     let mut first = Connection::open(member.address);
-    assert_eq!(first.ask(b"put 1 0 100 3\r\nabc\r\n"), "INSERTED 1\r\n");
-    assert_eq!(first.ask(b"reserve\r\n"), "RESERVED 1 3\r\nabc\r\n");
+    assert_eq!(first.call(b"put 1 0 100 3\r\nabc\r\n"), "INSERTED 1\r\n");
+    assert_eq!(first.call(b"reserve\r\n"), "RESERVED 1 3\r\nabc\r\n");
     let mut second = Connection::open(member.address);
-    second.say(b"reserve\r\n");
+    second.send(b"reserve\r\n");
     drop(first);
-    assert_eq!(second.hear(), "RESERVED 1 3\r\nabc\r\n");
+    assert_eq!(second.read_reply(), "RESERVED 1 3\r\nabc\r\n");
 }
 
 #[test]
 fn worker_gets_deadline_soon_before_its_lease_expires() {
-    let member = Running::start(Limits::default());
+    let member = RunningMember::start(Limits::default());
     let mut worker = Connection::open(member.address);
-    assert_eq!(worker.ask(b"put 1 0 1 3\r\nabc\r\n"), "INSERTED 1\r\n");
-    assert_eq!(worker.ask(b"reserve\r\n"), "RESERVED 1 3\r\nabc\r\n");
-    assert_eq!(worker.ask(b"reserve\r\n"), "DEADLINE_SOON\r\n");
+    assert_eq!(worker.call(b"put 1 0 1 3\r\nabc\r\n"), "INSERTED 1\r\n");
+    assert_eq!(worker.call(b"reserve\r\n"), "RESERVED 1 3\r\nabc\r\n");
+    assert_eq!(worker.call(b"reserve\r\n"), "DEADLINE_SOON\r\n");
 }
 
 #[test]
 fn a_full_tube_refuses_jobs() {
-    let member = Running::start(Limits { waiting: 2, ..Limits::default() });
+    let member = RunningMember::start(Limits { waiting: 2, ..Limits::default() });
     let mut producer = Connection::open(member.address);
     for said in ["INSERTED 1\r\n", "INSERTED 2\r\n", "OUT_OF_MEMORY\r\n"] {
-        assert_eq!(producer.ask(b"put 1 0 10 3\r\nabc\r\n"), said);
+        assert_eq!(producer.call(b"put 1 0 10 3\r\nabc\r\n"), said);
     }
-    assert_eq!(producer.ask(b"delete 1\r\n"), "DELETED\r\n");
-    assert_eq!(producer.ask(b"put 1 0 10 3\r\nabc\r\n"), "INSERTED 3\r\n");
+    assert_eq!(producer.call(b"delete 1\r\n"), "DELETED\r\n");
+    assert_eq!(producer.call(b"put 1 0 10 3\r\nabc\r\n"), "INSERTED 3\r\n");
 }

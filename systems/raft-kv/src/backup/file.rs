@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 
 use sha1::{Digest, Sha1};
-use squall_wire::resp::{Partial, read_request};
+use squall_wire::resp::{ParseState, read_request};
 
 use super::databases::DATABASE_MAX;
 use super::stream::Validator;
@@ -26,7 +26,7 @@ const READ_BYTES: u64 = 1 << 20;
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// A command with its arguments.
-pub(super) type Command = Vec<Vec<u8>>;
+pub(super) type CommandSpec = Vec<Vec<u8>>;
 
 /// A set of keys with their databases. Keys are stored as digests, so that memory use does not
 /// depend on their length.
@@ -92,7 +92,7 @@ pub(super) struct Reader<'f> {
     /// The offset in the file of `buffer[used]`.
     offset: u64,
     /// A lookahead command that belongs to the next key.
-    ahead: Option<Command>,
+    lookahead: Option<CommandSpec>,
     keys: KeySet,
     database: u8,
 }
@@ -100,7 +100,7 @@ pub(super) struct Reader<'f> {
 impl<'f> Reader<'f> {
     pub(super) fn new(file: &'f mut dyn Read) -> Self {
         let (buffer, keys) = (Vec::new(), KeySet::default());
-        Self { file, buffer, used: 0, offset: 0, ahead: None, keys, database: 0 }
+        Self { file, buffer, used: 0, offset: 0, lookahead: None, keys, database: 0 }
     }
 
     /// Returns the database of the latest key.
@@ -114,33 +114,33 @@ impl<'f> Reader<'f> {
     }
 
     /// Returns the commands of the next key, or `None` after a valid end marker.
-    pub(super) fn next_key(&mut self) -> io::Result<Option<Vec<Command>>> {
-        let mut first = self.command()?;
+    pub(super) fn next_key(&mut self) -> io::Result<Option<Vec<CommandSpec>>> {
+        let mut first = self.read_command()?;
         if first[0] == b"SELECT" {
             self.select(&first)?;
-            first = self.command()?;
+            first = self.read_command()?;
         }
         let words: Vec<&[u8]> = first.iter().map(Vec::as_slice).collect();
         let key = match words[..] {
             [b"ECHO", end] if end.starts_with(END.as_bytes()) => {
-                return self.end(end).map(|()| None);
+                return self.check_end_marker(end).map(|()| None);
             }
             [b"DEL", key] | [b"SET", key, _] => key.to_vec(),
-            [b"SET", key, _, b"PXAT", time] if is_time(time) => key.to_vec(),
-            _ => return Err(self.unexpected(&first)),
+            [b"SET", key, _, b"PXAT", time] if is_valid_expiry(time) => key.to_vec(),
+            _ => return Err(self.unexpected_command_error(&first)),
         };
         self.keys.insert(self.database, &key);
         let mut commands = vec![first];
         while commands[0][0] == b"DEL" {
-            let next = self.command()?;
+            let next = self.read_command()?;
             if commands.len() == 1 && next[0] == b"XADD" {
                 return self.stream(commands, next, &key).map(Some);
             }
-            if !continues(&next, &key, commands.get(1).map(|it| &it[0][..])) {
+            if !continues_collection(&next, &key, commands.get(1).map(|it| &it[0][..])) {
                 if commands.len() == 1 {
-                    return Err(self.unexpected(&next));
+                    return Err(self.unexpected_command_error(&next));
                 }
-                self.ahead = Some(next);
+                self.lookahead = Some(next);
                 break;
             }
             commands.push(next);
@@ -148,52 +148,53 @@ impl<'f> Reader<'f> {
         Ok(Some(commands))
     }
 
-    fn select(&mut self, command: &Command) -> io::Result<()> {
-        let [_, number] = &command[..] else { return Err(self.unexpected(command)) };
+    fn select(&mut self, command: &CommandSpec) -> io::Result<()> {
+        let [_, number] = &command[..] else { return Err(self.unexpected_command_error(command)) };
         let end = if self.keys.len() == 0 { DATABASE_MAX + 1 } else { self.database };
-        let database = crate::store::integer(number).and_then(|it| u8::try_from(it).ok());
+        let database = crate::store::parse_i64(number).and_then(|it| u8::try_from(it).ok());
         let database = database.filter(|database| *database < end);
-        self.database = database.ok_or_else(|| self.damaged("a database out of range or order"))?;
+        self.database =
+            database.ok_or_else(|| self.corruption_error("a database out of range or order"))?;
         Ok(())
     }
 
     /// Appends the commands of the stream at `key`, of which `next` is the first.
     fn stream(
         &mut self,
-        mut commands: Vec<Command>,
-        mut next: Command,
+        mut commands: Vec<CommandSpec>,
+        mut next: CommandSpec,
         key: &[u8],
-    ) -> io::Result<Vec<Command>> {
+    ) -> io::Result<Vec<CommandSpec>> {
         let mut validator = Validator::default();
         while validator.accept(&next, key) {
             commands.push(next);
-            next = self.command()?;
+            next = self.read_command()?;
         }
         if !validator.is_complete() {
-            return Err(self.unexpected(&next));
+            return Err(self.unexpected_command_error(&next));
         }
-        self.ahead = Some(next);
+        self.lookahead = Some(next);
         Ok(commands)
     }
 
-    fn end(&mut self, end: &[u8]) -> io::Result<()> {
+    fn check_end_marker(&mut self, end: &[u8]) -> io::Result<()> {
         let declared = String::from_utf8_lossy(&end[END.len()..]).trim().parse::<u64>();
         let (declared, found) =
-            (declared.map_err(|_| self.damaged("bad key count"))?, self.keys.len());
+            (declared.map_err(|_| self.corruption_error("bad key count"))?, self.keys.len());
         // Older versions may have written keys that they did not count.
         if found < declared {
             let text = format!("this backup is incomplete: it has {found} of its {declared} keys");
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
         if self.skip_blanks()? {
-            Err(self.damaged("data after the end of the backup"))
+            Err(self.corruption_error("data after the end of the backup"))
         } else {
             Ok(())
         }
     }
 
-    fn command(&mut self) -> io::Result<Command> {
-        if let Some(command) = self.ahead.take() {
+    fn read_command(&mut self) -> io::Result<CommandSpec> {
+        if let Some(command) = self.lookahead.take() {
             return Ok(command);
         }
         let incomplete = "this backup is incomplete: its end is missing";
@@ -201,13 +202,13 @@ impl<'f> Reader<'f> {
         if !self.skip_blanks()? {
             return Err(incomplete());
         }
-        let mut partial = Partial::default();
+        let mut partial = ParseState::default();
         loop {
             let rest = &self.buffer[self.used..];
-            let request =
-                read_request(&mut partial, rest).map_err(|why| self.edited(&why.to_string()))?;
+            let request = read_request(&mut partial, rest)
+                .map_err(|why| self.edited_file_error(&why.to_string()))?;
             let Some(request) = request else {
-                if self.fill()? {
+                if self.fill_buffer()? {
                     continue;
                 }
                 return Err(incomplete());
@@ -217,7 +218,7 @@ impl<'f> Reader<'f> {
             let mut exact = Vec::with_capacity(request.used);
             write_request(&mut exact, &parts)?;
             if exact != rest[..request.used] || parts.is_empty() {
-                return Err(self.edited("a length or a line ending is wrong"));
+                return Err(self.edited_file_error("a length or a line ending is wrong"));
             }
             let command = parts.into_iter().map(<[u8]>::to_vec).collect();
             self.advance(request.used);
@@ -237,7 +238,7 @@ impl<'f> Reader<'f> {
             if self.used < self.buffer.len() {
                 return Ok(true);
             }
-            if !self.fill()? {
+            if !self.fill_buffer()? {
                 return Ok(false);
             }
         }
@@ -249,28 +250,28 @@ impl<'f> Reader<'f> {
     }
 
     /// Reads more of the file into the buffer. Returns `false` at the end of the file.
-    fn fill(&mut self) -> io::Result<bool> {
+    fn fill_buffer(&mut self) -> io::Result<bool> {
         self.buffer.drain(..std::mem::take(&mut self.used));
         Ok(self.file.take(READ_BYTES).read_to_end(&mut self.buffer)? > 0)
     }
 
-    fn damaged(&self, why: &str) -> io::Error {
+    fn corruption_error(&self, why: &str) -> io::Error {
         let text = format!("this backup is damaged near byte {}: {why}", self.offset);
         io::Error::new(io::ErrorKind::InvalidData, text)
     }
 
-    fn edited(&self, why: &str) -> io::Error {
-        self.damaged(&format!("{why}; was it edited, or its line endings converted?"))
+    fn edited_file_error(&self, why: &str) -> io::Error {
+        self.corruption_error(&format!("{why}; was it edited, or its line endings converted?"))
     }
 
-    fn unexpected(&self, command: &Command) -> io::Error {
+    fn unexpected_command_error(&self, command: &CommandSpec) -> io::Error {
         let name = String::from_utf8_lossy(&command[0][..command[0].len().min(40)]);
-        self.damaged(&format!("unexpected or malformed command {name:?}"))
+        self.corruption_error(&format!("unexpected or malformed command {name:?}"))
     }
 }
 
 /// Returns whether a command continues the collection at `key`, which `verb` has filled so far.
-fn continues(command: &Command, key: &[u8], verb: Option<&[u8]>) -> bool {
+fn continues_collection(command: &CommandSpec, key: &[u8], verb: Option<&[u8]>) -> bool {
     let [name, other, args @ ..] = &command[..] else { return false };
     let is_score = |text: &[u8]| {
         std::str::from_utf8(text).is_ok_and(|it| it.parse::<f64>().is_ok_and(|it| !it.is_nan()))
@@ -278,7 +279,7 @@ fn continues(command: &Command, key: &[u8], verb: Option<&[u8]>) -> bool {
     let (pairs, odd) = args.as_chunks::<2>();
     let fits = match &name[..] {
         b"PEXPIREAT" => {
-            return other == key && verb.is_some() && matches!(args, [it] if is_time(it));
+            return other == key && verb.is_some() && matches!(args, [it] if is_valid_expiry(it));
         }
         b"RPUSH" | b"SADD" => true,
         b"HSET" => odd.is_empty(),
@@ -288,6 +289,6 @@ fn continues(command: &Command, key: &[u8], verb: Option<&[u8]>) -> bool {
     fits && other == key && !args.is_empty() && verb.is_none_or(|verb| verb == name)
 }
 
-fn is_time(text: &[u8]) -> bool {
-    crate::store::integer(text).is_some_and(|ms| ms > 0)
+fn is_valid_expiry(text: &[u8]) -> bool {
+    crate::store::parse_i64(text).is_some_and(|ms| ms > 0)
 }

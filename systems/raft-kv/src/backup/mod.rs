@@ -22,7 +22,7 @@ pub use self::target::Target;
 /// # Errors
 /// See [`Target::save`].
 pub fn save(at: SocketAddr, password: Option<&[u8]>, out: &mut impl Write) -> io::Result<u64> {
-    Target::plain(at, password).save(out)
+    Target::without_tls(at, password).save(out)
 }
 
 /// Restores a backup, and returns the number of keys. Call [`check`] first.
@@ -30,7 +30,7 @@ pub fn save(at: SocketAddr, password: Option<&[u8]>, out: &mut impl Write) -> io
 /// # Errors
 /// See [`Target::load`].
 pub fn load(at: SocketAddr, password: Option<&[u8]>, file: &mut impl Read) -> io::Result<u64> {
-    Target::plain(at, password).load(file)
+    Target::without_tls(at, password).load(file)
 }
 
 /// Validates an entire backup, then rewinds the file.
@@ -50,5 +50,5 @@ pub fn check(file: &mut (impl Read + Seek)) -> io::Result<()> {
 /// # Errors
 /// See [`Target::count`].
 pub fn count(at: SocketAddr, password: Option<&[u8]>) -> io::Result<i64> {
-    Target::plain(at, password).count()
+    Target::without_tls(at, password).count()
 }

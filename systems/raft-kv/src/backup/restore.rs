@@ -3,9 +3,9 @@
 use std::io::{self, Read};
 
 use super::databases::select;
-use super::file::{Command, Reader};
-use super::target::{Failed, Retries, Target};
-use crate::client::{Answer, Client};
+use super::file::{CommandSpec, Reader};
+use super::target::{AttemptError, RetryTimer, Target};
+use crate::client::{Client, RedisReply};
 
 /// Maximum number of commands sent before their replies are read.
 const BATCH: usize = 256;
@@ -28,7 +28,7 @@ impl Target {
                 self.write_keys(&mut client, database, std::mem::take(&mut keys))?;
                 (client, bytes, database) = (None, 0, reader.database());
             }
-            bytes += key.iter().map(size).sum::<usize>();
+            bytes += key.iter().map(command_size).sum::<usize>();
             keys.push(key);
             if keys.len() >= BATCH || bytes >= BATCH_BYTES {
                 self.write_keys(&mut client, database, std::mem::take(&mut keys))?;
@@ -44,27 +44,27 @@ impl Target {
         &mut self,
         client: &mut Option<Client>,
         database: u8,
-        mut keys: Vec<Vec<Command>>,
+        mut keys: Vec<Vec<CommandSpec>>,
     ) -> io::Result<()> {
-        let mut retries = Retries::new();
+        let mut retries = RetryTimer::new();
         while !keys.is_empty() {
             let before = keys.len();
             let connected = client.take().map_or_else(|| self.connect_to_database(database), Ok);
             let outcome = connected.and_then(|mut connection| {
-                let refusal = attempt(&mut connection, &mut keys)?;
+                let refusal = try_write_keys(&mut connection, &mut keys)?;
                 // On one connection, a write with an unknown outcome cannot overtake its retry.
                 *client = Some(connection);
                 refusal.map_or(Ok(()), Err)
             });
             if keys.len() < before {
-                retries.progress();
+                retries.record_progress();
             }
-            outcome.or_else(|failed| retries.after(failed))?;
+            outcome.or_else(|failed| retries.wait_or_fail(failed))?;
         }
         Ok(())
     }
 
-    fn connect_to_database(&mut self, database: u8) -> Result<Client, Failed> {
+    fn connect_to_database(&mut self, database: u8) -> Result<Client, AttemptError> {
         let (mut client, shards) = self.connect_any()?;
         let is_cluster = shards.iter().any(|shard| shard.is_cluster);
         if database > 0 && (is_cluster || select(&mut client, database)?.is_none()) {
@@ -72,7 +72,7 @@ impl Target {
                 "the backup has keys in database {database}, which this store lacks; a cluster, or \
                  a store with members of older versions, has only database 0"
             );
-            return Err(Failed::Fatal(io::Error::new(io::ErrorKind::Unsupported, text)));
+            return Err(AttemptError::Fatal(io::Error::new(io::ErrorKind::Unsupported, text)));
         }
         Ok(client)
     }
@@ -80,7 +80,10 @@ impl Target {
 
 /// Sends the commands of these keys, and removes the keys that succeeded. Returns the error for the
 /// remaining keys, if any.
-fn attempt(client: &mut Client, keys: &mut Vec<Vec<Command>>) -> Result<Option<Failed>, Failed> {
+fn try_write_keys(
+    client: &mut Client,
+    keys: &mut Vec<Vec<CommandSpec>>,
+) -> Result<Option<AttemptError>, AttemptError> {
     let (mut has_failed, mut refusal) = (vec![false; keys.len()], None);
     let commands =
         keys.iter().enumerate().flat_map(|(key, all)| all.iter().map(move |it| (key, it)));
@@ -91,18 +94,18 @@ fn attempt(client: &mut Client, keys: &mut Vec<Vec<Command>>) -> Result<Option<F
             commands.next_if(|_| batch.len() < BATCH && bytes < BATCH_BYTES)
         {
             if !has_failed[key] {
-                bytes += size(command);
+                bytes += command_size(command);
                 batch.push((key, command.iter().map(Vec::as_slice).collect::<Vec<_>>()));
             }
         }
-        let answers = client.ask_all(batch.iter().map(|(_, command)| &command[..]))?;
+        let answers = client.pipeline(batch.iter().map(|(_, command)| &command[..]))?;
         for ((key, _), answer) in batch.iter().zip(&answers) {
             // Later errors may follow from the first, as when `XSETID` finds no stream.
-            if matches!(answer, Answer::Error(_)) && !has_failed[*key] {
+            if matches!(answer, RedisReply::Error(_)) && !has_failed[*key] {
                 has_failed[*key] = true;
-                match Failed::by(answer) {
-                    fatal @ Failed::Fatal(_) => return Err(fatal),
-                    transient @ Failed::Transient(_) => refusal = Some(transient),
+                match AttemptError::from_reply(answer) {
+                    fatal @ AttemptError::Fatal(_) => return Err(fatal),
+                    transient @ AttemptError::Transient(_) => refusal = Some(transient),
                 }
             }
         }
@@ -112,6 +115,6 @@ fn attempt(client: &mut Client, keys: &mut Vec<Vec<Command>>) -> Result<Option<F
     Ok(refusal)
 }
 
-fn size(command: &Command) -> usize {
+fn command_size(command: &CommandSpec) -> usize {
     command.iter().map(Vec::len).sum()
 }

@@ -6,8 +6,8 @@ use std::io::{self, Write};
 use super::databases::{DATABASE_MAX, select};
 use super::file::{self, KeySet};
 use super::stream;
-use super::target::{Address, Failed, Retries, Shard, Target, shards};
-use crate::client::{Answer, Client};
+use super::target::{Address, AttemptError, RetryTimer, Shard, Target, shards};
+use crate::client::{Client, RedisReply};
 use crate::slots::slot;
 
 /// Maximum number of keys read in one pipeline.
@@ -22,7 +22,7 @@ const PAGE: usize = 8_192;
 pub(super) const TOO_LONG: &str = "would be too long";
 
 /// How to read and restore one type of value.
-struct Type {
+struct ValueType {
     name: &'static str,
     /// The command that reads a whole value, and its arguments after the key.
     read: (&'static str, &'static [&'static str]),
@@ -31,12 +31,13 @@ struct Type {
     write: &'static str,
 }
 
-const STRING: Type = Type { name: "string", read: ("GET", &[]), scan: None, write: "SET" };
-const COLLECTIONS: [Type; 4] = [
-    Type { name: "list", read: ("LRANGE", &["0", "-1"]), scan: None, write: "RPUSH" },
-    Type { name: "set", read: ("SMEMBERS", &[]), scan: Some("SSCAN"), write: "SADD" },
-    Type { name: "hash", read: ("HGETALL", &[]), scan: Some("HSCAN"), write: "HSET" },
-    Type {
+const STRING: ValueType =
+    ValueType { name: "string", read: ("GET", &[]), scan: None, write: "SET" };
+const COLLECTIONS: [ValueType; 4] = [
+    ValueType { name: "list", read: ("LRANGE", &["0", "-1"]), scan: None, write: "RPUSH" },
+    ValueType { name: "set", read: ("SMEMBERS", &[]), scan: Some("SSCAN"), write: "SADD" },
+    ValueType { name: "hash", read: ("HGETALL", &[]), scan: Some("HSCAN"), write: "HSET" },
+    ValueType {
         name: "zset",
         read: ("ZRANGE", &["0", "-1", "WITHSCORES"]),
         scan: Some("ZSCAN"),
@@ -56,7 +57,7 @@ struct Backup<'o> {
     done: BTreeSet<u16>,
     /// Keys per pipeline. It is halved after a failure, which large values may have caused.
     batch: usize,
-    retries: Retries,
+    retries: RetryTimer,
 }
 
 impl Target {
@@ -66,7 +67,7 @@ impl Target {
     /// Fails if the store stays unavailable or the file cannot be written.
     pub fn save(&mut self, mut out: &mut dyn Write) -> io::Result<u64> {
         self.connect_first()?;
-        let (saved, done, retries) = (KeySet::default(), BTreeSet::new(), Retries::new());
+        let (saved, done, retries) = (KeySet::default(), BTreeSet::new(), RetryTimer::new());
         let mut backup = Backup {
             out: &mut out,
             saved,
@@ -82,12 +83,12 @@ impl Target {
                     return Ok(false);
                 };
                 let saved = backup.save_member(self, &next.leader);
-                saved.map(|()| true).map_err(|failed| failed.at(&next.leader))
+                saved.map(|()| true).map_err(|failed| failed.with_address(&next.leader))
             });
             match step {
                 Ok(true) => {}
                 Ok(false) => break,
-                Err(failed) => backup.retries.after(failed)?,
+                Err(failed) => backup.retries.wait_or_fail(failed)?,
             }
         }
         let count = backup.saved.len();
@@ -99,7 +100,7 @@ impl Target {
 impl Backup<'_> {
     /// Saves the remaining groups that a member leads. A group is complete only if that member
     /// reported itself as leader throughout, since other members learn of a new leader later.
-    fn save_member(&mut self, target: &Target, member: &Address) -> Result<(), Failed> {
+    fn save_member(&mut self, target: &Target, member: &Address) -> Result<(), AttemptError> {
         let mut client = target.connect(member)?;
         let mut led = shards(&mut client, member)?;
         led.retain(|shard| shard.leader == *member && !self.done.contains(&shard.first));
@@ -113,7 +114,7 @@ impl Backup<'_> {
             match select(&mut client, self.database)? {
                 // The keys that were written before a retry prove that the database exists.
                 None if self.selected == self.database => {
-                    return Err(Failed::Transient(format!(
+                    return Err(AttemptError::Transient(format!(
                         "database {} is unavailable",
                         self.database
                     )));
@@ -137,10 +138,11 @@ impl Backup<'_> {
         client: &mut Client,
         member: &Address,
         led: &mut Vec<Shard>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), AttemptError> {
         let mut cursor = b"0".to_vec();
         loop {
-            let (next, mut keys) = page(client.ask(&[b"SCAN", &cursor, b"COUNT", b"256"])?)?;
+            let (next, mut keys) =
+                parse_scan_page(client.call(&[b"SCAN", &cursor, b"COUNT", b"256"])?)?;
             let now = shards(client, member)?;
             led.retain(|shard| now.contains(shard));
             if led.is_empty() {
@@ -157,7 +159,7 @@ impl Backup<'_> {
                 saved?;
             }
             if next == b"0" {
-                self.retries.progress();
+                self.retries.record_progress();
                 return Ok(());
             }
             cursor = next;
@@ -165,14 +167,18 @@ impl Backup<'_> {
     }
 
     /// Saves the keys that still exist. A key whose type or expiry changes is read again.
-    fn save_keys(&mut self, client: &mut Client, mut keys: Vec<Vec<u8>>) -> Result<(), Failed> {
+    fn save_keys(
+        &mut self,
+        client: &mut Client,
+        mut keys: Vec<Vec<u8>>,
+    ) -> Result<(), AttemptError> {
         for _ in 0..TRIES_MAX {
             let types: Vec<[&[u8]; 2]> = keys.iter().map(|key| [&b"TYPE"[..], key]).collect();
-            let types = client.ask_all(types.iter().map(|it| &it[..]))?;
+            let types = client.pipeline(types.iter().map(|it| &it[..]))?;
             let (mut others, mut again) = (Vec::new(), Vec::new());
             for (key, name) in keys.iter().zip(&types) {
-                if !matches!(name, Answer::Text(name) if name == "stream") {
-                    others.push((key, type_of(name)?));
+                if !matches!(name, RedisReply::Text(name) if name == "stream") {
+                    others.push((key, parse_value_type(name)?));
                 } else if let Some(stream) = stream::read(client, key)? {
                     self.write(key, |mut out| stream.write(&mut out, key))?;
                 } else {
@@ -186,9 +192,9 @@ impl Backup<'_> {
                 [expiry.clone(), read, expiry]
             });
             let reads: Vec<_> = reads.collect();
-            let mut answers = client.ask_all(reads.iter().map(|it| &it[..]))?.into_iter();
+            let mut answers = client.pipeline(reads.iter().map(|it| &it[..]))?.into_iter();
             for (key, kind) in others {
-                let replies = [(); 3].map(|()| answers.next().unwrap_or(Answer::Value(None)));
+                let replies = [(); 3].map(|()| answers.next().unwrap_or(RedisReply::Value(None)));
                 if !self.save_key(client, (key, kind), replies)? {
                     again.push(key.clone());
                 }
@@ -198,26 +204,30 @@ impl Backup<'_> {
             }
             keys = again;
         }
-        Err(keeps_changing(&keys[0]))
+        Err(unstable_key_error(&keys[0]))
     }
 
     /// Returns `false` if the key changed between the replies.
     fn save_key(
         &mut self,
         client: &mut Client,
-        (key, kind): (&[u8], &Type),
-        [before, value, after]: [Answer; 3],
-    ) -> Result<bool, Failed> {
+        (key, kind): (&[u8], &ValueType),
+        [before, value, after]: [RedisReply; 3],
+    ) -> Result<bool, AttemptError> {
         let expiry_ms = match (before, after) {
             // The key was deleted.
-            (Answer::Number(-2), _) => return Ok(true),
-            (Answer::Number(before), Answer::Number(after)) if before != after => return Ok(false),
-            (Answer::Number(expiry_ms), Answer::Number(_)) => expiry_ms,
-            (Answer::Number(_), error) | (error, _) => return Err(Failed::by(&error)),
+            (RedisReply::Number(-2), _) => return Ok(true),
+            (RedisReply::Number(before), RedisReply::Number(after)) if before != after => {
+                return Ok(false);
+            }
+            (RedisReply::Number(expiry_ms), RedisReply::Number(_)) => expiry_ms,
+            (RedisReply::Number(_), error) | (error, _) => {
+                return Err(AttemptError::from_reply(&error));
+            }
         };
         let mut elements = match value {
-            Answer::Error(text) if text.contains(TOO_LONG) => read_large(client, key, kind)?,
-            value => elements(value)?,
+            RedisReply::Error(text) if text.contains(TOO_LONG) => read_large(client, key, kind)?,
+            value => parse_elements(value)?,
         };
         if elements.is_empty() {
             return Ok(false);
@@ -237,20 +247,24 @@ impl Backup<'_> {
         &mut self,
         key: &[u8],
         commands: impl FnOnce(&mut dyn Write) -> io::Result<()>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), AttemptError> {
         if self.selected != self.database {
-            file::write_select(&mut self.out, self.database).map_err(Failed::Fatal)?;
+            file::write_select(&mut self.out, self.database).map_err(AttemptError::Fatal)?;
             self.selected = self.database;
         }
-        commands(self.out).map_err(Failed::Fatal)?;
+        commands(self.out).map_err(AttemptError::Fatal)?;
         self.saved.insert(self.database, key);
-        self.retries.progress();
+        self.retries.record_progress();
         Ok(())
     }
 }
 
 /// Reads a collection in pages until two reads agree, so that the result is a consistent snapshot.
-fn read_large(client: &mut Client, key: &[u8], kind: &Type) -> Result<Vec<Vec<u8>>, Failed> {
+fn read_large(
+    client: &mut Client,
+    key: &[u8],
+    kind: &ValueType,
+) -> Result<Vec<Vec<u8>>, AttemptError> {
     let mut last = read_pages(client, key, kind)?;
     for _ in 1..LARGE_TRIES_MAX {
         let next = read_pages(client, key, kind)?;
@@ -259,33 +273,37 @@ fn read_large(client: &mut Client, key: &[u8], kind: &Type) -> Result<Vec<Vec<u8
         }
         last = next;
     }
-    Err(keeps_changing(key))
+    Err(unstable_key_error(key))
 }
 
-fn read_pages(client: &mut Client, key: &[u8], kind: &Type) -> Result<Vec<Vec<u8>>, Failed> {
+fn read_pages(
+    client: &mut Client,
+    key: &[u8],
+    kind: &ValueType,
+) -> Result<Vec<Vec<u8>>, AttemptError> {
     let (mut all, mut cursor, mut count) = (Vec::new(), b"0".to_vec(), PAGE);
     loop {
         let [first, last, size] =
             [all.len(), all.len() + count - 1, count].map(|it| it.to_string());
         let reply = match kind.scan {
             Some(scan) => {
-                client.ask(&[scan.as_bytes(), key, &cursor, b"COUNT", size.as_bytes()])?
+                client.call(&[scan.as_bytes(), key, &cursor, b"COUNT", size.as_bytes()])?
             }
-            None => client.ask(&[b"LRANGE", key, first.as_bytes(), last.as_bytes()])?,
+            None => client.call(&[b"LRANGE", key, first.as_bytes(), last.as_bytes()])?,
         };
         let (found, is_last) = match reply {
-            Answer::Error(text) if text.contains(TOO_LONG) && count > 1 => {
+            RedisReply::Error(text) if text.contains(TOO_LONG) && count > 1 => {
                 count /= 2;
                 continue;
             }
-            Answer::Error(text) if text.starts_with("WRONGTYPE") => return Ok(Vec::new()),
+            RedisReply::Error(text) if text.starts_with("WRONGTYPE") => return Ok(Vec::new()),
             reply if kind.scan.is_some() => {
                 let found;
-                (cursor, found) = page(reply)?;
+                (cursor, found) = parse_scan_page(reply)?;
                 (found, cursor == b"0")
             }
             reply => {
-                let found = elements(reply)?;
+                let found = parse_elements(reply)?;
                 let is_last = found.len() < count;
                 (found, is_last)
             }
@@ -297,38 +315,42 @@ fn read_pages(client: &mut Client, key: &[u8], kind: &Type) -> Result<Vec<Vec<u8
     }
 }
 
-fn type_of(answer: &Answer) -> Result<&'static Type, Failed> {
+fn parse_value_type(answer: &RedisReply) -> Result<&'static ValueType, AttemptError> {
     match answer {
-        Answer::Text(name) => Ok(COLLECTIONS.iter().find(|it| it.name == name).unwrap_or(&STRING)),
-        answer => Err(Failed::by(answer)),
+        RedisReply::Text(name) => {
+            Ok(COLLECTIONS.iter().find(|it| it.name == name).unwrap_or(&STRING))
+        }
+        answer => Err(AttemptError::from_reply(answer)),
     }
 }
 
 /// Returns the values in a reply, or an empty list if the key was deleted or changed type.
-fn elements(answer: Answer) -> Result<Vec<Vec<u8>>, Failed> {
-    let value = |answer| if let Answer::Value(value) = answer { value } else { None };
+fn parse_elements(answer: RedisReply) -> Result<Vec<Vec<u8>>, AttemptError> {
+    let value = |answer| if let RedisReply::Value(value) = answer { value } else { None };
     match answer {
-        Answer::Value(value) => Ok(value.into_iter().collect()),
-        Answer::List(values) => Ok(values.into_iter().filter_map(value).collect()),
-        Answer::Error(text) if text.starts_with("WRONGTYPE") => Ok(Vec::new()),
-        answer => Err(Failed::by(&answer)),
+        RedisReply::Value(value) => Ok(value.into_iter().collect()),
+        RedisReply::List(values) => Ok(values.into_iter().filter_map(value).collect()),
+        RedisReply::Error(text) if text.starts_with("WRONGTYPE") => Ok(Vec::new()),
+        answer => Err(AttemptError::from_reply(&answer)),
     }
 }
 
 /// Splits a scan reply into the next cursor and the values.
-fn page(answer: Answer) -> Result<(Vec<u8>, Vec<Vec<u8>>), Failed> {
-    let Answer::List(page) = answer else { return Err(Failed::by(&answer)) };
-    match <[Answer; 2]>::try_from(page) {
-        Ok([Answer::Value(Some(next)), values]) => Ok((next, elements(values)?)),
-        _ => Err(Failed::fatal("unexpected reply to a scan")),
+fn parse_scan_page(answer: RedisReply) -> Result<(Vec<u8>, Vec<Vec<u8>>), AttemptError> {
+    let RedisReply::List(page) = answer else { return Err(AttemptError::from_reply(&answer)) };
+    match <[RedisReply; 2]>::try_from(page) {
+        Ok([RedisReply::Value(Some(next)), values]) => Ok((next, parse_elements(values)?)),
+        _ => Err(AttemptError::fatal("unexpected reply to a scan")),
     }
 }
 
-fn leader_changed() -> Failed {
-    Failed::Transient("the leader has changed".to_owned())
+fn leader_changed() -> AttemptError {
+    AttemptError::Transient("the leader has changed".to_owned())
 }
 
-fn keeps_changing(key: &[u8]) -> Failed {
+fn unstable_key_error(key: &[u8]) -> AttemptError {
     let key = String::from_utf8_lossy(&key[..key.len().min(100)]);
-    Failed::fatal(format!("the key {key:?} changes faster than it can be read; pause its writers"))
+    AttemptError::fatal(format!(
+        "the key {key:?} changes faster than it can be read; pause its writers"
+    ))
 }

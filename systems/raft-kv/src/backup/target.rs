@@ -14,7 +14,7 @@ use rustls::{ClientConfig, ClientConnection, RootCertStore};
 use squall_replica::groups::SLOTS;
 
 use super::databases::{DATABASE_MAX, select};
-use crate::client::{Answer, Client};
+use crate::client::{Client, RedisReply};
 
 /// Timeout of one request. It is longer than the member's own request timeout.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -54,13 +54,13 @@ pub(super) struct Shard {
 
 /// Why an attempt failed.
 #[derive(Debug)]
-pub(super) enum Failed {
+pub(super) enum AttemptError {
     /// A member or a leader is unavailable.
     Transient(String),
     Fatal(io::Error),
 }
 
-impl From<io::Error> for Failed {
+impl From<io::Error> for AttemptError {
     /// Classifies a connection error.
     fn from(error: io::Error) -> Self {
         match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
@@ -70,33 +70,33 @@ impl From<io::Error> for Failed {
     }
 }
 
-impl From<Failed> for io::Error {
-    fn from(failed: Failed) -> Self {
+impl From<AttemptError> for io::Error {
+    fn from(failed: AttemptError) -> Self {
         match failed {
-            Failed::Transient(why) => Self::other(why),
-            Failed::Fatal(error) => error,
+            AttemptError::Transient(why) => Self::other(why),
+            AttemptError::Fatal(error) => error,
         }
     }
 }
 
-impl Failed {
+impl AttemptError {
     pub(super) fn fatal(why: impl Into<String>) -> Self {
         Self::Fatal(io::Error::other(why.into()))
     }
 
     /// Classifies an unexpected reply.
-    pub(super) fn by(answer: &Answer) -> Self {
+    pub(super) fn from_reply(answer: &RedisReply) -> Self {
         match answer {
-            Answer::Error(text) if TRANSIENT.iter().any(|it| text.starts_with(it)) => {
+            RedisReply::Error(text) if TRANSIENT.iter().any(|it| text.starts_with(it)) => {
                 Self::Transient(text.clone())
             }
-            Answer::Error(text) => Self::fatal(text),
+            RedisReply::Error(text) => Self::fatal(text),
             answer => Self::fatal(format!("unexpected reply: {answer:?}")),
         }
     }
 
     /// Adds the address of the failed member to the error.
-    pub(super) fn at(self, (host, port): &Address) -> Self {
+    pub(super) fn with_address(self, (host, port): &Address) -> Self {
         match self {
             Self::Transient(why) => Self::Transient(format!("member {host}:{port}: {why}")),
             fatal @ Self::Fatal(_) => fatal,
@@ -105,32 +105,32 @@ impl Failed {
 }
 
 /// Paces retries, and gives up after [`STALLED_MAX`] without progress.
-pub(super) struct Retries {
-    progressed: Instant,
+pub(super) struct RetryTimer {
+    last_progress: Instant,
 }
 
 #[allow(clippy::disallowed_methods, reason = "a client of real members waits in real time")]
-impl Retries {
+impl RetryTimer {
     pub(super) fn new() -> Self {
-        Self { progressed: Instant::now() }
+        Self { last_progress: Instant::now() }
     }
 
-    pub(super) fn progress(&mut self) {
-        self.progressed = Instant::now();
+    pub(super) fn record_progress(&mut self) {
+        self.last_progress = Instant::now();
     }
 
     /// Waits before the next attempt, or returns the error that ends the operation.
-    pub(super) fn after(&self, failed: Failed) -> io::Result<()> {
+    pub(super) fn wait_or_fail(&self, failed: AttemptError) -> io::Result<()> {
         match failed {
-            Failed::Transient(_) if self.progressed.elapsed() < STALLED_MAX => {
+            AttemptError::Transient(_) if self.last_progress.elapsed() < STALLED_MAX => {
                 thread::sleep(RETRY_AFTER);
                 Ok(())
             }
-            Failed::Transient(why) => {
+            AttemptError::Transient(why) => {
                 let seconds = STALLED_MAX.as_secs();
                 Err(io::Error::other(format!("no progress for {seconds} s; last error: {why}")))
             }
-            Failed::Fatal(error) => Err(error),
+            AttemptError::Fatal(error) => Err(error),
         }
     }
 }
@@ -143,7 +143,7 @@ impl Target {
         Self { members: vec![(host.to_owned(), port)], password, tls: None }
     }
 
-    pub(super) fn plain(at: SocketAddr, password: Option<&[u8]>) -> Self {
+    pub(super) fn without_tls(at: SocketAddr, password: Option<&[u8]>) -> Self {
         Self::new(&at.ip().to_string(), at.port(), password)
     }
 
@@ -178,7 +178,7 @@ impl Target {
     /// # Errors
     /// Fails if the member cannot be reached.
     pub fn requires_tls(&self) -> io::Result<bool> {
-        match Client::connect(resolve(&self.members[0])?, TIMEOUT)?.ask(&[b"PING"]) {
+        match Client::connect(resolve(&self.members[0])?, TIMEOUT)?.call(&[b"PING"]) {
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
                 Err(io::Error::new(ErrorKind::TimedOut, "no reply to PING"))
             }
@@ -192,31 +192,34 @@ impl Target {
     /// Fails if the store refuses the connection or stays unavailable.
     pub fn count(&mut self) -> io::Result<i64> {
         self.connect_first()?;
-        let retries = Retries::new();
+        let retries = RetryTimer::new();
         loop {
             match self.try_count() {
                 Ok(count) => return Ok(count),
-                Err(failed) => retries.after(failed)?,
+                Err(failed) => retries.wait_or_fail(failed)?,
             }
         }
     }
 
-    fn try_count(&mut self) -> Result<i64, Failed> {
+    fn try_count(&mut self) -> Result<i64, AttemptError> {
         let shards = self.shards()?;
         if let [Shard { is_cluster: false, leader, .. }] = &shards[..] {
             let mut client = self.connect(leader)?;
             let size = |database| Ok(select(&mut client, database)?.unwrap_or(0));
             return (0..=DATABASE_MAX)
                 .map(size)
-                .sum::<Result<_, Failed>>()
-                .map_err(|it| it.at(leader));
+                .sum::<Result<_, AttemptError>>()
+                .map_err(|it| it.with_address(leader));
         }
         let leaders: BTreeSet<_> = shards.into_iter().map(|it| it.leader).collect();
-        let size = |leader| match self.connect(leader)?.ask(&[b"DBSIZE"])? {
-            Answer::Number(count) => Ok(count),
-            answer => Err(Failed::by(&answer)),
+        let size = |leader| match self.connect(leader)?.call(&[b"DBSIZE"])? {
+            RedisReply::Number(count) => Ok(count),
+            answer => Err(AttemptError::from_reply(&answer)),
         };
-        leaders.iter().map(|leader| size(leader).map_err(|failed| failed.at(leader))).sum()
+        leaders
+            .iter()
+            .map(|leader| size(leader).map_err(|failed| failed.with_address(leader)))
+            .sum()
     }
 
     /// Connects to the member given by the user. A failure at this early stage is not worth
@@ -225,27 +228,27 @@ impl Target {
         Ok(self.connect(&self.members[0])?)
     }
 
-    pub(super) fn connect(&self, member: &Address) -> Result<Client, Failed> {
+    pub(super) fn connect(&self, member: &Address) -> Result<Client, AttemptError> {
         let secure = |config: &Arc<ClientConfig>| {
             let name = ServerName::try_from(member.0.clone()).map_err(io::Error::other)?;
             ClientConnection::new(Arc::clone(config), name).map_err(io::Error::other)
         };
-        let tls = self.tls.as_ref().map(secure).transpose().map_err(Failed::Fatal)?;
+        let tls = self.tls.as_ref().map(secure).transpose().map_err(AttemptError::Fatal)?;
         let mut client = Client::connect_with(resolve(member)?, TIMEOUT, tls)?;
         if let Some(password) = &self.password
-            && let Answer::Error(text) = client.ask(&[b"AUTH", password])?
+            && let RedisReply::Error(text) = client.call(&[b"AUTH", password])?
         {
-            return Err(Failed::fatal(text));
+            return Err(AttemptError::fatal(text));
         }
         // Other consistency levels refuse most commands. A server without levels rejects this
         // command, which is harmless.
-        client.ask(&[b"SQ.LEVEL", b"leader"])?;
+        client.call(&[b"SQ.LEVEL", b"leader"])?;
         Ok(client)
     }
 
     /// Connects to any known member, and returns it with the groups that it reports. If it fails,
     /// the next call tries another member.
-    pub(super) fn connect_any(&mut self) -> Result<(Client, Vec<Shard>), Failed> {
+    pub(super) fn connect_any(&mut self) -> Result<(Client, Vec<Shard>), AttemptError> {
         let member = self.members[0].clone();
         let found = self.connect(&member).and_then(|mut client| {
             let shards = shards(&mut client, &member)?;
@@ -258,18 +261,18 @@ impl Target {
         }
         found.map_err(|failed| {
             self.members.rotate_left(1);
-            failed.at(&member)
+            failed.with_address(&member)
         })
     }
 
     /// Returns all groups of the store, or fails if any group has no leader.
-    pub(super) fn shards(&mut self) -> Result<Vec<Shard>, Failed> {
+    pub(super) fn shards(&mut self) -> Result<Vec<Shard>, AttemptError> {
         let (_, shards) = self.connect_any()?;
         let slots: u32 = shards.iter().map(|it| u32::from(it.last - it.first) + 1).sum();
         if slots == u32::from(SLOTS) {
             Ok(shards)
         } else {
-            Err(Failed::Transient("some keys have no leader".to_owned()))
+            Err(AttemptError::Transient("some keys have no leader".to_owned()))
         }
     }
 }
@@ -282,10 +285,10 @@ fn resolve(member: &Address) -> io::Result<SocketAddr> {
 
 /// Returns the groups and their leaders, as seen by the member at `at`. A non-clustered server
 /// leads all slots.
-pub(super) fn shards(client: &mut Client, at: &Address) -> Result<Vec<Shard>, Failed> {
-    let slots = match client.ask(&[b"CLUSTER", b"SLOTS"])? {
-        Answer::List(slots) => slots,
-        Answer::Error(text) if text.contains("cluster support disabled") => {
+pub(super) fn shards(client: &mut Client, at: &Address) -> Result<Vec<Shard>, AttemptError> {
+    let slots = match client.call(&[b"CLUSTER", b"SLOTS"])? {
+        RedisReply::List(slots) => slots,
+        RedisReply::Error(text) if text.contains("cluster support disabled") => {
             return Ok(vec![Shard {
                 first: 0,
                 last: SLOTS - 1,
@@ -293,15 +296,16 @@ pub(super) fn shards(client: &mut Client, at: &Address) -> Result<Vec<Shard>, Fa
                 is_cluster: false,
             }]);
         }
-        answer => return Err(Failed::by(&answer)),
+        answer => return Err(AttemptError::from_reply(&answer)),
     };
-    let shard = |slots: &Answer| -> Option<Shard> {
-        let Answer::List(parts) = slots else { return None };
-        let [Answer::Number(first), Answer::Number(last), Answer::List(member), ..] = &parts[..]
+    let shard = |slots: &RedisReply| -> Option<Shard> {
+        let RedisReply::List(parts) = slots else { return None };
+        let [RedisReply::Number(first), RedisReply::Number(last), RedisReply::List(member), ..] =
+            &parts[..]
         else {
             return None;
         };
-        let [Answer::Value(Some(host)), Answer::Number(port), ..] = &member[..] else {
+        let [RedisReply::Value(Some(host)), RedisReply::Number(port), ..] = &member[..] else {
             return None;
         };
         let small = |number: &i64| u16::try_from(*number).ok();
@@ -314,5 +318,5 @@ pub(super) fn shards(client: &mut Client, at: &Address) -> Result<Vec<Shard>, Fa
         })
     };
     let shards: Option<Vec<_>> = slots.iter().map(shard).collect();
-    shards.ok_or_else(|| Failed::fatal("CLUSTER SLOTS returned no addresses"))
+    shards.ok_or_else(|| AttemptError::fatal("CLUSTER SLOTS returned no addresses"))
 }

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use crate::http::routes;
-use crate::message::Knows;
-use crate::server::serve_guarded;
+use crate::message::PasswordCheck;
+use crate::server::serve_with_auth;
 use crate::state::VALUE_BYTES_MAX;
 use squall_tcp::{Handle, Options, ServeError};
 
@@ -19,9 +19,9 @@ use squall_web::{Limits, start_api_with_public, start_tunnel};
 
 use squall_cluster::Failure;
 use squall_cluster::listen;
-use squall_cluster::out::remark;
+use squall_cluster::out::print_stderr;
 use squall_cluster::stop;
-use squall_cluster::{ClientProfile, Descriptor, Door, Start, serve_failure};
+use squall_cluster::{ClientProfile, Descriptor, Endpoint, StartConfig, serve_failure};
 
 /// An HTTP request body holds one value, so it has the same size limit.
 const LIMITS: Limits = Limits { body_bytes: VALUE_BYTES_MAX };
@@ -32,13 +32,14 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     ..Descriptor::new("raft-kv", "a key-value store for Redis clients", DOORS, serve)
 };
 
-const DOORS: &[Door] = &[Door::redis(7_001, "redis-cli -p "), Door::http(3_101).extra()];
+const DOORS: &[Endpoint] =
+    &[Endpoint::redis(7_001, "redis-cli -p "), Endpoint::http(3_101).optional()];
 
 /// The clients of a key-value store.
 pub const CLIENTS: ClientProfile = ClientProfile {
     functions: &[("set", &["key", "value"]), ("get", &["key"]), ("peek", &["key"])],
     parse: KeyRequest::parse,
-    load: Some(load::registers),
+    load: Some(load::start_register_clients),
     page_rate: 12,
     things: "writes",
     example: "set x 7 at n3, load 12",
@@ -47,20 +48,20 @@ pub const CLIENTS: ClientProfile = ClientProfile {
 };
 
 /// Runs a member.
-fn serve(start: Start, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
+fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
     serve_redis(start, ready, &|options, knows, stop, ready| {
-        serve_guarded(options, knows, stop, ready)
+        serve_with_auth(options, knows, stop, ready)
     })
 }
 
 /// Runs a member with a Redis listener, plus an HTTP listener if there is a second address. With
 /// TLS, Redis clients connect through a tunnel, and the plaintext port is bound to localhost only.
 pub fn serve_redis(
-    start: Start,
+    start: StartConfig,
     ready: &mut dyn FnMut(Handle),
     member: ServeMember<'_>,
 ) -> Result<(), Failure> {
-    let Start { mut options, doors, entry, .. } = start;
+    let StartConfig { mut options, doors, entry, .. } = start;
     let mut listener = None;
     if entry.tls.is_some() {
         listener = Some(listen(doors[0]).map_err(serve_failure)?);
@@ -73,14 +74,16 @@ pub fn serve_redis(
         if let (Some(listener), Some(tls)) = (listener.take(), tls.take()) {
             match start_tunnel(listener, tls, inside) {
                 Ok(running) => tunnel = Some(running),
-                Err(error) => remark(&format!("squall: cannot accept TLS connections: {error}")),
+                Err(error) => {
+                    print_stderr(&format!("squall: cannot accept TLS connections: {error}"));
+                }
             }
         }
         if let Some(listener) = web.take() {
             let routes = (routes(handle.requests()), squall_cluster::health_routes(handle.clone()));
             match start_api_with_public(listener, routes, LIMITS, entry.clone()) {
                 Ok(running) => api = Some(running),
-                Err(error) => remark(&format!("squall: cannot serve HTTP: {error}")),
+                Err(error) => print_stderr(&format!("squall: cannot serve HTTP: {error}")),
             }
         }
         ready(handle);
@@ -94,7 +97,7 @@ pub fn serve_redis(
 /// callback receives the member's handle and the listener's address.
 pub type ServeMember<'a> = &'a dyn Fn(
     Options,
-    Option<Arc<Knows>>,
+    Option<Arc<PasswordCheck>>,
     &AtomicBool,
     &mut dyn FnMut(Handle, SocketAddr),
 ) -> Result<(), ServeError>;

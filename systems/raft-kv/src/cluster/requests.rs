@@ -4,7 +4,7 @@ use std::io::{Error, ErrorKind};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::client::{Answer, Client};
+use crate::client::{Client, RedisReply};
 use serde_json::{Value, json};
 
 use squall_cluster::{Request, RequestOutcome};
@@ -44,9 +44,9 @@ impl SingleReplicaRequest {
 }
 
 impl Request for SingleReplicaRequest {
-    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
-        let connected = Client::connect(at, patience).and_then(|mut client| {
-            client.ask(&[b"SQ.LEVEL", b"r1w1"])?;
+    fn ask(&self, at: SocketAddr, timeout: Duration) -> RequestOutcome {
+        let connected = Client::connect(at, timeout).and_then(|mut client| {
+            client.call(&[b"SQ.LEVEL", b"r1w1"])?;
             Ok(client)
         });
         let request = match &self.0 {
@@ -54,8 +54,8 @@ impl Request for SingleReplicaRequest {
             request => request,
         };
         match connected {
-            Ok(client) => request.ask_on(at, &mut Some(client), patience),
-            Err(error) => unreached(&error),
+            Ok(client) => request.send_to(at, &mut Some(client), timeout),
+            Err(error) => connect_failure_outcome(&error),
         }
     }
 
@@ -66,7 +66,7 @@ impl Request for SingleReplicaRequest {
 }
 
 /// Classifies a connection error as a definite failure, since no write was sent.
-fn unreached(error: &Error) -> RequestOutcome {
+fn connect_failure_outcome(error: &Error) -> RequestOutcome {
     RequestOutcome::Refused(match error.kind() {
         ErrorKind::ConnectionRefused => "the member is not running".to_owned(),
         ErrorKind::WouldBlock | ErrorKind::TimedOut => "no response".to_owned(),
@@ -99,34 +99,34 @@ impl KeyRequest {
 
     /// Sends the request to a member, reusing `connection` if it is open. The connection is put
     /// back if it is still usable.
-    pub(super) fn ask_on(
+    pub(super) fn send_to(
         &self,
         at: SocketAddr,
         connection: &mut Option<Client>,
-        patience: Duration,
+        timeout: Duration,
     ) -> RequestOutcome {
-        let open = connection.take().map_or_else(|| Client::connect(at, patience), Ok);
+        let open = connection.take().map_or_else(|| Client::connect(at, timeout), Ok);
         let mut client = match open {
             Ok(client) => client,
-            Err(error) => return unreached(&error),
+            Err(error) => return connect_failure_outcome(&error),
         };
         let answer = match self {
-            Self::Get { key } => client.ask(&[b"GET", key.as_bytes()]),
+            Self::Get { key } => client.call(&[b"GET", key.as_bytes()]),
             Self::Peek { key } => client
-                .ask(&[b"READONLY"])
-                .and_then(|_| client.ask(&[b"GET", key.as_bytes()]))
-                .and_then(|answer| client.ask(&[b"READWRITE"]).map(|_| answer)),
-            Self::Set { key, value } => client.ask(&[b"SET", key.as_bytes(), value.as_bytes()]),
+                .call(&[b"READONLY"])
+                .and_then(|_| client.call(&[b"GET", key.as_bytes()]))
+                .and_then(|answer| client.call(&[b"READWRITE"]).map(|_| answer)),
+            Self::Set { key, value } => client.call(&[b"SET", key.as_bytes(), value.as_bytes()]),
         };
         let known = match answer {
-            Ok(Answer::Value(value)) => RequestOutcome::Done(
+            Ok(RedisReply::Value(value)) => RequestOutcome::Done(
                 value.map(|value| String::from_utf8_lossy(&value).into_owned()),
             ),
-            Ok(Answer::Text(_)) => RequestOutcome::Done(None),
-            Ok(Answer::Error(text)) if !text.starts_with("UNKNOWN") => {
+            Ok(RedisReply::Text(_)) => RequestOutcome::Done(None),
+            Ok(RedisReply::Error(text)) if !text.starts_with("UNKNOWN") => {
                 RequestOutcome::Refused(text)
             }
-            Ok(Answer::Error(text)) => RequestOutcome::Unknown(text),
+            Ok(RedisReply::Error(text)) => RequestOutcome::Unknown(text),
             Ok(_) => return RequestOutcome::Unknown("unexpected response".to_owned()),
             Err(error) => {
                 let why = match error.kind() {
@@ -146,20 +146,20 @@ impl KeyRequest {
 }
 
 impl Request for KeyRequest {
-    fn ask(&self, at: SocketAddr, patience: Duration) -> RequestOutcome {
-        self.ask_on(at, &mut None, patience)
+    fn ask(&self, at: SocketAddr, timeout: Duration) -> RequestOutcome {
+        self.send_to(at, &mut None, timeout)
     }
 
     fn event(&self, found: Option<&str>) -> (&'static str, Value) {
         match self {
-            Self::Get { key } => ("read", json!([key, found.map(shown)])),
-            Self::Peek { key } => ("peek", json!([key, found.map(shown)])),
-            Self::Set { key, value } => ("write", json!([key, shown(value)])),
+            Self::Get { key } => ("read", json!([key, found.map(value_to_json)])),
+            Self::Peek { key } => ("peek", json!([key, found.map(value_to_json)])),
+            Self::Set { key, value } => ("write", json!([key, value_to_json(value)])),
         }
     }
 }
 
 /// Converts a value to JSON, as a number if it parses as one.
-fn shown(value: &str) -> Value {
+fn value_to_json(value: &str) -> Value {
     value.parse::<i64>().map_or_else(|_| value.into(), Into::into)
 }

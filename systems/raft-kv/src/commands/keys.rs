@@ -6,7 +6,7 @@ use super::{Args, split_call};
 
 /// The command's name is at position 0, and negative positions count from the end.
 #[derive(Clone, Copy)]
-pub(crate) struct Keys {
+pub(crate) struct KeyPositions {
     pub(crate) first: i64,
     pub(crate) last: i64,
     pub(crate) step: i64,
@@ -22,7 +22,7 @@ enum Movable {
     Found(fn(Args<'_>) -> Range<usize>),
 }
 
-impl Keys {
+impl KeyPositions {
     pub(crate) const NONE: Self = Self::range(0, 0, 0);
     pub(crate) const ONE: Self = Self::range(1, 1, 1);
     pub(crate) const TWO: Self = Self::range(1, 2, 1);
@@ -50,9 +50,9 @@ impl Keys {
 }
 
 /// Returns the keys of a request whose first word is the command name.
-pub fn keys_of(words: &[Vec<u8>]) -> Vec<&[u8]> {
-    let (spec, args) =
-        split_call(words).map_or((Keys::ONE, &[][..]), |(command, args)| (command.keys, args));
+pub fn command_keys(words: &[Vec<u8>]) -> Vec<&[u8]> {
+    let (spec, args) = split_call(words)
+        .map_or((KeyPositions::ONE, &[][..]), |(command, args)| (command.keys, args));
     let length = i64::try_from(words.len()).unwrap_or(i64::MAX);
     let index = |at: i64| usize::try_from(if at < 0 { length + at } else { at }).unwrap_or(0);
     let mut keys = Vec::new();

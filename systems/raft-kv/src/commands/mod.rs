@@ -1,7 +1,8 @@
 //! The table of commands on keys. Each entry is declared beside its implementation.
 //!
-//! A command is either *typed*, if [`Word`](crate::message::Word) has a variant for it, or a *call*, which is logged as
-//! its name and arguments. Commands about the connection, such as `PING`, are not in the table.
+//! A command is either *typed*, if [`Command`](crate::message::Command) has a variant for it, or a
+//! *call*, which is logged as its name and arguments. Commands about the connection, such as
+//! `PING`, are not in the table.
 
 mod keys;
 mod request;
@@ -10,22 +11,22 @@ use std::sync::LazyLock;
 
 use squall_node::{Refusal, hash_bytes};
 
-pub(crate) use self::keys::Keys;
-pub use self::keys::keys_of;
+pub(crate) use self::keys::KeyPositions;
+pub use self::keys::command_keys;
 pub(crate) use self::request::{
     Context, Parsed, Request, SYNTAX, parse_integer, unix_ms, with_seed, with_seed_and_protocol,
     with_time, wrong_arity,
 };
+use crate::operations::Reply;
 use crate::store::{self, Database, Store};
-use crate::words::Reply;
 
 /// The arguments of a call, excluding its name.
 pub(crate) type Args<'a> = &'a [Vec<u8>];
 
-type Parser = fn(&Request<'_>) -> Parsed;
-type Query = fn(&Database, &str, Args<'_>) -> Result<Reply, Refusal>;
-type Update<T> = fn(&mut T, &str, Args<'_>) -> Result<Reply, Refusal>;
-type Blocks = fn(&str, Args<'_>) -> Result<Option<Blocking>, Refusal>;
+type ParseFn = fn(&Request<'_>) -> Parsed;
+type QueryFn = fn(&Database, &str, Args<'_>) -> Result<Reply, Refusal>;
+type UpdateFn<T> = fn(&mut T, &str, Args<'_>) -> Result<Reply, Refusal>;
+type BlockingFn = fn(&str, Args<'_>) -> Result<Option<Blocking>, Refusal>;
 
 /// The condition that a blocking command waits for.
 #[derive(Clone, Debug)]
@@ -39,43 +40,43 @@ pub(crate) struct Blocking {
 pub(crate) enum Handler {
     /// The command is never logged as a call.
     None,
-    Query(Query),
-    Update(Update<Database>),
+    Query(QueryFn),
+    Update(UpdateFn<Database>),
     /// The command is not confined to the selected database.
-    Global(Update<Store>),
+    Global(UpdateFn<Store>),
 }
 
 #[derive(Clone, Copy)]
-pub(crate) struct Command {
+pub(crate) struct CommandSpec {
     /// The name in lowercase. Clients cannot send those that start with `sq.`.
     pub(crate) name: &'static str,
     /// The number of words including the name, or the negated minimum, as in Redis.
     pub(crate) arity: i64,
-    pub(crate) parse: Parser,
+    pub(crate) parse: ParseFn,
     pub(crate) handler: Handler,
-    pub(crate) keys: Keys,
+    pub(crate) keys: KeyPositions,
     /// Whether clients see it as a write. Reads that need the time are logged too.
     pub(crate) is_write: bool,
     /// Whether a call adds no data, and is therefore accepted when memory or disks are full.
     pub(crate) frees_space: bool,
     /// Whether a call stores a result that can be as large as its source keys.
     pub(crate) copies: bool,
-    pub(crate) blocks: Option<Blocks>,
+    pub(crate) blocks: Option<BlockingFn>,
     /// The [feature level](squall_node::FEATURE_LEVEL) that members need for a call.
     pub(crate) level: u32,
     /// How cluster clients route the command and combine its replies.
     pub(crate) tips: &'static [&'static str],
 }
 
-impl Command {
+impl CommandSpec {
     /// Declares a typed read of one key.
-    pub(crate) const fn read(name: &'static str, arity: i64, parse: Parser) -> Self {
+    pub(crate) const fn read(name: &'static str, arity: i64, parse: ParseFn) -> Self {
         Self {
             name,
             arity,
             parse,
             handler: Handler::None,
-            keys: Keys::ONE,
+            keys: KeyPositions::ONE,
             is_write: false,
             frees_space: false,
             copies: false,
@@ -86,12 +87,12 @@ impl Command {
     }
 
     /// Declares a typed write to one key.
-    pub(crate) const fn write(name: &'static str, arity: i64, parse: Parser) -> Self {
+    pub(crate) const fn write(name: &'static str, arity: i64, parse: ParseFn) -> Self {
         Self { is_write: true, ..Self::read(name, arity, parse) }
     }
 
     /// Declares a call that reads one key.
-    pub(crate) const fn query(name: &'static str, arity: i64, query: Query) -> Self {
+    pub(crate) const fn query(name: &'static str, arity: i64, query: QueryFn) -> Self {
         Self {
             handler: Handler::Query(query),
             ..Self::read(name, arity, |request| Ok(request.call([])))
@@ -99,7 +100,7 @@ impl Command {
     }
 
     /// Declares a call that modifies one key.
-    pub(crate) const fn update(name: &'static str, arity: i64, update: Update<Database>) -> Self {
+    pub(crate) const fn update(name: &'static str, arity: i64, update: UpdateFn<Database>) -> Self {
         Self {
             handler: Handler::Update(update),
             ..Self::write(name, arity, |request| Ok(request.call([])))
@@ -107,16 +108,16 @@ impl Command {
     }
 
     /// Declares a call without keys that is applied to the whole store.
-    pub(crate) const fn global(name: &'static str, arity: i64, update: Update<Store>) -> Self {
+    pub(crate) const fn global(name: &'static str, arity: i64, update: UpdateFn<Store>) -> Self {
         let command = Self::write(name, arity, |request| Ok(request.call([])));
-        Self { handler: Handler::Global(update), keys: Keys::NONE, ..command }
+        Self { handler: Handler::Global(update), keys: KeyPositions::NONE, ..command }
     }
 
-    pub(crate) const fn parsed_by(self, parse: Parser) -> Self {
+    pub(crate) const fn parsed_by(self, parse: ParseFn) -> Self {
         Self { parse, ..self }
     }
 
-    pub(crate) const fn keys(self, keys: Keys) -> Self {
+    pub(crate) const fn keys(self, keys: KeyPositions) -> Self {
         Self { keys, ..self }
     }
 
@@ -133,11 +134,11 @@ impl Command {
         Self { frees_space: true, ..self }
     }
 
-    pub(crate) const fn copies(self) -> Self {
+    pub(crate) const fn is_copy_command(self) -> Self {
         Self { copies: true, ..self }
     }
 
-    pub(crate) const fn blocks(self, blocks: Blocks) -> Self {
+    pub(crate) const fn blocks(self, blocks: BlockingFn) -> Self {
         Self { blocks: Some(blocks), ..self }
     }
 
@@ -169,7 +170,7 @@ impl Command {
     }
 }
 
-pub(crate) fn all() -> impl Iterator<Item = &'static Command> {
+pub(crate) fn to_owned_args() -> impl Iterator<Item = &'static CommandSpec> {
     let tables = store::command_tables();
     #[cfg(feature = "doors")]
     let tables = tables.chain([crate::redis::SCRIPT_COMMANDS]);
@@ -177,9 +178,10 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Command> {
 }
 
 /// Looks up a command by its name in lowercase.
-pub(crate) fn find(name: &[u8]) -> Option<&'static Command> {
-    static BY_HASH: LazyLock<Vec<(u64, &Command)>> = LazyLock::new(|| {
-        let mut index: Vec<_> = all().map(|it| (hash_bytes(it.name.as_bytes()), it)).collect();
+pub(crate) fn find_command(name: &[u8]) -> Option<&'static CommandSpec> {
+    static BY_HASH: LazyLock<Vec<(u64, &CommandSpec)>> = LazyLock::new(|| {
+        let mut index: Vec<_> =
+            to_owned_args().map(|it| (hash_bytes(it.name.as_bytes()), it)).collect();
         index.sort_unstable_by_key(|(hash, _)| *hash);
         assert!(index.is_sorted_by(|a, b| a.0 < b.0), "each command has one entry");
         index
@@ -189,7 +191,7 @@ pub(crate) fn find(name: &[u8]) -> Option<&'static Command> {
 }
 
 /// Splits a call into its command and its arguments.
-pub(crate) fn split_call(words: &[Vec<u8>]) -> Option<(&'static Command, Args<'_>)> {
+pub(crate) fn split_call(words: &[Vec<u8>]) -> Option<(&'static CommandSpec, Args<'_>)> {
     let (name, args) = words.split_first()?;
-    Some((find(name).or_else(|| find(&name.to_ascii_lowercase()))?, args))
+    Some((find_command(name).or_else(|| find_command(&name.to_ascii_lowercase()))?, args))
 }

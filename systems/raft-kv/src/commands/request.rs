@@ -6,27 +6,27 @@
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::time::SystemTime;
 
-use super::{Command, Handler};
-use crate::message::Word;
-use crate::store::integer;
-use crate::words::{Change, Question};
+use super::{CommandSpec, Handler};
+use crate::message::Command;
+use crate::operations::{Change, Query};
+use crate::store::parse_i64;
 
 pub(crate) const SYNTAX: &str = "ERR syntax error";
 
 /// A request for the node, or the error to send to the client.
-pub(crate) type Parsed = Result<Word, String>;
+pub(crate) type Parsed = Result<Command, String>;
 
 /// The properties of a connection that some requests depend on.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Context {
-    pub(crate) is_third: bool,
+    pub(crate) is_resp3: bool,
     pub(crate) is_in_cluster: bool,
     pub(crate) database: u8,
 }
 
 /// A command whose number of arguments has been checked.
 pub(crate) struct Request<'r> {
-    pub(crate) command: &'static Command,
+    pub(crate) command: &'static CommandSpec,
     pub(crate) args: &'r [&'r [u8]],
     pub(crate) context: Context,
 }
@@ -45,29 +45,29 @@ impl Request<'_> {
     }
 
     /// Returns the request as a call, with `appended` after the client's arguments.
-    pub(crate) fn call<const N: usize>(&self, appended: [String; N]) -> Word {
+    pub(crate) fn call<const N: usize>(&self, appended: [String; N]) -> Command {
         let args = self.args.iter().map(|arg| arg.to_vec()).chain(appended.map(String::into_bytes));
         let words = std::iter::once(self.command.name.into()).chain(args).collect();
         match self.command.handler {
-            Handler::Query(_) => Word::Ask(Question::Call(words)),
-            _ => Word::Change(Change::Call(words)),
+            Handler::Query(_) => Command::Ask(Query::Call(words)),
+            _ => Command::Change(Change::Call(words)),
         }
     }
 }
 
 pub(crate) fn with_seed(request: &Request<'_>) -> Parsed {
-    Ok(request.call([seed()]))
+    Ok(request.call([random_seed()]))
 }
 
 pub(crate) fn with_seed_and_protocol(request: &Request<'_>) -> Parsed {
-    Ok(request.call([seed(), if request.context.is_third { "3" } else { "2" }.to_owned()]))
+    Ok(request.call([random_seed(), if request.context.is_resp3 { "3" } else { "2" }.to_owned()]))
 }
 
 pub(crate) fn with_time(request: &Request<'_>) -> Parsed {
     Ok(request.call([unix_ms().to_string()]))
 }
 
-fn seed() -> String {
+fn random_seed() -> String {
     RandomState::new().build_hasher().finish().cast_signed().to_string()
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn unix_ms() -> i64 {
 }
 
 pub(crate) fn parse_integer(text: &[u8]) -> Result<i64, String> {
-    integer(text).ok_or_else(|| "ERR value is not an integer or out of range".to_owned())
+    parse_i64(text).ok_or_else(|| "ERR value is not an integer or out of range".to_owned())
 }
 
 pub(crate) fn wrong_arity(name: &str) -> String {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use squall_node::{Field, Outgoing, Refusal, View, code};
 use squall_replica::Message;
-use squall_tcp::{Door, Step, Takes};
+use squall_tcp::{DecodeStep, Protocol, RequestReadiness};
 use squall_wire::resp::{Reply, write_reply};
 
 use super::pipeline::Followup;
 use super::{Dialect, replies, subscribers};
-use crate::message::Word;
-use crate::words::{Question, Reply as Told};
+use crate::message::Command;
+use crate::operations::{Query, Reply as Told};
 
 /// The protocol adapter for Redis clients.
 #[derive(Clone, Copy, Debug, Default)]
@@ -19,37 +19,42 @@ pub struct Redis;
 
 /// The Redis adapter with password authentication.
 #[derive(Clone)]
-pub struct Guarded {
+pub struct AuthenticatedRedis {
     /// The password check.
-    pub knows: Arc<Knows>,
+    pub knows: Arc<PasswordCheck>,
 }
 
 /// A function that returns whether a password is valid.
-pub type Knows = dyn Fn(&[u8]) -> bool + Send + Sync;
+pub type PasswordCheck = dyn Fn(&[u8]) -> bool + Send + Sync;
 
-impl fmt::Debug for Guarded {
+impl fmt::Debug for AuthenticatedRedis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Guarded").finish_non_exhaustive()
     }
 }
 
-impl Door for Guarded {
-    type Message = Message<Word>;
+impl Protocol for AuthenticatedRedis {
+    type Message = Message<Command>;
     type Client = Dialect;
 
-    fn decode(&self, client: &mut Dialect, bytes: &[u8]) -> Step<Message<Word>> {
+    fn decode(&self, client: &mut Dialect, bytes: &[u8]) -> DecodeStep<Message<Command>> {
         client.decode(bytes, Some(&*self.knows))
     }
 
-    fn encode(&self, client: &Dialect, answer: Result<Message<Word>, Refusal>, out: &mut Vec<u8>) {
+    fn encode(
+        &self,
+        client: &Dialect,
+        answer: Result<Message<Command>, Refusal>,
+        out: &mut Vec<u8>,
+    ) {
         Redis.encode(client, answer, out);
     }
 
-    fn is_direct(&self, request: &Message<Word>) -> bool {
+    fn is_direct(&self, request: &Message<Command>) -> bool {
         Redis.is_direct(request)
     }
 
-    fn is_slow(&self, request: &Message<Word>) -> bool {
+    fn is_slow(&self, request: &Message<Command>) -> bool {
         Redis.is_slow(request)
     }
 
@@ -71,17 +76,17 @@ impl Door for Guarded {
         &self,
         client: &mut Dialect,
         number: u64,
-        answer: Result<Message<Word>, Refusal>,
+        answer: Result<Message<Command>, Refusal>,
         out: &mut Vec<u8>,
-    ) -> Option<Message<Word>> {
+    ) -> Option<Message<Command>> {
         Redis.answer(client, number, answer, out)
     }
 
-    fn takes(&self, client: &Dialect) -> Takes {
+    fn takes(&self, client: &Dialect) -> RequestReadiness {
         Redis.takes(client)
     }
 
-    fn announce(&self, client: &Dialect, news: &Message<Word>, out: &mut Vec<u8>) {
+    fn announce(&self, client: &Dialect, news: &Message<Command>, out: &mut Vec<u8>) {
         Redis.announce(client, news, out);
     }
 
@@ -118,36 +123,41 @@ impl Door for Guarded {
     }
 }
 
-impl Door for Redis {
-    type Message = Message<Word>;
+impl Protocol for Redis {
+    type Message = Message<Command>;
     type Client = Dialect;
 
-    fn decode(&self, client: &mut Dialect, bytes: &[u8]) -> Step<Message<Word>> {
+    fn decode(&self, client: &mut Dialect, bytes: &[u8]) -> DecodeStep<Message<Command>> {
         client.decode(bytes, None)
     }
 
-    fn encode(&self, client: &Dialect, answer: Result<Message<Word>, Refusal>, out: &mut Vec<u8>) {
+    fn encode(
+        &self,
+        client: &Dialect,
+        answer: Result<Message<Command>, Refusal>,
+        out: &mut Vec<u8>,
+    ) {
         match answer {
-            Ok(Message::Client(word)) => replies::write(out, &word, client.is_third),
+            Ok(Message::Client(word)) => replies::write_response(out, &word, client.is_resp3),
             Ok(_) => {
                 let text = "ERR unexpected response from the node";
-                write_reply(out, Reply::Error(text), client.is_third);
+                write_reply(out, Reply::Error(text), client.is_resp3);
             }
             // The blocking command timed out.
             Err(refusal) if refusal.code == code::NOT_YET => {
-                replies::write(out, &Word::Reply(Told::NoList), client.is_third);
+                replies::write_response(out, &Command::Reply(Told::NoList), client.is_resp3);
             }
             Err(refusal) => {
-                write_reply(out, Reply::Error(&replies::refused(&refusal)), client.is_third);
+                write_reply(out, Reply::Error(&replies::format_refusal(&refusal)), client.is_resp3);
             }
         }
     }
 
-    fn is_direct(&self, request: &Message<Word>) -> bool {
+    fn is_direct(&self, request: &Message<Command>) -> bool {
         matches!(request, Message::Client(word) if word.is_plain())
     }
 
-    fn is_slow(&self, request: &Message<Word>) -> bool {
+    fn is_slow(&self, request: &Message<Command>) -> bool {
         matches!(request, Message::Client(word) if word.is_slow_read())
     }
 
@@ -159,47 +169,54 @@ impl Door for Redis {
         out: &mut Vec<u8>,
     ) -> bool {
         let is_done =
-            !client.pipeline.has_followups() && replies::transcode(out, response, client.is_third);
+            !client.pipeline.has_followups() && replies::transcode(out, response, client.is_resp3);
         if is_done {
-            client.transaction.answered(number, None);
-            client.pipeline.answered(number);
+            client.transaction.record_response(number, None);
+            client.pipeline.record_response(number);
         }
         is_done
     }
 
     fn asked(&self, client: &mut Dialect, number: u64) {
-        client.transaction.asked(number);
-        client.pipeline.asked(number);
+        client.transaction.record_request(number);
+        client.pipeline.record_request(number);
     }
 
     fn answer(
         &self,
         client: &mut Dialect,
         number: u64,
-        answer: Result<Message<Word>, Refusal>,
+        answer: Result<Message<Command>, Refusal>,
         out: &mut Vec<u8>,
-    ) -> Option<Message<Word>> {
+    ) -> Option<Message<Command>> {
         let since = match &answer {
-            Ok(Message::Client(Word::Watched(since))) => Some(*since),
+            Ok(Message::Client(Command::Watched(since))) => Some(*since),
             _ => None,
         };
-        let selected = client.transaction.answered(number, since);
-        if let (Some(number), Ok(Message::Client(Word::Results(Some(_))))) = (selected, &answer) {
+        let selected = client.transaction.record_response(number, since);
+        if let (Some(number), Ok(Message::Client(Command::Results(Some(_))))) = (selected, &answer)
+        {
             client.database = number;
         }
-        match (client.pipeline.answered(number), answer) {
+        match (client.pipeline.record_response(number), answer) {
             (Some(Followup::Fallback(read)), Err(refusal))
                 if refusal.code == code::TEMPORARILY_UNAVAILABLE =>
             {
                 return Some(Message::Anyway(read));
             }
-            (Some(Followup::Merge(local)), Ok(Message::Client(Word::Results(Some(results))))) => {
-                replies::write_results(out, &results, &local, client.is_third);
+            (
+                Some(Followup::Merge(local)),
+                Ok(Message::Client(Command::Results(Some(results)))),
+            ) => {
+                replies::write_results(out, &results, &local, client.is_resp3);
             }
-            (Some(Followup::Resolve), Ok(Message::Client(Word::Reply(Told::Page(_, words))))) => {
-                client.transaction.wait();
+            (
+                Some(Followup::Resolve),
+                Ok(Message::Client(Command::Reply(Told::Page(_, words)))),
+            ) => {
+                client.transaction.mark_blocking();
                 return Some(Message::Client(
-                    Word::Ask(Question::Call(words)).in_database(client.database),
+                    Command::Ask(Query::Call(words)).in_database(client.database),
                 ));
             }
             (_, answer) => self.encode(client, answer, out),
@@ -207,9 +224,9 @@ impl Door for Redis {
         None
     }
 
-    fn takes(&self, client: &Dialect) -> Takes {
-        let waits = client.transaction.waits() || client.pipeline.is_draining();
-        if waits { Takes::Later } else { Takes::Next }
+    fn takes(&self, client: &Dialect) -> RequestReadiness {
+        let waits = client.transaction.is_blocked() || client.pipeline.is_draining();
+        if waits { RequestReadiness::Later } else { RequestReadiness::Next }
     }
 
     fn overflow(&self) -> Vec<u8> {
@@ -223,9 +240,9 @@ impl Door for Redis {
         true
     }
 
-    fn announce(&self, client: &Dialect, news: &Message<Word>, out: &mut Vec<u8>) {
-        if let Message::Client(Word::Values(messages)) = news {
-            client.subscriptions.tell(messages, client.is_third, out);
+    fn announce(&self, client: &Dialect, news: &Message<Command>, out: &mut Vec<u8>) {
+        if let Message::Client(Command::Values(messages)) = news {
+            client.subscriptions.write_matching_messages(messages, client.is_resp3, out);
         }
     }
 
@@ -234,11 +251,11 @@ impl Door for Redis {
     }
 
     fn share(&self, out: &mut Vec<u8>) {
-        subscribers::encode(out);
+        subscribers::encode_local_counts(out);
     }
 
     fn hear_shared(&self, member: usize, data: &[u8]) {
-        subscribers::hear(member, data);
+        subscribers::update_remote_counts(member, data);
     }
 
     fn full(&self) -> Vec<u8> {
@@ -261,7 +278,7 @@ impl Door for Redis {
         text.push_str("# Persistence\r\nloading:0\r\n# Cluster\r\n");
         text.push_str(&format!("cluster_enabled:{}\r\n", u8::from(client.is_in_cluster)));
         if client.is_in_cluster {
-            return write_reply(out, Reply::Bulk(text.as_bytes()), client.is_third);
+            return write_reply(out, Reply::Bulk(text.as_bytes()), client.is_resp3);
         }
         text.push_str("# Raft\r\n");
         for (name, field) in &node.fields {
@@ -274,6 +291,6 @@ impl Door for Redis {
             };
             text.push_str(&format!("raft_{name}:{value}\r\n"));
         }
-        write_reply(out, Reply::Bulk(text.as_bytes()), client.is_third);
+        write_reply(out, Reply::Bulk(text.as_bytes()), client.is_resp3);
     }
 }

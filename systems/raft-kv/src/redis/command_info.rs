@@ -2,15 +2,16 @@
 
 use squall_wire::resp::{Reply, write_reply};
 
-use crate::commands::{self, Command, keys_of};
+use crate::commands::{self, CommandSpec, command_keys};
 
 /// Handles `COMMAND` and those of its subcommands that clients need.
-pub(super) fn list(args: &[&[u8]], is_third: bool) -> Vec<u8> {
+pub(super) fn handle_command_info(args: &[&[u8]], is_resp3: bool) -> Vec<u8> {
     let mut out = Vec::new();
-    let mut say = |reply: Reply<'_>| write_reply(&mut out, reply, is_third);
-    let all = || commands::all().filter(|command| !command.is_internal());
-    let find =
-        |name: &[u8]| commands::find(&name.to_ascii_lowercase()).filter(|it| !it.is_internal());
+    let mut say = |reply: Reply<'_>| write_reply(&mut out, reply, is_resp3);
+    let all = || commands::to_owned_args().filter(|command| !command.is_internal());
+    let find = |name: &[u8]| {
+        commands::find_command(&name.to_ascii_lowercase()).filter(|it| !it.is_internal())
+    };
     let what = args.first().map(|what| what.to_ascii_lowercase());
     let asked: Vec<_> = match what.as_deref() {
         None => all().map(Some).collect(),
@@ -21,8 +22,8 @@ pub(super) fn list(args: &[&[u8]], is_third: bool) -> Vec<u8> {
         }
         Some(b"getkeys") => {
             let words: Vec<_> = args[1..].iter().map(|word| word.to_vec()).collect();
-            say(Reply::Array(keys_of(&words).len()));
-            keys_of(&words).into_iter().for_each(|key| say(Reply::Bulk(key)));
+            say(Reply::Array(command_keys(&words).len()));
+            command_keys(&words).into_iter().for_each(|key| say(Reply::Bulk(key)));
             return out;
         }
         // Other subcommands, such as `DOCS`, only serve interactive help.
@@ -30,7 +31,7 @@ pub(super) fn list(args: &[&[u8]], is_third: bool) -> Vec<u8> {
     };
     say(Reply::Array(asked.len()));
     for command in asked {
-        let Some(Command { name, arity, is_write, keys, tips, .. }) = command else {
+        let Some(CommandSpec { name, arity, is_write, keys, tips, .. }) = command else {
             say(Reply::Null);
             continue;
         };

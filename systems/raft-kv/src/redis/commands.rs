@@ -1,31 +1,31 @@
 //! Translation of Redis commands into node requests.
 
 use crate::commands::{self, Context, Parsed};
-use crate::message::Word;
-use crate::words::{Change, Classes};
+use crate::message::Command;
+use crate::operations::{Change, EventClasses};
 
 /// Translates a command into a request, or returns `None` if the node does not handle it.
-pub(super) fn asked(name: &str, args: &[&[u8]], context: Context) -> Option<Parsed> {
-    match commands::find(name.as_bytes()) {
+pub(super) fn parse_command(name: &str, args: &[&[u8]], context: Context) -> Option<Parsed> {
+    match commands::find_command(name.as_bytes()) {
         Some(command) if !command.is_internal() => Some(command.translate(args, context)),
-        _ => setting(name, args),
+        _ => parse_config(name, args),
     }
 }
 
 /// Translates `CONFIG GET` and `CONFIG SET` for the one setting that is part of the replicated
 /// state.
-fn setting(name: &str, args: &[&[u8]]) -> Option<Parsed> {
+fn parse_config(name: &str, args: &[&[u8]]) -> Option<Parsed> {
     let is = |word: &[u8], meant: &str| word.eq_ignore_ascii_case(meant.as_bytes());
     let ("config", [verb, setting, rest @ ..]) = (name, args) else { return None };
     let classes = match rest {
-        _ if !is(setting, Classes::SETTING) => return None,
+        _ if !is(setting, EventClasses::SETTING) => return None,
         [] if is(verb, "get") => Ok(None),
-        [letters] if is(verb, "set") => Classes::parse(letters).map(Some).ok_or_else(|| {
+        [letters] if is(verb, "set") => EventClasses::parse(letters).map(Some).ok_or_else(|| {
             "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - \
              Invalid event class character. Use 'Ag$lshzxeKEtd'."
                 .to_owned()
         }),
         _ => return None,
     };
-    Some(classes.map(|classes| Word::Change(Change::Announce(classes))))
+    Some(classes.map(|classes| Command::Change(Change::Announce(classes))))
 }

@@ -16,47 +16,47 @@ use std::borrow::Cow;
 
 use squall_replica::Message;
 use squall_replica::groups::Level;
-use squall_tcp::Step;
-use squall_wire::resp::{Partial, Reply, read_request, write_reply};
+use squall_tcp::DecodeStep;
+use squall_wire::resp::{ParseState, Reply, read_request, write_reply};
 
 use crate::commands::Context;
-use crate::message::Word;
+use crate::message::Command;
+use crate::operations::databases::SELECT;
 use crate::store::resolve_request;
-use crate::words::databases::SELECT;
-pub use adapter::{Guarded, Knows, Redis};
+pub use adapter::{AuthenticatedRedis, PasswordCheck, Redis};
 use pipeline::{Followup, Pipeline};
 pub(crate) use scripts::{
     COMMANDS as SCRIPT_COMMANDS, Script, replace_lock_scripts, translate_for_script, write_result,
 };
-pub(crate) use subscribers::{Subscribers, receivers};
+pub(crate) use subscribers::{Subscribers, receiver_count};
 use subscriptions::Subscriptions;
-use transaction::{Handled, Session};
+use transaction::{Session, TransactionStep};
 
 /// Per-connection state: the negotiated options and the partially received request.
 #[derive(Clone, Debug, Default)]
 pub struct Dialect {
-    is_third: bool,
+    is_resp3: bool,
     /// Whether the member belongs to a cluster, which enables the `CLUSTER` commands.
     is_in_cluster: bool,
     /// The selected database.
     database: u8,
-    looks: Looks,
-    named: String,
+    admin_command: AdminCommand,
+    target_member: String,
     /// The client accepts stale reads if no leader can be reached.
-    takes_old: bool,
+    allows_stale_reads: bool,
     /// The consistency level that the client has chosen, if any.
     level: Option<Level>,
     subscriptions: Subscriptions,
     /// Whether the client has authenticated.
-    is_known: bool,
+    is_authenticated: bool,
     transaction: Session,
     pipeline: Pipeline,
-    partial: Partial,
+    partial: ParseState,
 }
 
 /// An administrative command that is handled from the member's status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Looks {
+pub enum AdminCommand {
     /// `INFO`
     #[default]
     Info,
@@ -70,7 +70,7 @@ pub enum Looks {
     Nodes,
     /// `CLUSTER MYID`: this member's id.
     Id,
-    /// `CLUSTER MEET`: adds the [named](Dialect::named) member.
+    /// `CLUSTER MEET`: adds the [named](Dialect::target_member) member.
     Meet,
     /// `CLUSTER FORGET`: removes the named member.
     Forget,
@@ -84,32 +84,32 @@ const WITHOUT_PASSWORD: [&str; 6] = ["auth", "hello", "reset", "quit", "post", "
 
 impl Dialect {
     /// Marks the member as part of a cluster, whose door handles the commands in
-    /// [`looks`](Self::looks).
+    /// [`admin_command`](Self::admin_command).
     pub const fn join_cluster(&mut self) {
         self.is_in_cluster = true;
     }
 
     /// Returns the client's most recent administrative command.
     #[must_use]
-    pub const fn looks(&self) -> Looks {
-        self.looks
+    pub const fn admin_command(&self) -> AdminCommand {
+        self.admin_command
     }
 
     /// Returns the address or id of the member that the last `CLUSTER MEET` or `FORGET` named.
     #[must_use]
-    pub fn named(&self) -> &str {
-        &self.named
+    pub fn target_member(&self) -> &str {
+        &self.target_member
     }
 
     /// Returns whether the client has selected RESP3.
     #[must_use]
-    pub const fn is_third(&self) -> bool {
-        self.is_third
+    pub const fn is_resp3(&self) -> bool {
+        self.is_resp3
     }
 
     /// Returns whether the client has any subscriptions.
     #[must_use]
-    pub fn listens(&self) -> bool {
+    pub fn is_subscribed(&self) -> bool {
         self.subscriptions.count() > 0
     }
 
@@ -121,7 +121,7 @@ impl Dialect {
 
     /// Makes the request that was just decoded run alone. Returns `false` if earlier requests are
     /// still open: the door must then leave the request to be decoded again.
-    pub const fn serialize(&mut self) -> bool {
+    pub const fn run_exclusively(&mut self) -> bool {
         self.pipeline.drain()
     }
 
@@ -133,8 +133,8 @@ impl Dialect {
 
     /// Returns the keys that the client is about to watch.
     #[must_use]
-    pub fn watching(&self) -> &[Vec<u8>] {
-        self.transaction.watching()
+    pub fn pending_watch_keys(&self) -> &[Vec<u8>] {
+        self.transaction.pending_watch_keys()
     }
 
     const fn mode(&self) -> &'static str {
@@ -142,14 +142,18 @@ impl Dialect {
     }
 
     /// Decodes the next request. If `knows` is given, the client must authenticate first.
-    fn decode(&mut self, bytes: &[u8], knows: Option<&Knows>) -> Step<Message<Word>> {
+    fn decode(
+        &mut self,
+        bytes: &[u8],
+        knows: Option<&PasswordCheck>,
+    ) -> DecodeStep<Message<Command>> {
         let request = match read_request(&mut self.partial, bytes) {
             Ok(Some(request)) => request,
-            Ok(None) => return Step::More,
+            Ok(None) => return DecodeStep::More,
             Err(error) => {
                 let mut last = Vec::new();
-                write_reply(&mut last, Reply::Error(&format!("ERR {error}")), self.is_third);
-                return Step::Close { bytes: last };
+                write_reply(&mut last, Reply::Error(&format!("ERR {error}")), self.is_resp3);
+                return DecodeStep::Close { bytes: last };
             }
         };
         let (used, mut short) = (request.used, [&bytes[..0]; SHORT_PARTS_MAX]);
@@ -169,72 +173,75 @@ impl Dialect {
         &mut self,
         parts: &[&[u8]],
         used: usize,
-        knows: Option<&Knows>,
-    ) -> Step<Message<Word>> {
+        knows: Option<&PasswordCheck>,
+    ) -> DecodeStep<Message<Command>> {
         let Some((name, args)) = parts.split_first() else {
-            return Step::Say { used, bytes: Vec::new() };
+            return DecodeStep::Say { used, bytes: Vec::new() };
         };
         let mut buffer = [0; NAME_BYTES];
         let name = lowercase(name, &mut buffer);
-        if knows.is_some() && !self.is_known && !WITHOUT_PASSWORD.contains(&&*name) {
-            return self.say(used, Reply::Error("NOAUTH Authentication required."));
+        if knows.is_some() && !self.is_authenticated && !WITHOUT_PASSWORD.contains(&&*name) {
+            return self.reply_step(used, Reply::Error("NOAUTH Authentication required."));
         }
         let context = Context {
-            is_third: self.is_third,
+            is_resp3: self.is_resp3,
             is_in_cluster: self.is_in_cluster,
             database: self.database,
         };
-        match self.transaction.hear(&name, args, context) {
-            Some(Handled::Reply(reply)) => return self.say(used, reply),
-            Some(Handled::Error(text)) => return self.say(used, Reply::Error(&text)),
-            Some(Handled::Local(local)) => {
-                let mut bytes = Vec::new();
-                replies::write_results(&mut bytes, &[], &local, self.is_third);
-                return Step::Say { used, bytes };
+        match self.transaction.handle_command(&name, args, context) {
+            Some(TransactionStep::Reply(reply)) => return self.reply_step(used, reply),
+            Some(TransactionStep::Error(text)) => {
+                return self.reply_step(used, Reply::Error(&text));
             }
-            Some(Handled::Ask(word, local)) => {
-                self.pipeline.expect(true, (!local.is_empty()).then_some(Followup::Merge(local)));
-                return Step::Ask {
+            Some(TransactionStep::Local(local)) => {
+                let mut bytes = Vec::new();
+                replies::write_results(&mut bytes, &[], &local, self.is_resp3);
+                return DecodeStep::Say { used, bytes };
+            }
+            Some(TransactionStep::Ask(word, local)) => {
+                self.pipeline
+                    .prepare_request(true, (!local.is_empty()).then_some(Followup::Merge(local)));
+                return DecodeStep::Ask {
                     used,
                     request: Message::Client(word.in_database(self.database)),
                 };
             }
             None => {}
         }
-        if let Some(bytes) = self.subscriptions.hear(&name, args, self.is_third) {
-            return Step::Say { used, bytes };
+        if let Some(bytes) = self.subscriptions.handle_command(&name, args, self.is_resp3) {
+            return DecodeStep::Say { used, bytes };
         }
-        match commands::asked(&name, args, context) {
+        match commands::parse_command(&name, args, context) {
             Some(Ok(word)) => match word.selected_by(SELECT) {
                 Some(number) => {
                     self.database = number;
-                    self.say(used, Reply::Simple("OK"))
+                    self.reply_step(used, Reply::Simple("OK"))
                 }
-                None => Step::Ask { used, request: Message::Client(self.prepare(word)) },
+                None => DecodeStep::Ask { used, request: Message::Client(self.prepare(word)) },
             },
-            Some(Err(text)) => self.say(used, Reply::Error(&text)),
-            None => self.greet((used, knows), &name, parts),
+            Some(Err(text)) => self.reply_step(used, Reply::Error(&text)),
+            None => self.handle_connection_command((used, knows), &name, parts),
         }
     }
 
     /// Records how the response to a command is to be handled, and returns the request to send.
-    fn prepare(&mut self, mut command: Word) -> Word {
-        let (is_read, mut followup) = (matches!(command, Word::Get(_) | Word::Ask(_)), None);
+    fn prepare(&mut self, mut command: Command) -> Command {
+        let (is_read, mut followup) = (matches!(command, Command::Get(_) | Command::Ask(_)), None);
         if matches!(command.blocking(), Ok(Some(_))) {
-            self.transaction.wait();
+            self.transaction.mark_blocking();
             followup = resolve_request(&mut command).then_some(Followup::Resolve);
-        } else if self.takes_old && is_read {
+        } else if self.allows_stale_reads && is_read {
             followup = Some(Followup::Fallback(command.clone().in_database(self.database)));
         }
-        self.pipeline.expect(!is_read, followup);
+        self.pipeline.prepare_request(!is_read, followup);
         self.pipeline.publishes[0] = command.publishes();
         command.in_database(self.database)
     }
 
-    fn say<M>(&self, used: usize, reply: Reply<'_>) -> Step<M> {
+    fn reply_step<M>(&self, used: usize, reply: Reply<'_>) -> DecodeStep<M> {
         let mut bytes = Vec::new();
-        write_reply(&mut bytes, reply, self.is_third);
-        Step::Say { used, bytes }
+        write_reply(&mut bytes, reply, self.is_resp3);
+        DecodeStep::Say { used, bytes }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::message::Word;
+use crate::message::Command;
 
 /// Replies to the commands of a transaction that need no node, such as `PING`, by position.
 pub(super) type LocalReplies = Vec<(usize, Vec<u8>)>;
@@ -11,7 +11,7 @@ pub(super) type LocalReplies = Vec<(usize, Vec<u8>)>;
 #[derive(Clone, Debug)]
 pub(super) enum Followup {
     /// A read after `READONLY`, which is retried on the local replica if no leader can be reached.
-    Fallback(Word),
+    Fallback(Command),
     /// A transaction, whose results are merged with these replies.
     Merge(LocalReplies),
     /// The response is a blocking read whose IDs have been resolved, and which is sent next.
@@ -20,7 +20,7 @@ pub(super) enum Followup {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pipeline {
-    open: usize,
+    pending_count: usize,
     /// Whether new requests are held back until all outstanding ones are answered.
     is_draining: bool,
     /// For the request that was just decoded: whether it is a write, and its follow-up.
@@ -33,12 +33,12 @@ pub(super) struct Pipeline {
 
 impl Pipeline {
     /// Describes the request that was just decoded.
-    pub(super) fn expect(&mut self, is_write: bool, followup: Option<Followup>) {
+    pub(super) fn prepare_request(&mut self, is_write: bool, followup: Option<Followup>) {
         self.next = (is_write, followup);
     }
 
-    pub(super) fn asked(&mut self, number: u64) {
-        self.open += 1;
+    pub(super) fn record_request(&mut self, number: u64) {
+        self.pending_count += 1;
         self.publishes = [false, self.publishes[0]];
         let (is_write, followup) = std::mem::take(&mut self.next);
         if is_write {
@@ -47,9 +47,9 @@ impl Pipeline {
         self.followups.extend(followup.map(|followup| (number, followup)));
     }
 
-    pub(super) fn answered(&mut self, number: u64) -> Option<Followup> {
-        self.open = self.open.saturating_sub(1);
-        self.is_draining &= self.open > 0;
+    pub(super) fn record_response(&mut self, number: u64) -> Option<Followup> {
+        self.pending_count = self.pending_count.saturating_sub(1);
+        self.is_draining &= self.pending_count > 0;
         let followup = self.followups.remove(&number)?;
         // A retried read could see a write that was sent after it.
         let is_overtaken = matches!(followup, Followup::Fallback(_)) && self.last_write > number;
@@ -63,10 +63,10 @@ impl Pipeline {
     /// Stops accepting requests until all are answered. Returns whether none is outstanding.
     pub(super) const fn drain(&mut self) -> bool {
         self.is_draining = true;
-        self.open == 0
+        self.pending_count == 0
     }
 
     pub(super) const fn is_draining(&self) -> bool {
-        self.is_draining && self.open > 0
+        self.is_draining && self.pending_count > 0
     }
 }

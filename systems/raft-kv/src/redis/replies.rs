@@ -3,54 +3,54 @@
 use squall_node::{Outgoing, Refusal, code};
 use squall_wire::resp::{Reply, write_reply};
 
-use crate::message::Word;
-use crate::words::added::{MAP, PAIRS};
-use crate::words::{Reply as Told, Score};
+use crate::message::Command;
+use crate::operations::level1::{MAP, PAIRS};
+use crate::operations::{Reply as Told, Score};
 
 /// Appends a reply. `is_third` selects RESP3.
-pub(super) fn write(out: &mut Vec<u8>, answer: &Word, is_third: bool) {
+pub(super) fn write_response(out: &mut Vec<u8>, answer: &Command, is_resp3: bool) {
     let count = |count: u64| Reply::Integer(i64::try_from(count).unwrap_or(i64::MAX));
     let value = |value: &Option<Vec<u8>>, out: &mut Vec<u8>| {
-        write_reply(out, value.as_deref().map_or(Reply::Null, Reply::Bulk), is_third);
+        write_reply(out, value.as_deref().map_or(Reply::Null, Reply::Bulk), is_resp3);
     };
     let reply = match answer {
-        Word::Value(it) => return value(it, out),
-        Word::Done(true) => Reply::Simple("OK"),
-        Word::Done(false) => Reply::Null,
-        Word::Changed(changed) => count(*changed),
-        Word::Number(number) => Reply::Integer(*number),
-        Word::Type(true) => Reply::Simple("string"),
-        Word::Type(false) => Reply::Simple("none"),
-        Word::Values(values) => {
-            write_reply(out, Reply::Array(values.len()), is_third);
+        Command::Value(it) => return value(it, out),
+        Command::Done(true) => Reply::Simple("OK"),
+        Command::Done(false) => Reply::Null,
+        Command::Changed(changed) => count(*changed),
+        Command::Number(number) => Reply::Integer(*number),
+        Command::Type(true) => Reply::Simple("string"),
+        Command::Type(false) => Reply::Simple("none"),
+        Command::Values(values) => {
+            write_reply(out, Reply::Array(values.len()), is_resp3);
             return values.iter().for_each(|it| value(it, out));
         }
-        Word::Page { next, keys } => {
-            write_reply(out, Reply::Array(2), is_third);
-            write_reply(out, Reply::Bulk(next.to_string().as_bytes()), is_third);
-            write_reply(out, Reply::Array(keys.len()), is_third);
-            return keys.iter().for_each(|key| write_reply(out, Reply::Bulk(key), is_third));
+        Command::Page { next, keys } => {
+            write_reply(out, Reply::Array(2), is_resp3);
+            write_reply(out, Reply::Bulk(next.to_string().as_bytes()), is_resp3);
+            write_reply(out, Reply::Array(keys.len()), is_resp3);
+            return keys.iter().for_each(|key| write_reply(out, Reply::Bulk(key), is_resp3));
         }
         // A watched key has changed.
-        Word::Results(None) if !is_third => return out.extend(b"*-1\r\n"),
-        Word::Results(None) => Reply::Null,
-        Word::Results(Some(results)) => return write_results(out, results, &[], is_third),
-        Word::Watched(_) => Reply::Simple("OK"),
-        Word::Reply(reply) => return collection(out, reply, is_third),
+        Command::Results(None) if !is_resp3 => return out.extend(b"*-1\r\n"),
+        Command::Results(None) => Reply::Null,
+        Command::Results(Some(results)) => return write_results(out, results, &[], is_resp3),
+        Command::Watched(_) => Reply::Simple("OK"),
+        Command::Reply(reply) => return write_collection_reply(out, reply, is_resp3),
         _ => Reply::Error("ERR unexpected response from the node"),
     };
-    write_reply(out, reply, is_third);
+    write_reply(out, reply, is_resp3);
 }
 
 /// Appends the reply to `EXEC`: the node's results, with the `local` replies at their positions.
 pub(super) fn write_results(
     out: &mut Vec<u8>,
-    results: &[Result<Word, Refusal>],
+    results: &[Result<Command, Refusal>],
     local: &[(usize, Vec<u8>)],
-    is_third: bool,
+    is_resp3: bool,
 ) {
     let count = results.len() + local.len();
-    write_reply(out, Reply::Array(count), is_third);
+    write_reply(out, Reply::Array(count), is_resp3);
     let (mut results, mut local) = (results.iter(), local.iter().peekable());
     for position in 0..count {
         if let Some((_, bytes)) = local.next_if(|(at, _)| *at == position) {
@@ -58,20 +58,22 @@ pub(super) fn write_results(
             continue;
         }
         match results.next() {
-            Some(Ok(word)) => write(out, word, is_third),
-            Some(Err(refusal)) => write_reply(out, Reply::Error(&refused(refusal)), is_third),
-            None => write_reply(out, Reply::Null, is_third),
+            Some(Ok(word)) => write_response(out, word, is_resp3),
+            Some(Err(refusal)) => {
+                write_reply(out, Reply::Error(&format_refusal(refusal)), is_resp3);
+            }
+            None => write_reply(out, Reply::Null, is_resp3),
         }
     }
 }
 
 /// Appends the reply to a collection command.
-fn collection(out: &mut Vec<u8>, reply: &Told, is_third: bool) {
-    let bulk = |bytes: &[u8], out: &mut Vec<u8>| write_reply(out, Reply::Bulk(bytes), is_third);
-    let begin = |count: usize, out: &mut Vec<u8>| write_reply(out, Reply::Array(count), is_third);
+fn write_collection_reply(out: &mut Vec<u8>, reply: &Told, is_resp3: bool) {
+    let bulk = |bytes: &[u8], out: &mut Vec<u8>| write_reply(out, Reply::Bulk(bytes), is_resp3);
+    let begin = |count: usize, out: &mut Vec<u8>| write_reply(out, Reply::Array(count), is_resp3);
     let score = |score: Score, out: &mut Vec<u8>| {
-        let text = score.text();
-        if is_third {
+        let text = score.to_decimal();
+        if is_resp3 {
             out.extend(format!(",{text}\r\n").bytes());
         } else {
             bulk(text.as_bytes(), out);
@@ -81,17 +83,17 @@ fn collection(out: &mut Vec<u8>, reply: &Told, is_third: bool) {
         return out.extend_from_slice(encoded);
     }
     match reply {
-        Told::Nothing => write_reply(out, Reply::Null, is_third),
-        Told::NoList if is_third => write_reply(out, Reply::Null, is_third),
+        Told::Nothing => write_reply(out, Reply::Null, is_resp3),
+        Told::NoList if is_resp3 => write_reply(out, Reply::Null, is_resp3),
         Told::NoList => out.extend(b"*-1\r\n"),
-        Told::Done => write_reply(out, Reply::Simple("OK"), is_third),
-        Told::Number(number) => write_reply(out, Reply::Integer(*number), is_third),
+        Told::Done => write_reply(out, Reply::Simple("OK"), is_resp3),
+        Told::Number(number) => write_reply(out, Reply::Integer(*number), is_resp3),
         Told::Value(value) => bulk(value, out),
-        Told::Type(kind) => write_reply(out, Reply::Simple(kind.name()), is_third),
+        Told::Type(kind) => write_reply(out, Reply::Simple(kind.name()), is_resp3),
         Told::Score(it) => score(*it, out),
-        Told::List(all) => write_list(out, all, is_third),
+        Told::List(all) => write_list(out, all, is_resp3),
         Told::Set(members) => {
-            if is_third {
+            if is_resp3 {
                 out.extend(format!("~{}\r\n", members.len()).bytes());
             } else {
                 begin(members.len(), out);
@@ -99,13 +101,13 @@ fn collection(out: &mut Vec<u8>, reply: &Told, is_third: bool) {
             members.iter().for_each(|member| bulk(member, out));
         }
         Told::Pairs(pairs) => {
-            write_reply(out, Reply::Map(pairs.len()), is_third);
+            write_reply(out, Reply::Map(pairs.len()), is_resp3);
             pairs.iter().flat_map(|(name, value)| [name, value]).for_each(|it| bulk(it, out));
         }
         Told::Scores(scores) => {
-            begin(if is_third { scores.len() } else { 2 * scores.len() }, out);
+            begin(if is_resp3 { scores.len() } else { 2 * scores.len() }, out);
             for (member, it) in scores {
-                if is_third {
+                if is_resp3 {
                     begin(2, out);
                 }
                 bulk(member, out);
@@ -122,39 +124,39 @@ fn collection(out: &mut Vec<u8>, reply: &Told, is_third: bool) {
 }
 
 /// Appends an array, or the map that it represents.
-fn write_list(out: &mut Vec<u8>, list: &[Told], is_third: bool) {
+fn write_list(out: &mut Vec<u8>, list: &[Told], is_resp3: bool) {
     let (header, elements, has_pairs) = match list {
-        [Told::Page(PAIRS, _), rest @ ..] if !is_third => {
+        [Told::Page(PAIRS, _), rest @ ..] if !is_resp3 => {
             (Reply::Array(rest.len() / 2), rest, true)
         }
         [Told::Page(MAP | PAIRS, _), rest @ ..] => (Reply::Map(rest.len() / 2), rest, false),
         all => (Reply::Array(all.len()), all, false),
     };
-    write_reply(out, header, is_third);
+    write_reply(out, header, is_resp3);
     for (index, element) in elements.iter().enumerate() {
         if has_pairs && index % 2 == 0 {
-            write_reply(out, Reply::Array(2), is_third);
+            write_reply(out, Reply::Array(2), is_resp3);
         }
-        collection(out, element, is_third);
+        write_collection_reply(out, element, is_resp3);
     }
 }
 
 /// Appends the reply to `GET` or `SET` straight from the node's encoding. Returns `false` for any
 /// other response.
-pub(super) fn transcode(out: &mut Vec<u8>, response: &Outgoing, is_third: bool) -> bool {
+pub(super) fn transcode(out: &mut Vec<u8>, response: &Outgoing, is_resp3: bool) -> bool {
     let reply = match (&*response.name, &response.body[..]) {
         ("value", [2, _, _, _, _, value @ ..]) => Reply::Bulk(value),
         ("value", [0]) => Reply::Null,
         ("done", [1]) => Reply::Simple("OK"),
         _ => return false,
     };
-    write_reply(out, reply, is_third);
+    write_reply(out, reply, is_resp3);
     true
 }
 
 /// Formats a refusal as a Redis error. Its first word indicates whether the request may have taken
 /// effect.
-pub(super) fn refused(refusal: &Refusal) -> String {
+pub(super) fn format_refusal(refusal: &Refusal) -> String {
     let Refusal { code, text } = refusal;
     match *code {
         _ if ["MOVED ", "CROSSSLOT "].iter().any(|it| text.starts_with(it)) => text.clone(),

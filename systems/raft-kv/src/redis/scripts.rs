@@ -6,17 +6,17 @@ use squall_node::Refusal;
 use squall_wire::resp::{Reply, write_reply};
 
 use super::{commands, replies};
-use crate::commands::{Command, Context, Keys, Parsed, Request, wrong_arity};
-use crate::message::Word;
+use crate::commands::{CommandSpec, Context, KeyPositions, Parsed, Request, wrong_arity};
+use crate::message::Command;
+use crate::operations::Change;
+use crate::operations::level1::SCRIPT;
 use crate::script::{self, Job, SCRIPT_BYTES_MAX};
-use crate::words::Change;
-use crate::words::added::SCRIPT;
 
-pub(crate) const COMMANDS: &[Command] =
-    &[script("eval"), script("eval_ro"), script("evalsha"), script("evalsha_ro")];
+pub(crate) const COMMANDS: &[CommandSpec] =
+    &[parse_eval("eval"), parse_eval("eval_ro"), parse_eval("evalsha"), parse_eval("evalsha_ro")];
 
-const fn script(name: &'static str) -> Command {
-    Command::read(name, -3, parse_script).keys(Keys::NONE).counted_keys(2)
+const fn parse_eval(name: &'static str) -> CommandSpec {
+    CommandSpec::read(name, -3, parse_script).keys(KeyPositions::NONE).counted_keys(2)
 }
 
 /// A request to run a script.
@@ -28,21 +28,21 @@ pub(crate) struct Script<'s> {
 }
 
 impl<'s> Script<'s> {
-    fn encode(&self) -> Word {
-        let Job { source, keys, args, is_third, is_check } = self.job;
-        let flags = [is_third, is_check, self.is_readonly, self.is_in_cluster].map(u8::from);
+    fn encode(&self) -> Command {
+        let Job { source, keys, args, is_resp3, is_compile_only } = self.job;
+        let flags = [is_resp3, is_compile_only, self.is_readonly, self.is_in_cluster].map(u8::from);
         let head = [SCRIPT.into(), flags.to_vec(), source.to_vec(), keys.len().to_string().into()];
-        Word::Change(Change::Call([&head, keys, args].concat()))
+        Command::Change(Change::Call([&head, keys, args].concat()))
     }
 
     /// Decodes the arguments of a call to [`SCRIPT`].
     pub(crate) fn decode(words: &'s [Vec<u8>]) -> Option<Self> {
         let [flags, source, count, rest @ ..] = words else { return None };
         let flags = <[u8; 4]>::try_from(&flags[..]).ok()?.map(|flag| flag == 1);
-        let [is_third, is_check, is_readonly, is_in_cluster] = flags;
+        let [is_resp3, is_compile_only, is_readonly, is_in_cluster] = flags;
         let (keys, args) = rest.split_at_checked(String::from_utf8_lossy(count).parse().ok()?)?;
         Some(Self {
-            job: Job { source, keys, args, is_third, is_check },
+            job: Job { source, keys, args, is_resp3, is_compile_only },
             is_readonly,
             is_in_cluster,
         })
@@ -62,23 +62,23 @@ fn parse_script(request: &Request<'_>) -> Parsed {
     let too_many = "ERR Number of keys can't be greater than number of args";
     let (keys, args) = all[2..].split_at_checked(count).ok_or(too_many)?;
     let source = if name.starts_with("evalsha") {
-        script::loaded(script).ok_or("NOSCRIPT No matching script. Please use EVAL.")?
+        script::lookup(script).ok_or("NOSCRIPT No matching script. Please use EVAL.")?
     } else {
         check_size(script).map(|()| drop(script::load(script)))?;
         script.to_vec()
     };
-    let Context { is_third, is_in_cluster, .. } = request.context;
-    let job = Job { source: &source, keys, args, is_third, is_check: false };
+    let Context { is_resp3, is_in_cluster, .. } = request.context;
+    let job = Job { source: &source, keys, args, is_resp3, is_compile_only: false };
     Ok(Script { job, is_readonly: name.ends_with("_ro"), is_in_cluster }.encode())
 }
 
 /// Returns the reply to a `SCRIPT` command.
-pub(super) fn manage(verb: &str, args: &[&[u8]], is_third: bool) -> Vec<u8> {
+pub(super) fn handle_script_command(verb: &str, args: &[&[u8]], is_resp3: bool) -> Vec<u8> {
     let mut out = Vec::new();
-    let mut say = |reply: Reply<'_>| write_reply(&mut out, reply, is_third);
+    let mut say = |reply: Reply<'_>| write_reply(&mut out, reply, is_resp3);
     match (verb, args) {
         ("load", [source]) => {
-            let job = Job { source, keys: &[], args: &[], is_third, is_check: true };
+            let job = Job { source, keys: &[], args: &[], is_resp3, is_compile_only: true };
             match check_size(source).map(|()| script::run(job, &mut |_| Vec::new()).0) {
                 Ok(Ok(reply)) if reply.starts_with(b"-") => return reply,
                 Ok(Ok(_)) => say(Reply::Bulk(script::load(source).as_bytes())),
@@ -90,7 +90,7 @@ pub(super) fn manage(verb: &str, args: &[&[u8]], is_third: bool) -> Vec<u8> {
         }
         ("exists", [_, ..]) => {
             say(Reply::Array(args.len()));
-            args.iter().for_each(|hash| say(Reply::Integer(script::loaded(hash).is_some().into())));
+            args.iter().for_each(|hash| say(Reply::Integer(script::lookup(hash).is_some().into())));
         }
         ("flush", [] | [_]) => {
             script::flush();
@@ -106,7 +106,7 @@ pub(super) fn manage(verb: &str, args: &[&[u8]], is_third: bool) -> Vec<u8> {
 }
 
 /// Returns the reply to `TIME`.
-pub(super) fn time() -> Vec<u8> {
+pub(super) fn time_reply() -> Vec<u8> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let mut out = Vec::new();
     write_reply(&mut out, Reply::Array(2), false);
@@ -117,7 +117,10 @@ pub(super) fn time() -> Vec<u8> {
 }
 
 /// Translates a command that a script calls. Returns the reply instead if it needs no state.
-pub(crate) fn translate_for_script(words: &[Vec<u8>], context: Context) -> Result<Word, Vec<u8>> {
+pub(crate) fn translate_for_script(
+    words: &[Vec<u8>],
+    context: Context,
+) -> Result<Command, Vec<u8>> {
     let parts: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
     let (name, args) = parts.split_first().ok_or_else(Vec::new)?;
     let name = String::from_utf8_lossy(name).to_ascii_lowercase();
@@ -132,7 +135,7 @@ pub(crate) fn translate_for_script(words: &[Vec<u8>], context: Context) -> Resul
     {
         return error("ERR This Redis command is not allowed from script");
     }
-    match commands::asked(&name, args, context) {
+    match commands::parse_command(&name, args, context) {
         Some(Ok(word)) if name.starts_with("xread") && matches!(word.blocking(), Ok(Some(_))) => {
             error(&format!(
                 "ERR {} command is not allowed with BLOCK option from scripts",
@@ -142,7 +145,7 @@ pub(crate) fn translate_for_script(words: &[Vec<u8>], context: Context) -> Resul
         Some(Ok(word)) => Ok(word),
         Some(Err(text))
             if text == wrong_arity(&name)
-                && !crate::commands::find(name.as_bytes())
+                && !crate::commands::find_command(name.as_bytes())
                     .is_some_and(|it| it.accepts(args.len())) =>
         {
             error("ERR Wrong number of args calling Redis command from script")
@@ -154,10 +157,10 @@ pub(crate) fn translate_for_script(words: &[Vec<u8>], context: Context) -> Resul
             error("ERR Unknown Redis command called from script")
         }
         Some(Err(text)) => error(&text),
-        None if name == "time" => Err(time()),
+        None if name == "time" => Err(time_reply()),
         None if name == "pubsub" && !args.is_empty() => {
             let verb = String::from_utf8_lossy(args[0]).to_ascii_lowercase();
-            Err(super::subscribers::describe(&verb, &args[1..]))
+            Err(super::subscribers::handle_pubsub(&verb, &args[1..]))
         }
         None => match super::transaction::local_reply(&name, args) {
             Some(local) => Err(reply(local)),
@@ -167,19 +170,19 @@ pub(crate) fn translate_for_script(words: &[Vec<u8>], context: Context) -> Resul
 }
 
 /// Appends the result of a command that a script has called.
-pub(crate) fn write_result(out: &mut Vec<u8>, result: &Result<Word, Refusal>) {
+pub(crate) fn write_result(out: &mut Vec<u8>, result: &Result<Command, Refusal>) {
     match result {
-        Ok(word) => replies::write(out, word, false),
-        Err(refusal) => write_reply(out, Reply::Error(&replies::refused(refusal)), false),
+        Ok(word) => replies::write_response(out, word, false),
+        Err(refusal) => write_reply(out, Reply::Error(&replies::format_refusal(refusal)), false),
     }
 }
 
 /// Replaces the scripts that release or extend a lock with commands that older members support.
-pub(crate) fn replace_lock_scripts(request: &mut Word) {
-    if let Word::Exec(transaction) = request {
+pub(crate) fn replace_lock_scripts(request: &mut Command) {
+    if let Command::Exec(transaction) = request {
         return transaction.words.iter_mut().for_each(replace_lock_scripts);
     }
-    let script = request.call(SCRIPT).and_then(Script::decode).filter(|it| !it.is_readonly);
+    let script = request.as_call(SCRIPT).and_then(Script::decode).filter(|it| !it.is_readonly);
     if let Some(command) = script.and_then(|script| script::as_lock_command(script.job)) {
         *request = command;
     }

@@ -18,10 +18,10 @@ type Counts = [BTreeMap<Vec<u8>, i64>; 2];
 /// Clones share the counts until they change.
 #[derive(Clone, Default)]
 pub(crate) struct Subscribers {
-    own: Arc<Counts>,
+    local: Arc<Counts>,
     /// The number of changes to `own`.
     version: u64,
-    others: BTreeMap<usize, Arc<Counts>>,
+    remote: BTreeMap<usize, Arc<Counts>>,
     /// The number of distinct patterns, if it has been counted since they last changed.
     pattern_count: OnceCell<usize>,
 }
@@ -33,35 +33,38 @@ thread_local! {
 
 impl Subscribers {
     /// Returns a copy of this thread's counts, for a script that runs on another thread.
-    pub(crate) fn get() -> Self {
+    pub(crate) fn current() -> Self {
         SUBSCRIBERS.with_borrow(Self::clone)
     }
 
     /// Makes these the counts of this thread.
-    pub(crate) fn set(self) {
+    pub(crate) fn set_current(self) {
         SUBSCRIBERS.set(self);
     }
 
-    fn all(&self, is_pattern: bool) -> impl Iterator<Item = &BTreeMap<Vec<u8>, i64>> {
-        self.others.values().chain([&self.own]).map(move |counts| &counts[usize::from(is_pattern)])
+    fn all_counts(&self, is_pattern: bool) -> impl Iterator<Item = &BTreeMap<Vec<u8>, i64>> {
+        self.remote
+            .values()
+            .chain([&self.local])
+            .map(move |counts| &counts[usize::from(is_pattern)])
     }
 
     fn names(&self, is_pattern: bool) -> BTreeSet<&Vec<u8>> {
-        self.all(is_pattern).flat_map(BTreeMap::keys).collect()
+        self.all_counts(is_pattern).flat_map(BTreeMap::keys).collect()
     }
 
-    fn of(&self, channel: &[u8]) -> i64 {
-        self.all(false).filter_map(|channels| channels.get(channel)).sum()
+    fn subscriber_count(&self, channel: &[u8]) -> i64 {
+        self.all_counts(false).filter_map(|channels| channels.get(channel)).sum()
     }
 }
 
-pub(super) fn count_subscriber(is_pattern: bool, name: &[u8], change: i64) {
+pub(super) fn adjust_subscriber_count(is_pattern: bool, name: &[u8], change: i64) {
     let update = |subscribers: &RefCell<Subscribers>| {
-        let Subscribers { own, version, pattern_count, .. } = &mut *subscribers.borrow_mut();
+        let Subscribers { local, version, pattern_count, .. } = &mut *subscribers.borrow_mut();
         if is_pattern {
             pattern_count.take();
         }
-        let counts = &mut Arc::make_mut(own)[usize::from(is_pattern)];
+        let counts = &mut Arc::make_mut(local)[usize::from(is_pattern)];
         let count = counts.remove(name).unwrap_or(0) + change;
         counts.extend((count > 0).then(|| (name.to_vec(), count)));
         *version += 1;
@@ -74,10 +77,10 @@ pub(super) fn version() -> u64 {
     SUBSCRIBERS.with_borrow(|subscribers| subscribers.version)
 }
 
-/// Encodes this member's counts, for [`hear`] on the others.
-pub(super) fn encode(out: &mut Vec<u8>) {
+/// Encodes this member's counts, for [`update_remote_counts`] on the others.
+pub(super) fn encode_local_counts(out: &mut Vec<u8>) {
     SUBSCRIBERS.with_borrow(|subscribers| {
-        let [channels, patterns] = &*subscribers.own;
+        let [channels, patterns] = &*subscribers.local;
         let all = patterns.iter().map(|it| (1, it)).chain(channels.iter().map(|it| (0, it)));
         for (kind, (name, count)) in all {
             if out.len() + name.len() <= SHARED_BYTES_MAX {
@@ -90,29 +93,29 @@ pub(super) fn encode(out: &mut Vec<u8>) {
 }
 
 /// Replaces the counts of another member.
-pub(super) fn hear(member: usize, data: &[u8]) {
+pub(super) fn update_remote_counts(member: usize, data: &[u8]) {
     let (mut from, mut counts) = (Reader::new(data), Counts::default());
     while let (Ok(kind), Ok(name), Ok(count)) = (from.u8(), from.bytes(), from.u64()) {
         let count = u32::try_from(count).unwrap_or(u32::MAX);
         counts[usize::from(kind == 1)].insert(name.to_vec(), count.into());
     }
     SUBSCRIBERS.with_borrow_mut(|subscribers| {
-        subscribers.others.insert(member, Arc::new(counts));
+        subscribers.remote.insert(member, Arc::new(counts));
         subscribers.pattern_count.take();
     });
 }
 
 /// Returns the number of subscriptions that match a channel.
-pub(crate) fn receivers(channel: &[u8]) -> i64 {
+pub(crate) fn receiver_count(channel: &[u8]) -> i64 {
     SUBSCRIBERS.with_borrow(|subscribers| {
-        let patterns = subscribers.all(true).flatten();
+        let patterns = subscribers.all_counts(true).flatten();
         let matching = patterns.filter(|(pattern, _)| matches(pattern, channel));
-        matching.map(|(_, count)| count).sum::<i64>() + subscribers.of(channel)
+        matching.map(|(_, count)| count).sum::<i64>() + subscribers.subscriber_count(channel)
     })
 }
 
 /// Returns the reply to `PUBSUB`.
-pub(super) fn describe(verb: &str, args: &[&[u8]]) -> Vec<u8> {
+pub(super) fn handle_pubsub(verb: &str, args: &[&[u8]]) -> Vec<u8> {
     let mut out = Vec::new();
     let mut say = |reply: Reply<'_>| write_reply(&mut out, reply, false);
     SUBSCRIBERS.with_borrow(|subscribers| match (verb, args) {
@@ -126,7 +129,7 @@ pub(super) fn describe(verb: &str, args: &[&[u8]]) -> Vec<u8> {
             say(Reply::Array(2 * args.len()));
             for channel in args {
                 say(Reply::Bulk(channel));
-                say(Reply::Integer(subscribers.of(channel)));
+                say(Reply::Integer(subscribers.subscriber_count(channel)));
             }
         }
         ("numpat", []) => {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use squall_wire::resp::{Reply, write_reply};
 
-use super::subscribers::count_subscriber;
+use super::subscribers::adjust_subscriber_count;
 use crate::commands::wrong_arity;
 use crate::store::{PATTERN_BYTES_MAX, matches};
 
@@ -22,21 +22,21 @@ pub(super) struct Subscriptions {
 
 impl Clone for Subscriptions {
     fn clone(&self) -> Self {
-        self.count_all(1);
+        self.adjust_subscriber_counts(1);
         Self { channels: self.channels.clone(), patterns: self.patterns.clone() }
     }
 }
 
 impl Drop for Subscriptions {
     fn drop(&mut self) {
-        self.count_all(-1);
+        self.adjust_subscriber_counts(-1);
     }
 }
 
 impl Subscriptions {
-    fn count_all(&self, change: i64) {
-        self.channels.iter().for_each(|channel| count_subscriber(false, channel, change));
-        self.patterns.iter().for_each(|pattern| count_subscriber(true, pattern, change));
+    fn adjust_subscriber_counts(&self, change: i64) {
+        self.channels.iter().for_each(|channel| adjust_subscriber_count(false, channel, change));
+        self.patterns.iter().for_each(|pattern| adjust_subscriber_count(true, pattern, change));
     }
 
     pub(super) fn count(&self) -> usize {
@@ -45,26 +45,36 @@ impl Subscriptions {
 
     /// Returns the reply to a subscription command, or to a command that is not allowed while
     /// subscribed. Returns `None` for any other command.
-    pub(super) fn hear(&mut self, name: &str, args: &[&[u8]], is_third: bool) -> Option<Vec<u8>> {
+    pub(super) fn handle_command(
+        &mut self,
+        name: &str,
+        args: &[&[u8]],
+        is_resp3: bool,
+    ) -> Option<Vec<u8>> {
         // RESP2 cannot distinguish pushed messages from replies.
-        let only_listens = !is_third && self.count() > 0;
+        let only_listens = !is_resp3 && self.count() > 0;
         let mut out = Vec::new();
         match (name, args) {
             ("subscribe" | "psubscribe", []) => {
-                write_reply(&mut out, Reply::Error(&wrong_arity(name)), is_third);
+                write_reply(&mut out, Reply::Error(&wrong_arity(name)), is_resp3);
             }
             ("subscribe" | "psubscribe" | "unsubscribe" | "punsubscribe", _) => {
-                self.change(name, args, is_third, &mut out);
+                self.update_subscriptions(name, args, is_resp3, &mut out);
             }
             ("spublish" | "ssubscribe", _) => {
                 write_reply(
                     &mut out,
                     Reply::Error("ERR sharded channels are not supported"),
-                    is_third,
+                    is_resp3,
                 );
             }
             ("ping", [] | [_]) if only_listens => {
-                push(&mut out, &[b"pong", args.first().copied().unwrap_or_default()], 0, false);
+                write_push_header(
+                    &mut out,
+                    &[b"pong", args.first().copied().unwrap_or_default()],
+                    0,
+                    false,
+                );
             }
             ("quit" | "reset", _) => return None,
             _ if only_listens => {
@@ -73,14 +83,20 @@ impl Subscriptions {
                     "ERR Can't execute '{name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / \
                      QUIT / RESET are allowed in this context"
                 );
-                write_reply(&mut out, Reply::Error(&text), is_third);
+                write_reply(&mut out, Reply::Error(&text), is_resp3);
             }
             _ => return None,
         }
         Some(out)
     }
 
-    fn change(&mut self, name: &str, args: &[&[u8]], is_third: bool, out: &mut Vec<u8>) {
+    fn update_subscriptions(
+        &mut self,
+        name: &str,
+        args: &[&[u8]],
+        is_resp3: bool,
+        out: &mut Vec<u8>,
+    ) {
         let (is_pattern, adds) = (name.starts_with('p'), !name.contains("un"));
         let (set, others, most) = match is_pattern {
             true => (&mut self.patterns, self.channels.len(), PATTERNS_MAX),
@@ -92,7 +108,7 @@ impl Subscriptions {
                 "ERR a connection can subscribe to at most {CHANNELS_MAX} channels and \
                  {PATTERNS_MAX} patterns of up to {PATTERN_BYTES_MAX} bytes"
             );
-            return write_reply(out, Reply::Error(&text), is_third);
+            return write_reply(out, Reply::Error(&text), is_resp3);
         }
         let mut named: Vec<_> = args.iter().map(|arg| Some(arg.to_vec())).collect();
         if named.is_empty() {
@@ -100,39 +116,44 @@ impl Subscriptions {
                 if set.is_empty() { vec![None] } else { set.iter().cloned().map(Some).collect() };
         }
         for channel in named {
-            push(out, &[name.as_bytes()], 2, is_third);
-            write_reply(out, channel.as_deref().map_or(Reply::Null, Reply::Bulk), is_third);
+            write_push_header(out, &[name.as_bytes()], 2, is_resp3);
+            write_reply(out, channel.as_deref().map_or(Reply::Null, Reply::Bulk), is_resp3);
             let channel = channel.unwrap_or_default();
             let is_new = if adds { set.insert(channel.clone()) } else { set.remove(&channel) };
             if is_new {
-                count_subscriber(is_pattern, &channel, if adds { 1 } else { -1 });
+                adjust_subscriber_count(is_pattern, &channel, if adds { 1 } else { -1 });
             }
             let count = i64::try_from(set.len() + others).unwrap_or(i64::MAX);
-            write_reply(out, Reply::Integer(count), is_third);
+            write_reply(out, Reply::Integer(count), is_resp3);
         }
     }
 
     /// Appends the messages that match this connection's subscriptions. `messages` alternates
     /// between channels and payloads.
-    pub(super) fn tell(&self, messages: &[Option<Vec<u8>>], is_third: bool, out: &mut Vec<u8>) {
+    pub(super) fn write_matching_messages(
+        &self,
+        messages: &[Option<Vec<u8>>],
+        is_resp3: bool,
+        out: &mut Vec<u8>,
+    ) {
         if self.count() == 0 {
             return;
         }
         for pair in messages.as_chunks::<2>().0 {
             let [Some(channel), Some(message)] = pair else { continue };
             if self.channels.contains(channel) {
-                push(out, &[b"message", channel, message], 0, is_third);
+                write_push_header(out, &[b"message", channel, message], 0, is_resp3);
             }
             for pattern in self.patterns.iter().filter(|pattern| matches(pattern, channel)) {
-                push(out, &[b"pmessage", pattern, channel, message], 0, is_third);
+                write_push_header(out, &[b"pmessage", pattern, channel, message], 0, is_resp3);
             }
         }
     }
 }
 
 /// Writes the first `parts` of a push message, which the caller completes with `more` elements.
-fn push(out: &mut Vec<u8>, parts: &[&[u8]], more: usize, is_third: bool) {
-    let kind = if is_third { '>' } else { '*' };
+fn write_push_header(out: &mut Vec<u8>, parts: &[&[u8]], more: usize, is_resp3: bool) {
+    let kind = if is_resp3 { '>' } else { '*' };
     out.extend(format!("{kind}{}\r\n", parts.len() + more).bytes());
-    parts.iter().for_each(|part| write_reply(out, Reply::Bulk(part), is_third));
+    parts.iter().for_each(|part| write_reply(out, Reply::Bulk(part), is_resp3));
 }

@@ -5,9 +5,9 @@ use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 use super::commands;
 use super::pipeline::LocalReplies;
 use crate::commands::{Context, wrong_arity};
-use crate::message::Word;
-use crate::words::databases::SELECT;
-use crate::words::{Change, Question, Transaction};
+use crate::message::Command;
+use crate::operations::databases::SELECT;
+use crate::operations::{Change, Query, Transaction};
 
 /// Maximum number of commands per transaction, since all other clients wait while it executes.
 const COMMANDS_MAX: usize = 50_000;
@@ -17,29 +17,29 @@ const COMMAND_BYTES: usize = 64;
 /// A connection's queued commands and watched keys.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Session {
-    open: Option<Open>,
+    queued: Option<QueuedCommands>,
     watched: Vec<(Vec<u8>, u64)>,
     /// The keys and request number of an outstanding `WATCH`. For a blocking command, the key list
     /// is empty.
-    asked: Option<(Vec<Vec<u8>>, Option<u64>)>,
+    pending_watch: Option<(Vec<Vec<u8>>, Option<u64>)>,
     /// The database that the outstanding transaction selects, if it takes effect.
     selects: Option<u8>,
 }
 
 /// Commands queued until `EXEC`.
 #[derive(Clone, Debug, Default)]
-struct Open {
-    words: Vec<Word>,
-    local: LocalReplies,
+struct QueuedCommands {
+    commands: Vec<Command>,
+    local_replies: LocalReplies,
     bytes: usize,
     /// The database that the commands so far have selected.
     database: Option<u8>,
     /// Whether a command was refused, which aborts the transaction.
-    is_refused: bool,
+    is_aborted: bool,
 }
 
 /// The result of handling a transaction command.
-pub(super) enum Handled {
+pub(super) enum TransactionStep {
     /// An immediate reply.
     Reply(Reply<'static>),
     /// An immediate error.
@@ -47,122 +47,128 @@ pub(super) enum Handled {
     /// A transaction that needs no node.
     Local(LocalReplies),
     /// A request for the node, with the local replies to merge into a transaction's results.
-    Ask(Word, LocalReplies),
+    Ask(Command, LocalReplies),
 }
 
 impl Session {
     /// Handles a command that controls or belongs to a transaction. Returns `None` for any other
     /// command.
-    pub(super) fn hear(&mut self, name: &str, args: &[&[u8]], context: Context) -> Option<Handled> {
-        let error = |text: &str| Some(Handled::Error(text.to_owned()));
+    pub(super) fn handle_command(
+        &mut self,
+        name: &str,
+        args: &[&[u8]],
+        context: Context,
+    ) -> Option<TransactionStep> {
+        let error = |text: &str| Some(TransactionStep::Error(text.to_owned()));
         match (name, args) {
             ("quit" | "reset", _) => None,
             ("multi" | "exec" | "discard" | "unwatch", [_, ..]) | ("watch", []) => {
-                self.refuse();
-                Some(Handled::Error(wrong_arity(name)))
+                self.mark_aborted();
+                Some(TransactionStep::Error(wrong_arity(name)))
             }
-            ("multi", _) if self.open.is_some() => error("ERR MULTI calls can not be nested"),
+            ("multi", _) if self.queued.is_some() => error("ERR MULTI calls can not be nested"),
             ("multi", _) => {
-                self.open = Some(Open::default());
-                Some(Handled::Reply(Reply::Simple("OK")))
+                self.queued = Some(QueuedCommands::default());
+                Some(TransactionStep::Reply(Reply::Simple("OK")))
             }
-            ("watch", _) if self.open.is_some() => error("ERR WATCH inside MULTI is not allowed"),
+            ("watch", _) if self.queued.is_some() => error("ERR WATCH inside MULTI is not allowed"),
             ("watch", _) => {
-                self.asked = Some((args.iter().map(|key| key.to_vec()).collect(), None));
-                Some(Handled::Ask(Word::Change(Change::Watch), Vec::new()))
+                self.pending_watch = Some((args.iter().map(|key| key.to_vec()).collect(), None));
+                Some(TransactionStep::Ask(Command::Change(Change::Watch), Vec::new()))
             }
-            ("exec" | "discard", _) if self.open.is_none() => {
-                Some(Handled::Error(format!("ERR {} without MULTI", name.to_uppercase())))
+            ("exec" | "discard", _) if self.queued.is_none() => {
+                Some(TransactionStep::Error(format!("ERR {} without MULTI", name.to_uppercase())))
             }
             ("discard", _) => {
                 *self = Self::default();
-                Some(Handled::Reply(Reply::Simple("OK")))
+                Some(TransactionStep::Reply(Reply::Simple("OK")))
             }
-            ("exec", _) => Some(self.exec()),
-            _ if self.open.is_some() => Some(self.queue(name, args, context)),
+            ("exec", _) => Some(self.execute_transaction()),
+            _ if self.queued.is_some() => Some(self.queue(name, args, context)),
             ("unwatch", _) => {
                 self.watched.clear();
-                Some(Handled::Reply(Reply::Simple("OK")))
+                Some(TransactionStep::Reply(Reply::Simple("OK")))
             }
             _ => None,
         }
     }
 
-    fn refuse(&mut self) {
-        if let Some(open) = &mut self.open {
-            open.is_refused = true;
+    fn mark_aborted(&mut self) {
+        if let Some(open) = &mut self.queued {
+            open.is_aborted = true;
         }
     }
 
-    fn exec(&mut self) -> Handled {
-        let Self { open, watched, .. } = std::mem::take(self);
-        let Open { words, local, is_refused, database, .. } = open.unwrap_or_default();
-        if is_refused {
+    fn execute_transaction(&mut self) -> TransactionStep {
+        let Self { queued, watched, .. } = std::mem::take(self);
+        let QueuedCommands { commands, local_replies, is_aborted, database, .. } =
+            queued.unwrap_or_default();
+        if is_aborted {
             let text = "EXECABORT Transaction discarded because of previous errors.";
-            return Handled::Error(text.to_owned());
+            return TransactionStep::Error(text.to_owned());
         }
-        if words.is_empty() && watched.is_empty() {
-            return Handled::Local(local);
+        if commands.is_empty() && watched.is_empty() {
+            return TransactionStep::Local(local_replies);
         }
         if database.is_some() {
-            self.wait();
+            self.mark_blocking();
             self.selects = database;
         }
-        Handled::Ask(Word::Exec(Transaction { watched, words }), local)
+        TransactionStep::Ask(Command::Exec(Transaction { watched, words: commands }), local_replies)
     }
 
     /// Queues a command. An unknown command or a wrong number of arguments aborts the whole
     /// transaction. Other errors are reported in the command's position, and the remaining commands
     /// still run.
-    fn queue(&mut self, name: &str, args: &[&[u8]], context: Context) -> Handled {
+    fn queue(&mut self, name: &str, args: &[&[u8]], context: Context) -> TransactionStep {
         let database =
-            self.open.as_ref().and_then(|open| open.database).unwrap_or(context.database);
-        let word = match commands::asked(name, args, Context { database, ..context }) {
+            self.queued.as_ref().and_then(|open| open.database).unwrap_or(context.database);
+        let word = match commands::parse_command(name, args, Context { database, ..context }) {
             Some(Ok(
-                Word::Ask(Question::Keys(_) | Question::Scan { .. })
-                | Word::Change(Change::Announce(_)),
+                Command::Ask(Query::Keys(_) | Query::Scan { .. })
+                | Command::Change(Change::Announce(_)),
             ))
             | None => Err(format!("ERR '{name}' is not supported in a transaction")),
             Some(Err(text)) if !aborts(&text) => match text.strip_prefix("ERR ") {
-                Some(why) => Ok(Word::Refuse(why.to_owned())),
+                Some(why) => Ok(Command::Refuse(why.to_owned())),
                 None => Err(text),
             },
             Some(word) => word,
         };
-        let Some(open) = &mut self.open else {
+        let Some(open) = &mut self.queued else {
             unreachable!("commands are queued only inside a transaction")
         };
         let bytes: usize = args.iter().map(|arg| arg.len() + COMMAND_BYTES).sum();
         open.bytes += bytes + COMMAND_BYTES;
-        let position = open.words.len() + open.local.len();
+        let position = open.commands.len() + open.local_replies.len();
         let is_long = open.bytes > REQUEST_BYTES_MAX || position == COMMANDS_MAX;
         let mut bytes = Vec::new();
         let selected = word.as_ref().ok().and_then(|word| word.selected_by(SELECT));
         open.database = selected.filter(|it| *it != database).or(open.database);
         let redundant = (selected == Some(database)).then_some(Reply::Simple("OK"));
         match (local_reply(name, args).or(redundant), &word) {
-            (Some(reply), _) => write_reply(&mut bytes, reply, context.is_third),
+            (Some(reply), _) => write_reply(&mut bytes, reply, context.is_resp3),
             // As in Redis, this does not abort the transaction.
             (None, Err(text)) if text.starts_with("NOSCRIPT") => {
-                write_reply(&mut bytes, Reply::Error(text), context.is_third);
+                write_reply(&mut bytes, Reply::Error(text), context.is_resp3);
             }
-            (None, _) if name == "time" && args.is_empty() => bytes = super::scripts::time(),
+            (None, _) if name == "time" && args.is_empty() => bytes = super::scripts::time_reply(),
             (None, _) => {}
         }
         if !bytes.is_empty() && !is_long {
-            open.local.push((position, bytes));
-            return Handled::Reply(Reply::Simple("QUEUED"));
+            open.local_replies.push((position, bytes));
+            return TransactionStep::Reply(Reply::Simple("QUEUED"));
         }
         match word {
             Ok(word) if !is_long => {
-                if !open.is_refused {
-                    open.words.push(word);
+                if !open.is_aborted {
+                    open.commands.push(word);
                 }
-                Handled::Reply(Reply::Simple("QUEUED"))
+                TransactionStep::Reply(Reply::Simple("QUEUED"))
             }
             word => {
-                *open = Open { is_refused: true, ..Open::default() };
-                Handled::Error(
+                *open = QueuedCommands { is_aborted: true, ..QueuedCommands::default() };
+                TransactionStep::Error(
                     word.err().unwrap_or_else(|| "ERR the transaction is too long".into()),
                 )
             }
@@ -170,23 +176,23 @@ impl Session {
     }
 
     /// Marks the current request as blocking, so that later requests wait for it.
-    pub(super) fn wait(&mut self) {
-        self.asked = Some((Vec::new(), None));
+    pub(super) fn mark_blocking(&mut self) {
+        self.pending_watch = Some((Vec::new(), None));
     }
 
     /// Returns whether the next command must wait for an outstanding response.
-    pub(super) const fn waits(&self) -> bool {
-        matches!(self.asked, Some((_, Some(_))))
+    pub(super) const fn is_blocked(&self) -> bool {
+        matches!(self.pending_watch, Some((_, Some(_))))
     }
 
     /// Returns the keys of the outstanding `WATCH`.
-    pub(super) fn watching(&self) -> &[Vec<u8>] {
-        self.asked.as_ref().map_or(&[], |(keys, _)| keys)
+    pub(super) fn pending_watch_keys(&self) -> &[Vec<u8>] {
+        self.pending_watch.as_ref().map_or(&[], |(keys, _)| keys)
     }
 
     /// Records the number assigned to the most recent request.
-    pub(super) fn asked(&mut self, number: u64) {
-        if let Some((_, known)) = &mut self.asked {
+    pub(super) fn record_request(&mut self, number: u64) {
+        if let Some((_, known)) = &mut self.pending_watch {
             known.get_or_insert(number);
         }
     }
@@ -194,8 +200,8 @@ impl Session {
     /// Records the node's response to a request. For a `WATCH`, `since` is the log index at which
     /// the watch starts.
     /// Returns the database that the request has selected, should it have taken effect.
-    pub(super) fn answered(&mut self, number: u64, since: Option<u64>) -> Option<u8> {
-        let (keys, _) = self.asked.take_if(|(_, known)| *known == Some(number))?;
+    pub(super) fn record_response(&mut self, number: u64, since: Option<u64>) -> Option<u8> {
+        let (keys, _) = self.pending_watch.take_if(|(_, known)| *known == Some(number))?;
         if let Some(since) = since {
             self.watched.extend(keys.into_iter().map(|key| (key, since)));
         }

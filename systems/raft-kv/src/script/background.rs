@@ -16,7 +16,7 @@ static TASKS: LazyLock<Sender<Task>> = LazyLock::new(|| {
 
 /// Queues `work`, and returns a function that takes its result once there is one. The work is
 /// skipped if that function is dropped first.
-pub(crate) fn in_background<T: Send + 'static>(
+pub(crate) fn spawn_background<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> impl FnMut() -> Option<T> + Send + Sync {
     let result = Arc::new(Mutex::new(None));

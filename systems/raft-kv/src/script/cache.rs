@@ -16,7 +16,7 @@ struct Cache {
     bytes: usize,
 }
 
-fn cache() -> MutexGuard<'static, Cache> {
+fn lock_cache() -> MutexGuard<'static, Cache> {
     static CACHE: Mutex<Cache> = Mutex::new(Cache { scripts: BTreeMap::new(), bytes: 0 });
     CACHE.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -28,7 +28,7 @@ pub(super) fn sha1_hex(bytes: &[u8]) -> String {
 /// Caches a script, and returns the hash by which clients invoke it.
 #[must_use]
 pub fn load(script: &[u8]) -> String {
-    let (hash, mut cache) = (sha1_hex(script), cache());
+    let (hash, mut cache) = (sha1_hex(script), lock_cache());
     if !cache.scripts.contains_key(&hash) {
         if cache.bytes >= CACHE_BYTES_MAX {
             *cache = Cache { scripts: BTreeMap::new(), bytes: 0 };
@@ -41,10 +41,10 @@ pub fn load(script: &[u8]) -> String {
 
 /// Returns the cached script with this hash.
 #[must_use]
-pub fn loaded(hash: &[u8]) -> Option<Vec<u8>> {
-    cache().scripts.get(&String::from_utf8_lossy(hash).to_lowercase()).cloned()
+pub fn lookup(hash: &[u8]) -> Option<Vec<u8>> {
+    lock_cache().scripts.get(&String::from_utf8_lossy(hash).to_lowercase()).cloned()
 }
 
 pub(crate) fn flush() {
-    *cache() = Cache { scripts: BTreeMap::new(), bytes: 0 };
+    *lock_cache() = Cache { scripts: BTreeMap::new(), bytes: 0 };
 }

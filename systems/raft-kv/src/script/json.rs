@@ -10,11 +10,11 @@ const BYTES_MAX: usize = 32 << 20;
 /// An array may have holes if it is at most this long, or at least half full.
 const SPARSE_MAX: i64 = 10;
 
-pub(super) fn library(lua: &Lua) -> Result<Table> {
+pub(super) fn create_library(lua: &Lua) -> Result<Table> {
     let format: Function = lua.globals().get::<Table>("string")?.get("format")?;
     let encode = move |lua: &Lua, value: Value| {
         let mut encoder = Encoder { format: &format, out: Vec::new() };
-        encoder.value(&value, 0)?;
+        encoder.encode_value(&value, 0)?;
         lua.create_string(encoder.out)
     };
     let decode = |lua: &Lua, text: LuaString| decode::decode(lua, &text.as_bytes());
@@ -32,32 +32,34 @@ struct Encoder<'e> {
     out: Vec<u8>,
 }
 
-fn cannot(what: &str) -> Error {
+fn serialize_error(what: &str) -> Error {
     Error::runtime(format!("Cannot serialise {what}"))
 }
 
 impl Encoder<'_> {
-    fn value(&mut self, value: &Value, depth: usize) -> Result<()> {
+    fn encode_value(&mut self, value: &Value, depth: usize) -> Result<()> {
         match value {
             _ if depth > DEPTH_MAX || self.out.len() > BYTES_MAX => {
-                return Err(cannot("a value that is so deep or so large"));
+                return Err(serialize_error("a value that is so deep or so large"));
             }
             _ if value.is_nil() || value.is_null() => self.out.extend(b"null"),
             Value::Boolean(flag) => self.out.extend(flag.to_string().bytes()),
             Value::Number(number) if !number.is_finite() => {
-                return Err(cannot("number: must not be NaN or Inf"));
+                return Err(serialize_error("number: must not be NaN or Inf"));
             }
             Value::Integer(_) | Value::Number(_) => {
                 self.out.extend(&*self.format.call::<LuaString>(("%.14g", value))?.as_bytes());
             }
-            Value::String(text) => self.string(&text.as_bytes()),
-            Value::Table(table) => self.table(table, depth + 1)?,
-            other => return Err(cannot(&format!("{}: type not supported", other.type_name()))),
+            Value::String(text) => self.encode_string(&text.as_bytes()),
+            Value::Table(table) => self.encode_table(table, depth + 1)?,
+            other => {
+                return Err(serialize_error(&format!("{}: type not supported", other.type_name())));
+            }
         }
         Ok(())
     }
 
-    fn string(&mut self, bytes: &[u8]) {
+    fn encode_string(&mut self, bytes: &[u8]) {
         self.out.push(b'"');
         for &byte in bytes {
             match b"\"\\/\x08\x0c\n\r\t".iter().position(|it| *it == byte) {
@@ -72,7 +74,7 @@ impl Encoder<'_> {
     }
 
     /// Writes an array if all keys are positive integers, and otherwise an object.
-    fn table(&mut self, table: &Table, depth: usize) -> Result<()> {
+    fn encode_table(&mut self, table: &Table, depth: usize) -> Result<()> {
         let (mut count, mut length) = (0, Some(0));
         table.for_each(|key: Value, _: Value| {
             count += 1;
@@ -82,17 +84,18 @@ impl Encoder<'_> {
         let start = self.out.len();
         let brackets = match length {
             Some(length) if length > SPARSE_MAX.max(2 * count) => {
-                return Err(cannot("table: excessively sparse array"));
+                return Err(serialize_error("table: excessively sparse array"));
             }
             Some(length @ 1..) => {
                 for at in 1..=length {
                     self.out.push(b',');
-                    self.value(&table.raw_get(at)?, depth)?;
+                    self.encode_value(&table.raw_get(at)?, depth)?;
                 }
                 b"[]"
             }
             _ => {
-                table.for_each(|key: Value, value: Value| self.field(&key, &value, depth))?;
+                table
+                    .for_each(|key: Value, value: Value| self.encode_field(&key, &value, depth))?;
                 b"{}"
             }
         };
@@ -103,15 +106,15 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    fn field(&mut self, key: &Value, value: &Value, depth: usize) -> Result<()> {
+    fn encode_field(&mut self, key: &Value, value: &Value, depth: usize) -> Result<()> {
         let quote: &[u8] = match key {
             Value::String(_) => b"",
             Value::Integer(_) | Value::Number(_) => b"\"",
-            _ => return Err(cannot("table key must be a number or string")),
+            _ => return Err(serialize_error("table key must be a number or string")),
         };
         self.out.extend([b",", quote].concat());
-        self.value(key, depth)?;
+        self.encode_value(key, depth)?;
         self.out.extend([quote, b":"].concat());
-        self.value(value, depth)
+        self.encode_value(value, depth)
     }
 }

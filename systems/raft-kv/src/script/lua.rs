@@ -12,7 +12,7 @@ use mlua::{
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
 use super::cache::sha1_hex;
-use super::{Commands, Job, Outcome, json, msgpack, replies, structs};
+use super::{CommandExecutor, Job, Outcome, json, msgpack, replies, structs};
 
 /// A script is stopped after this many instructions, which are counted in steps.
 const INSTRUCTIONS_MAX: u32 = 5_000_000;
@@ -28,7 +28,7 @@ const OUT_OF_MEMORY: &str = "not enough memory";
 
 /// The state of the current run.
 #[derive(Default)]
-struct Run {
+struct RunState {
     instructions: Cell<u32>,
     is_out_of_memory: Cell<bool>,
     is_reply_too_long: Cell<bool>,
@@ -36,10 +36,10 @@ struct Run {
     line: Cell<Option<usize>>,
 }
 
-impl Run {
+impl RunState {
     /// Returns the limit that has been exceeded, if any, given the latest error.
-    fn exceeded(&self, error: &Value) -> Option<String> {
-        if describe(error) == OUT_OF_MEMORY {
+    fn exceeded_limit(&self, error: &Value) -> Option<String> {
+        if error_message(error) == OUT_OF_MEMORY {
             self.is_out_of_memory.set(true);
         }
         if self.is_reply_too_long.get() {
@@ -57,21 +57,21 @@ pub(super) struct Interpreter {
     /// The function that `sandbox.lua` returns.
     start: Function,
     compiled: BTreeMap<Vec<u8>, Function>,
-    run: Rc<Run>,
+    run: Rc<RunState>,
 }
 
 /// Returns the message of an error value.
-fn describe(error: &Value) -> String {
-    fn innermost(error: &Error) -> String {
+fn error_message(error: &Value) -> String {
+    fn root_cause_message(error: &Error) -> String {
         match error {
-            Error::CallbackError { cause, .. } => innermost(cause),
+            Error::CallbackError { cause, .. } => root_cause_message(cause),
             Error::MemoryError(_) => OUT_OF_MEMORY.to_owned(),
             Error::RuntimeError(text) | Error::SyntaxError { message: text, .. } => text.clone(),
             other => other.to_string(),
         }
     }
     match error {
-        Value::Error(error) => innermost(error),
+        Value::Error(error) => root_cause_message(error),
         Value::String(text) => text.to_string_lossy(),
         Value::Integer(number) => number.to_string(),
         Value::Number(number) => number.to_string(),
@@ -79,12 +79,12 @@ fn describe(error: &Value) -> String {
     }
 }
 
-/// Returns the library `bit`, which works on signed 32-bit integers.
+/// Returns the library `create_bit_library`, which works on signed 32-bit integers.
 #[expect(clippy::cast_possible_truncation, reason = "operands are taken modulo 2^32")]
-fn bit(lua: &Lua) -> Result<Table> {
-    type Binary = fn(i32, i32) -> i32;
+fn create_bit_library(lua: &Lua) -> Result<Table> {
+    type BinaryOp = fn(i32, i32) -> i32;
     let bits = |number: f64| number.round_ties_even() as i64 as i32;
-    let operations: [(&str, Binary); 8] = [
+    let operations: [(&str, BinaryOp); 8] = [
         ("band", |a, b| a & b),
         ("bor", |a, b| a | b),
         ("bxor", |a, b| a ^ b),
@@ -114,9 +114,9 @@ fn bit(lua: &Lua) -> Result<Table> {
 }
 
 /// Returns the functions that `sandbox.lua` builds on.
-fn host(lua: &Lua, run: &Rc<Run>) -> Result<Table> {
+fn create_host_functions(lua: &Lua, run: &Rc<RunState>) -> Result<Table> {
     let (host, limits, position) = (lua.create_table()?, Rc::clone(run), Rc::clone(run));
-    let is_exhausted = move |_: &Lua, error: Value| Ok(limits.exceeded(&error).is_some());
+    let is_exhausted = move |_: &Lua, error: Value| Ok(limits.exceeded_limit(&error).is_some());
     let locate = move |lua: &Lua, error: Value| {
         let line = |frame: &mlua::debug::Debug<'_>| {
             frame.current_line().filter(|_| frame.source().source.as_deref() == Some(CHUNK_NAME))
@@ -127,12 +127,12 @@ fn host(lua: &Lua, run: &Rc<Run>) -> Result<Table> {
     let sha1hex = |_: &Lua, text: LuaString| Ok(sha1_hex(&text.as_bytes()));
     host.raw_set("is_exhausted", lua.create_function(is_exhausted)?)?;
     host.raw_set("locate", lua.create_function(locate)?)?;
-    host.raw_set("describe", lua.create_function(|_, error: Value| Ok(describe(&error)))?)?;
+    host.raw_set("describe", lua.create_function(|_, error: Value| Ok(error_message(&error)))?)?;
     host.raw_set("sha1hex", lua.create_function(sha1hex)?)?;
-    host.raw_set("cjson", json::library(lua)?)?;
+    host.raw_set("cjson", json::create_library(lua)?)?;
     host.raw_set("cmsgpack", msgpack::library(lua)?)?;
     host.raw_set("struct", structs::library(lua)?)?;
-    host.raw_set("bit", bit(lua)?)?;
+    host.raw_set("bit", create_bit_library(lua)?)?;
     Ok(host)
 }
 
@@ -149,9 +149,9 @@ impl Interpreter {
 
     fn try_new() -> Result<Self> {
         let lua = Lua::new_with(StdLib::STRING | StdLib::TABLE | StdLib::MATH, LuaOptions::new())?;
-        let run = Rc::<Run>::default();
+        let run = Rc::<RunState>::default();
         let sandbox = lua.load(include_str!("sandbox.lua")).set_name("=sandbox");
-        let (start, counted) = (sandbox.call(host(&lua, &run)?)?, Rc::clone(&run));
+        let (start, counted) = (sandbox.call(create_host_functions(&lua, &run)?)?, Rc::clone(&run));
         lua.set_hook(HookTriggers::new().every_nth_instruction(INSTRUCTIONS_STEP), move |_, _| {
             counted.instructions.set(counted.instructions.get().saturating_add(INSTRUCTIONS_STEP));
             match counted.instructions.get() {
@@ -163,15 +163,15 @@ impl Interpreter {
         Ok(Self { lua, start, compiled: BTreeMap::new(), run })
     }
 
-    pub(super) fn run(&mut self, job: Job<'_>, commands: Commands<'_>) -> Outcome {
+    pub(super) fn run(&mut self, job: Job<'_>, commands: CommandExecutor<'_>) -> Outcome {
         self.run.instructions.set(0);
         self.run.is_out_of_memory.set(false);
         self.run.is_reply_too_long.set(false);
         self.run.line.set(None);
         let outcome = match self.try_run(job, commands) {
             Ok(Ok(reply)) => Ok(reply),
-            Ok(Err(error)) => self.failed(job, &error),
-            Err(error) => self.failed(job, &Value::Error(Box::new(error))),
+            Ok(Err(error)) => self.error_outcome(job, &error),
+            Err(error) => self.error_outcome(job, &Value::Error(Box::new(error))),
         };
         if self.lua.used_memory() > IDLE_BYTES_MAX || self.compiled.len() > COMPILED_MAX {
             *self = Self::new();
@@ -183,7 +183,7 @@ impl Interpreter {
     fn try_run(
         &mut self,
         job: Job<'_>,
-        commands: Commands<'_>,
+        commands: CommandExecutor<'_>,
     ) -> Result<std::result::Result<Vec<u8>, Value>> {
         let (lua, mut reply) = (&self.lua, Vec::new());
         if !self.compiled.contains_key(job.source) {
@@ -196,7 +196,7 @@ impl Interpreter {
                 script => self.compiled.insert(job.source.to_vec(), script?),
             };
         }
-        if job.is_check {
+        if job.is_compile_only {
             write_reply(&mut reply, Reply::Bulk(sha1_hex(job.source).as_bytes()), false);
             return Ok(Ok(reply));
         }
@@ -216,18 +216,18 @@ impl Interpreter {
         if !is_ok {
             return Ok(Err(value));
         }
-        let converted = replies::from_lua(&value, job.is_third, 0, &mut reply);
+        let converted = replies::write_lua_value(&value, job.is_resp3, 0, &mut reply);
         self.run.is_reply_too_long.set(reply.len() > REQUEST_BYTES_MAX);
         converted.map(|()| Ok(reply))
     }
 
-    fn failed(&self, job: Job<'_>, error: &Value) -> Outcome {
-        if let Some(limit) = self.run.exceeded(error) {
+    fn error_outcome(&self, job: Job<'_>, error: &Value) -> Outcome {
+        if let Some(limit) = self.run.exceeded_limit(error) {
             return Err(limit);
         }
         let reply = error.as_table().and_then(|table| table.raw_get::<LuaString>("err").ok());
-        let text =
-            reply.map_or_else(|| format!("ERR {}", describe(error)), |it| it.to_string_lossy());
+        let text = reply
+            .map_or_else(|| format!("ERR {}", error_message(error)), |it| it.to_string_lossy());
         // A tail call leaves no line behind.
         let line = self.run.line.get().map(|line| format!(", on {CHUNK_NAME}:{line}"));
         let (hash, line) = (sha1_hex(job.source), line.unwrap_or_default());

@@ -17,7 +17,7 @@ use squall_node::binary::{Reader, put_bytes};
 use squall_wire::{read_frame, write_frame};
 
 use super::lua::Interpreter;
-use super::{Commands, Job, Outcome};
+use super::{CommandExecutor, Job, Outcome};
 
 /// A script is stopped after this long.
 const TIME_MAX: Duration = Duration::from_millis(200);
@@ -57,7 +57,7 @@ fn take_idle_worker() -> Option<Worker> {
 }
 
 /// Runs a script. Also returns how long that took.
-pub(crate) fn run(job: Job<'_>, commands: Commands<'_>) -> (Outcome, Duration) {
+pub(crate) fn run(job: Job<'_>, commands: CommandExecutor<'_>) -> (Outcome, Duration) {
     let Some(argument) = ARGUMENT.get() else {
         return (INTERPRETER.with_borrow_mut(|it| it.run(job, commands)), Duration::ZERO);
     };
@@ -65,8 +65,8 @@ pub(crate) fn run(job: Job<'_>, commands: Commands<'_>) -> (Outcome, Duration) {
         Ok(worker) => worker,
         Err(error) => return (Err(format!("the member's resources ({error})")), TIME_MAX),
     };
-    let mut clock = Clock::start(worker.child.id(), WALL_TIME_MAX);
-    let outcome = worker.run_and_rest(job, commands, &mut clock).unwrap_or_else(|error| {
+    let mut clock = RunTimer::start(worker.child.id(), WALL_TIME_MAX);
+    let outcome = worker.run_and_release(job, commands, &mut clock).unwrap_or_else(|error| {
         Err(match error.kind() {
             ErrorKind::TimedOut => format!("{TIME_MAX:?}"),
             _ => "the interpreter's stack or buffers".to_owned(),
@@ -76,14 +76,17 @@ pub(crate) fn run(job: Job<'_>, commands: Commands<'_>) -> (Outcome, Duration) {
 }
 
 /// Like [`run`], but gives up if the script is slow, or if a worker would have to be started.
-pub(crate) fn run_briefly(job: Job<'_>, commands: Commands<'_>) -> Option<(Outcome, Duration)> {
+pub(crate) fn try_run_inline(
+    job: Job<'_>,
+    commands: CommandExecutor<'_>,
+) -> Option<(Outcome, Duration)> {
     if ARGUMENT.get().is_none() {
         return Some(run(job, commands));
     }
     let worker = take_idle_worker()?;
-    let mut clock = Clock::start(worker.child.id(), BRIEF_WALL_TIME_MAX);
-    let outcome = worker.run_and_rest(job, commands, &mut clock).ok()?;
-    Some((outcome, clock.begun.elapsed()))
+    let mut clock = RunTimer::start(worker.child.id(), BRIEF_WALL_TIME_MAX);
+    let outcome = worker.run_and_release(job, commands, &mut clock).ok()?;
+    Some((outcome, clock.started_at.elapsed()))
 }
 
 /// Serves the member that started this process, until it exits.
@@ -102,7 +105,8 @@ pub fn worker_main() -> io::Result<()> {
         let [flags, source, count, rest @ ..] = &message[..] else { return Ok(()) };
         let count = String::from_utf8_lossy(count).parse().unwrap_or(0);
         let (keys, args) = rest.split_at(rest.len().min(count));
-        let job = Job { source, keys, args, is_third: flags[0] == 1, is_check: flags[1] == 1 };
+        let job =
+            Job { source, keys, args, is_resp3: flags[0] == 1, is_compile_only: flags[1] == 1 };
         let outcome = interpreter.run(job, &mut |words| {
             let call: Vec<&[u8]> =
                 [CALL].into_iter().chain(words.iter().map(Vec::as_slice)).collect();
@@ -139,11 +143,11 @@ impl Worker {
     }
 
     /// Runs a script, and keeps the worker for the next one unless it failed.
-    fn run_and_rest(
+    fn run_and_release(
         mut self,
         job: Job<'_>,
-        commands: Commands<'_>,
-        clock: &mut Clock,
+        commands: CommandExecutor<'_>,
+        clock: &mut RunTimer,
     ) -> io::Result<Outcome> {
         let outcome = self.run(job, commands, clock)?;
         idle_workers().push(self);
@@ -153,18 +157,18 @@ impl Worker {
     fn run(
         &mut self,
         job: Job<'_>,
-        commands: Commands<'_>,
-        clock: &mut Clock,
+        commands: CommandExecutor<'_>,
+        clock: &mut RunTimer,
     ) -> io::Result<Outcome> {
         let (flags, count) =
-            ([job.is_third, job.is_check].map(u8::from), job.keys.len().to_string());
+            ([job.is_resp3, job.is_compile_only].map(u8::from), job.keys.len().to_string());
         let mut message = vec![&flags[..], job.source, count.as_bytes()];
         message.extend(job.keys.iter().chain(job.args).map(Vec::as_slice));
         self.pipe.send(&message)?;
         loop {
-            let mut message = self.pipe.receive(&mut || clock.check())?;
+            let mut message = self.pipe.receive(&mut || clock.check_deadline())?;
             let rest = message.split_off(message.len().min(1));
-            let in_time = clock.check();
+            let in_time = clock.check_deadline();
             match message.first().map(Vec::as_slice) {
                 Some(CALL) => in_time.and_then(|()| self.pipe.send(&[&commands(rest)]))?,
                 Some(REPLY) => return Ok(Ok(rest.concat())),
@@ -183,39 +187,39 @@ impl Drop for Worker {
 }
 
 /// Measures a run, without the time that the member and the worker wait for a CPU.
-struct Clock {
-    worker: u32,
-    begun: Instant,
+struct RunTimer {
+    worker_pid: u32,
+    started_at: Instant,
     spent: Duration,
     wall_time_max: Duration,
     /// The time of the last measurement, and the total waiting time then.
-    measured: (Duration, Option<Duration>),
+    last_measurement: (Duration, Option<Duration>),
 }
 
 #[allow(
     clippy::disallowed_methods,
     reason = "only the leader runs scripts, and logs their effects"
 )]
-impl Clock {
-    fn start(worker: u32, wall_time_max: Duration) -> Self {
-        let (spent, measured) = Default::default();
-        Self { worker, begun: Instant::now(), spent, wall_time_max, measured }
+impl RunTimer {
+    fn start(worker_pid: u32, wall_time_max: Duration) -> Self {
+        let (spent, last_measurement) = Default::default();
+        Self { worker_pid, started_at: Instant::now(), spent, wall_time_max, last_measurement }
     }
 
     /// Fails once the time is up. The waiting time is read only during long runs.
-    fn check(&mut self) -> io::Result<()> {
-        let (elapsed, (then, waited_then)) = (self.begun.elapsed(), self.measured);
+    fn check_deadline(&mut self) -> io::Result<()> {
+        let (elapsed, (then, waited_then)) = (self.started_at.elapsed(), self.last_measurement);
         if elapsed < CHECK_INTERVAL {
             self.spent = elapsed;
         } else if elapsed - then >= CHECK_INTERVAL {
-            let waited = waited(&self.worker.to_string()) + waited("thread-self");
+            let waited = cpu_wait_time(&self.worker_pid.to_string()) + cpu_wait_time("thread-self");
             self.spent = match waited_then {
                 Some(before) => {
                     (self.spent + (elapsed - then)).saturating_sub(waited.saturating_sub(before))
                 }
                 None => CHECK_INTERVAL,
             };
-            self.measured = (elapsed, Some(waited));
+            self.last_measurement = (elapsed, Some(waited));
         }
         let is_over = self.spent > TIME_MAX || elapsed > self.wall_time_max;
         if is_over { Err(ErrorKind::TimedOut.into()) } else { Ok(()) }
@@ -223,7 +227,7 @@ impl Clock {
 }
 
 /// Returns how long a task has waited for a CPU, or zero if the platform does not report it.
-fn waited(task: &str) -> Duration {
+fn cpu_wait_time(task: &str) -> Duration {
     let text = fs::read_to_string(format!("/proc/{task}/schedstat")).unwrap_or_default();
     Duration::from_nanos(text.split(' ').nth(1).and_then(|it| it.parse().ok()).unwrap_or(0))
 }

@@ -17,7 +17,7 @@ pub(super) fn write_store(
     sink: &mut dyn FnMut(&[u8]),
 ) -> Option<u64> {
     let (number, cursor) = split_cursor(cursor);
-    if let Some(next) = write(view.database_mut(number), cursor, sink) {
+    if let Some(next) = write_entry(view.database_mut(number), cursor, sink) {
         return Some(join_cursor(number, next));
     }
     let (&next, _) = view.others.range(number + 1..).next()?;
@@ -25,7 +25,7 @@ pub(super) fn write_store(
     Some(join_cursor(next, 0))
 }
 
-fn write(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
+fn write_entry(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
     let (table, at) = (cursor >> TABLE_SHIFT, cursor & ((1 << TABLE_SHIFT) - 1));
     let mut row = |name: &[u8], numbers: &[u64]| {
         let mut out = Vec::new();
@@ -34,25 +34,25 @@ fn write(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Optio
         sink(&out);
     };
     let next = match table {
-        0 => view.pairs.at(at).map(|(entry, next)| {
-            pair::write(entry, sink);
+        0 => view.pairs.entry_at(at).map(|(entry, next)| {
+            pair::write_row(entry, sink);
             next
         }),
-        1 => view.deadlines.at(at).map(|((key, deadline), next)| {
+        1 => view.deadlines.entry_at(at).map(|((key, deadline), next)| {
             row(key, &[deadline.due_ms, deadline.unix_ms]);
             next
         }),
-        2 => view.versions.at(at).map(|((key, version), next)| {
+        2 => view.versions.entry_at(at).map(|((key, version), next)| {
             row(key, &[version.time_us, version.tie]);
             next
         }),
-        3 => view.collections.heads.at(at).map(|((key, head), next)| {
-            row(key, &[head.number, head.kind as u64, head.count]);
+        3 => view.collections.metadata.entry_at(at).map(|((key, head), next)| {
+            row(key, &[head.id, head.kind as u64, head.count]);
             view.compared_lists
-                .extend((head.kind == ValueType::List).then(|| head.number.to_be_bytes()));
+                .extend((head.kind == ValueType::List).then(|| head.id.to_be_bytes()));
             next
         }),
-        4 => view.collections.parts.at(at).map(|((name, value), next)| {
+        4 => view.collections.elements.entry_at(at).map(|((name, value), next)| {
             if !view.collections.is_dropped(name) {
                 let list = name.first_chunk().filter(|id| view.compared_lists.contains(*id));
                 sink(list.map_or(name, |id| id));

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use squall_node::{Refusal, hash_bytes, mix};
 use squall_replica::groups::Version;
-use squall_replica::{Applied, Table};
+use squall_replica::{ApplyContext, Table};
 
 use super::ValueType;
 use super::collections::{self, Collections, wrong_type};
@@ -16,7 +16,7 @@ use super::events::Events;
 use super::pair::{self, LongValue, Pair, Row};
 use super::usage::ENTRY_BYTES;
 use super::watches::Watches;
-use crate::words::Expiry;
+use crate::operations::Expiry;
 
 /// Clones are cheap, both to create and to keep.
 #[derive(Clone, Debug, Default)]
@@ -31,8 +31,8 @@ pub(crate) struct Database {
     /// The version of every key that has ever had a leaderless write, including deleted keys.
     pub(super) versions: Table<Arc<[u8]>, Version>,
     pub(super) events: Events,
-    /// The keys that blocked clients may be waiting for, and that have changed since the last call of
-    /// [`Database::take_topics`]. `woken` holds the topics of stream groups.
+    /// The keys that blocked clients may be waiting for, and that have changed since the last call
+    /// of [`Database::take_topics`]. `woken` holds the topics of stream groups.
     pub(super) touched: Vec<Box<[u8]>>,
     pub(super) woken: Vec<u64>,
     /// Only in a view that is being compared: the ids of the lists that it has visited.
@@ -48,7 +48,8 @@ impl Database {
     /// Returns an empty database with the same clock and settings.
     pub(super) fn sibling(&self, number: u8) -> Self {
         let mut new = Self { number, ..Self::default() };
-        (new.deadlines.now_ms, new.watches.now) = (self.deadlines.now_ms, self.watches.now);
+        (new.deadlines.now_ms, new.watches.current_index) =
+            (self.deadlines.now_ms, self.watches.current_index);
         (new.events.classes, new.events.database) = (self.events.classes, number);
         new
     }
@@ -70,7 +71,7 @@ impl Database {
 
     /// Removes all keys.
     pub(super) fn flush(&mut self) {
-        let heads = self.collections.heads.clone();
+        let heads = self.collections.metadata.clone();
         heads
             .iter()
             .filter(|(_, head)| head.kind == ValueType::Stream)
@@ -79,32 +80,32 @@ impl Database {
         self.text_bytes = 0;
         self.collections.clear();
         self.deadlines.clear();
-        self.watches.all_changed(pairs.iter().map(|(pair, _)| pair.parts().0));
+        self.watches.record_flush(pairs.iter().map(|(pair, _)| pair.key_and_value().0));
     }
 
     /// Updates the clock and log index before an entry is applied.
-    pub(super) fn hear(&mut self, at: Applied) {
-        self.deadlines.hear(at.time_ms);
-        self.watches.now = at.index.0;
+    pub(super) fn advance_to(&mut self, at: ApplyContext) {
+        self.deadlines.advance_clock(at.time_ms);
+        self.watches.current_index = at.index.0;
         self.collections.sweep();
     }
 
     /// Returns the value of a key, unless it is missing or expired.
     pub(super) fn value(&self, key: &[u8]) -> Option<&[u8]> {
-        self.row(key).map(pair::value_of)
+        self.row(key).map(pair::row_value)
     }
 
     pub(super) fn row(&self, key: &[u8]) -> Option<&Row> {
-        if self.deadlines.has_passed(key) {
+        if self.deadlines.is_expired(key) {
             return None;
         }
-        self.pairs.find(hash_bytes(key), |pair| pair.parts().0.cmp(key))
+        self.pairs.find(hash_bytes(key), |pair| pair.key_and_value().0.cmp(key))
     }
 
     /// Returns the value of a string key, if it exists. Fails if the key holds another type.
-    pub(super) fn text(&self, key: &[u8]) -> Result<Option<&[u8]>, Refusal> {
+    pub(super) fn string_value(&self, key: &[u8]) -> Result<Option<&[u8]>, Refusal> {
         match self.value(key) {
-            Some(_) if self.collections.has(key) => Err(wrong_type()),
+            Some(_) if self.collections.contains_key(key) => Err(wrong_type()),
             value => Ok(value),
         }
     }
@@ -114,8 +115,12 @@ impl Database {
         let overwrite = |pair: &mut Pair, long: &mut LongValue| {
             if long.is_none() { pair.overwrite(value) } else { None }
         };
-        if self.pairs.update(hash_bytes(key), |pair| pair.parts().0.cmp(key), overwrite).is_none() {
-            self.put_row(pair::row(key, value));
+        if self
+            .pairs
+            .update(hash_bytes(key), |pair| pair.key_and_value().0.cmp(key), overwrite)
+            .is_none()
+        {
+            self.put_row(pair::new_row(key, value));
         }
     }
 
@@ -125,24 +130,24 @@ impl Database {
     }
 
     fn prepare_to_set(&mut self, key: &[u8], expiry: Expiry) {
-        if self.deadlines.has_passed(key) {
-            self.events.add(b'x', "expired", key);
+        if self.deadlines.is_expired(key) {
+            self.events.notify(b'x', "expired", key);
         }
         self.drop_collection(key);
-        self.changed(key);
-        self.deadlines.change(key, expiry);
+        self.notify_key_changed(key);
+        self.deadlines.apply_expiry(key, expiry);
     }
 
     pub(super) fn put_row(&mut self, row: Row) {
-        self.text_bytes += pair::size_of(&row) + ENTRY_BYTES;
+        self.text_bytes += pair::encoded_size(&row) + ENTRY_BYTES;
         if let Some(old) = self.pairs.insert_hashed(row.0, row.1) {
-            self.text_bytes -= pair::size_of(&old) + ENTRY_BYTES;
+            self.text_bytes -= pair::encoded_size(&old) + ENTRY_BYTES;
         }
     }
 
     /// Pads a string with zeros to at least `length`, and lets `change` modify it. A long one is
     /// not copied. Returns its new length.
-    pub(super) fn edit(
+    pub(super) fn edit_string(
         &mut self,
         key: &[u8],
         length: usize,
@@ -165,7 +170,7 @@ impl Database {
         value.resize(length, 0);
         change(value);
         self.text_bytes += length - old;
-        self.changed(key);
+        self.notify_key_changed(key);
         length
     }
 
@@ -178,43 +183,43 @@ impl Database {
 
     /// Removes a key, and returns whether it existed.
     pub(super) fn remove(&mut self, key: &[u8]) -> bool {
-        let was_there = !self.deadlines.has_passed(key);
+        let was_there = !self.deadlines.is_expired(key);
         if !self.discard(key) {
             return false;
         }
         if was_there {
-            self.changed(key);
+            self.notify_key_changed(key);
         } else {
-            self.watches.changed(key);
-            self.events.add(b'x', "expired", key);
+            self.watches.record_change(key);
+            self.events.notify(b'x', "expired", key);
         }
         was_there
     }
 
     /// Removes a key without notifying watchers or subscribers. Returns whether it was stored.
     pub(super) fn discard(&mut self, key: &[u8]) -> bool {
-        self.deadlines.change(key, Expiry::Never);
+        self.deadlines.apply_expiry(key, Expiry::Never);
         self.drop_collection(key);
         let Some(old) = self.pairs.remove(&Pair::new(key, &[])) else { return false };
-        self.text_bytes -= pair::size_of(&old) + ENTRY_BYTES;
+        self.text_bytes -= pair::encoded_size(&old) + ENTRY_BYTES;
         true
     }
 
     fn drop_collection(&mut self, key: &[u8]) {
-        if !self.collections.heads.is_empty() {
+        if !self.collections.metadata.is_empty() {
             self.wake_stream_groups(key);
-            self.collections.drop_head(key);
+            self.collections.delete_collection(key);
         }
     }
 
     /// Notifies the watchers and subscribers of a key.
-    pub(super) fn changed(&mut self, key: &[u8]) {
-        self.watches.changed(key);
-        self.events.changed(key);
+    pub(super) fn notify_key_changed(&mut self, key: &[u8]) {
+        self.watches.record_change(key);
+        self.events.record_change(key);
     }
 
     pub(super) fn digest(&self) -> u64 {
-        let pair = |row: &Row| mix(row.0.number) ^ hash_bytes(pair::value_of(row));
+        let pair = |row: &Row| mix(row.0.hash) ^ hash_bytes(pair::row_value(row));
         let pairs = self.pairs.iter().map(pair).fold(0, |sum, pair| mix(sum ^ pair));
         let version = |sum: u64, (key, it): &(Arc<[u8]>, Version)| {
             mix(sum ^ mix(hash_bytes(key)) ^ it.time_us ^ it.tie)

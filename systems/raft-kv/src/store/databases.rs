@@ -3,31 +3,37 @@
 use squall_node::Refusal;
 
 use super::collections::KeyDump;
-use super::{Database, Store, no_request, refused};
-use crate::commands::{Args, Command, Keys, Parsed, Request, SYNTAX, parse_integer};
-use crate::message::Word;
-use crate::words::databases::{
+use super::{Database, Store, command_error, not_a_request_error};
+use crate::commands::{Args, CommandSpec, KeyPositions, Parsed, Request, SYNTAX, parse_integer};
+use crate::message::Command;
+use crate::operations::databases::{
     DATABASES, FLUSH_DATABASE, IN_DATABASE, SELECT, START_IN, decode_query,
 };
-use crate::words::{Change, Question, Reply};
+use crate::operations::{Change, Query, Reply};
 
 /// `COPY` with the option `DB`: the source, the destination, its database, and whether to replace.
 const COPY_TO_DATABASE: &str = "sq.copy";
 
 const FLUSH_TIPS: &[&str] = &["request_policy:all_shards", "response_policy:all_succeeded"];
 
-pub(super) const COMMANDS: &[Command] = &[
-    Command::write("flushall", -1, parse_flush).keys(Keys::NONE).tips(FLUSH_TIPS),
-    Command::global(FLUSH_DATABASE, -1, Store::flush_selected)
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    CommandSpec::write("flushall", -1, parse_flush).keys(KeyPositions::NONE).tips(FLUSH_TIPS),
+    CommandSpec::global(FLUSH_DATABASE, -1, Store::flush_selected)
         .parsed_by(parse_flush)
         .frees_space()
         .level(3)
         .tips(FLUSH_TIPS),
-    Command::global("move", 3, Store::move_key).parsed_by(parse_move).keys(Keys::ONE).level(3),
-    Command::global(SELECT, 2, Store::select).parsed_by(parse_select).readonly().level(3),
-    Command::global(COPY_TO_DATABASE, 5, Store::copy_to_database).keys(Keys::TWO).copies().level(3),
-    Command::global(IN_DATABASE, 2, Store::select).readonly().level(3),
-    Command::global(START_IN, 2, Store::select).readonly().level(3),
+    CommandSpec::global("move", 3, Store::move_key)
+        .parsed_by(parse_move)
+        .keys(KeyPositions::ONE)
+        .level(3),
+    CommandSpec::global(SELECT, 2, Store::select).parsed_by(parse_select).readonly().level(3),
+    CommandSpec::global(COPY_TO_DATABASE, 5, Store::copy_to_database)
+        .keys(KeyPositions::TWO)
+        .is_copy_command()
+        .level(3),
+    CommandSpec::global(IN_DATABASE, 2, Store::select).readonly().level(3),
+    CommandSpec::global(START_IN, 2, Store::select).readonly().level(3),
 ];
 
 fn parse_number(text: &[u8]) -> Result<u8, String> {
@@ -43,7 +49,7 @@ fn parse_select(request: &Request<'_>) -> Parsed {
     if request.context.is_in_cluster && request.integer(0)? != 0 {
         return Err("ERR SELECT is not allowed in cluster mode".to_owned());
     }
-    Ok(Word::select(SELECT, parse_number(request.args[0])?))
+    Ok(Command::select(SELECT, parse_number(request.args[0])?))
 }
 
 fn parse_flush(request: &Request<'_>) -> Parsed {
@@ -53,9 +59,9 @@ fn parse_flush(request: &Request<'_>) -> Parsed {
         [mode] if !is_mode(mode) => Err(SYNTAX.to_owned()),
         [_, _, ..] => Err(SYNTAX.to_owned()),
         _ if request.command.name == FLUSH_DATABASE && !request.context.is_in_cluster => {
-            Ok(Word::Change(Change::Call(vec![FLUSH_DATABASE.into()])))
+            Ok(Command::Change(Change::Call(vec![FLUSH_DATABASE.into()])))
         }
-        _ => Ok(Word::Change(Change::FlushAll)),
+        _ => Ok(Command::Change(Change::FlushAll)),
     }
 }
 
@@ -63,7 +69,7 @@ fn parse_move(request: &Request<'_>) -> Parsed {
     if request.context.is_in_cluster {
         return Err("ERR MOVE is not allowed in cluster mode".to_owned());
     }
-    Ok(Word::Change(Change::Call(vec![
+    Ok(Command::Change(Change::Call(vec![
         "move".into(),
         request.bytes(0),
         vec![parse_number(request.args[1])?],
@@ -93,7 +99,7 @@ pub(super) fn parse_copy(request: &Request<'_>) -> Parsed {
         }
         Some(target) => {
             let (name, replaces) = (COPY_TO_DATABASE.into(), vec![u8::from(replaces)]);
-            Ok(Word::Change(Change::Call(vec![
+            Ok(Command::Change(Change::Call(vec![
                 name,
                 request.bytes(0),
                 request.bytes(1),
@@ -107,12 +113,12 @@ pub(super) fn parse_copy(request: &Request<'_>) -> Parsed {
 fn decode_number(arg: Option<&Vec<u8>>) -> Result<u8, Refusal> {
     match arg.map(Vec::as_slice) {
         Some(&[number]) if number < DATABASES => Ok(number),
-        _ => Err(no_request()),
+        _ => Err(not_a_request_error()),
     }
 }
 
 fn same_object() -> Refusal {
-    refused("source and destination objects are the same")
+    command_error("source and destination objects are the same")
 }
 
 impl Store {
@@ -137,13 +143,13 @@ impl Store {
     }
 
     /// Runs a query in the database that it names, or else in the selected one.
-    pub(super) fn answer(&self, query: &Question) -> Result<Word, Refusal> {
+    pub(super) fn answer(&self, query: &Query) -> Result<Command, Refusal> {
         let named = decode_query(query);
         let (number, query) =
             named.as_ref().map_or((self.selected, query), |(number, query)| (*number, query));
         match self.database(number) {
-            Some(database) => database.answer(query),
-            None => Database::default().answer(query),
+            Some(database) => database.execute_query(query),
+            None => Database::default().execute_query(query),
         }
     }
 
@@ -173,7 +179,7 @@ impl Store {
     }
 
     fn copy_to_database(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let [key, to, target, replaces] = args else { return Err(no_request()) };
+        let [key, to, target, replaces] = args else { return Err(not_a_request_error()) };
         let target = decode_number(Some(target))?;
         if target == self.selected && key == to {
             return Err(same_object());
@@ -195,7 +201,7 @@ impl Store {
     fn notify(&mut self, number: u8, event: &str, key: &[u8]) {
         let events = &mut self.database_mut(number).events;
         events.forget_changes();
-        events.add(b'g', event, key);
+        events.notify(b'g', event, key);
         self.collect_events(number);
     }
 }

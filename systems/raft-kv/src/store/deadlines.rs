@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use squall_replica::Table;
 
-use crate::words::Expiry;
+use crate::operations::Expiry;
 
 /// Maximum number of expired keys removed at once, so that other work can run in between.
 const REMOVED_MAX: usize = 5_000;
@@ -31,56 +31,56 @@ pub(super) struct Deadline {
 type Entry = (Arc<[u8]>, Deadline);
 
 impl Deadlines {
-    pub(super) fn hear(&mut self, time_ms: u64) {
+    pub(super) fn advance_clock(&mut self, time_ms: u64) {
         self.now_ms = self.now_ms.max(time_ms);
     }
 
     /// Returns the earliest deadline, which may be in the past.
-    pub(super) fn next(&self) -> Option<u64> {
+    pub(super) fn earliest(&self) -> Option<u64> {
         self.by_time.iter().next().map(|((due_ms, _), ())| *due_ms)
     }
 
     /// Returns a batch of expired keys, earliest first.
-    pub(super) fn passed(&self) -> Vec<Arc<[u8]>> {
-        self.all_passed().take(REMOVED_MAX).map(Arc::clone).collect()
+    pub(super) fn expired_keys(&self) -> Vec<Arc<[u8]>> {
+        self.iter_expired().take(REMOVED_MAX).map(Arc::clone).collect()
     }
 
-    pub(super) fn passed_count(&self) -> usize {
-        self.all_passed().count()
+    pub(super) fn expired_count(&self) -> usize {
+        self.iter_expired().count()
     }
 
-    fn all_passed(&self) -> impl Iterator<Item = &Arc<[u8]>> {
+    fn iter_expired(&self) -> impl Iterator<Item = &Arc<[u8]>> {
         let by_time = self.by_time.iter().map(|((due_ms, key), ())| (*due_ms, key));
         by_time.take_while(|&(due_ms, _)| due_ms <= self.now_ms).map(|(_, key)| key)
     }
 
-    pub(super) fn has_passed(&self, key: &[u8]) -> bool {
+    pub(super) fn is_expired(&self, key: &[u8]) -> bool {
         !self.by_key.is_empty()
             && self.by_key.get(key).is_some_and(|(_, it)| it.due_ms <= self.now_ms)
     }
 
     /// Returns a key's deadline, unless it has already passed.
-    pub(super) fn of(&self, key: &[u8]) -> Option<Deadline> {
+    pub(super) fn get(&self, key: &[u8]) -> Option<Deadline> {
         let (_, deadline) = self.by_key.get(key)?;
         Some(*deadline).filter(|it| it.due_ms > self.now_ms)
     }
 
     /// Returns the deadline that a key would have after applying `expiry`.
-    pub(super) fn after(&self, key: &[u8], expiry: Expiry) -> Option<Deadline> {
+    pub(super) fn resolve_expiry(&self, key: &[u8], expiry: Expiry) -> Option<Deadline> {
         match expiry {
             Expiry::Never => None,
-            Expiry::Unchanged => self.of(key),
+            Expiry::Unchanged => self.get(key),
             Expiry::After { ms, unix_ms } => {
                 Some(Deadline { due_ms: self.now_ms.saturating_add(ms), unix_ms })
             }
         }
     }
 
-    pub(super) fn change(&mut self, key: &[u8], expiry: Expiry) {
+    pub(super) fn apply_expiry(&mut self, key: &[u8], expiry: Expiry) {
         if self.by_key.is_empty() && !matches!(expiry, Expiry::After { .. }) {
             return;
         }
-        let deadline = self.after(key, expiry);
+        let deadline = self.resolve_expiry(key, expiry);
         if let Some((key, before)) = self.by_key.remove(key) {
             self.by_time.remove(&(before.due_ms, key));
         }
@@ -95,7 +95,7 @@ impl Deadlines {
     }
 
     /// Moves every deadline forward to its Unix timestamp, given that the time is now `unix_ms`.
-    pub(super) fn catch_up(&mut self, unix_ms: u64) {
+    pub(super) fn sync_to_unix_time(&mut self, unix_ms: u64) {
         let before = std::mem::take(&mut self.by_key);
         self.clear();
         for (key, deadline) in before.iter() {
@@ -120,8 +120,8 @@ impl Deadlines {
         self.by_key.iter()
     }
 
-    /// See [`Table::at`].
-    pub(super) fn at(&self, cursor: u64) -> Option<(&Entry, u64)> {
-        self.by_key.at(cursor)
+    /// See [`Table::entry_at`].
+    pub(super) fn entry_at(&self, cursor: u64) -> Option<(&Entry, u64)> {
+        self.by_key.entry_at(cursor)
     }
 }

@@ -2,19 +2,21 @@
 
 use squall_node::Refusal;
 
-use super::{Database, Store, integer, no_request};
-use crate::commands::{Args, Command, Parsed, Request};
-use crate::message::Word;
-use crate::words::added::PUBLISH;
-use crate::words::{Change, Classes, Expiry, Reply};
+use super::{Database, Store, not_a_request_error, parse_i64};
+use crate::commands::{Args, CommandSpec, Parsed, Request};
+use crate::message::Command;
+use crate::operations::level1::PUBLISH;
+use crate::operations::{Change, EventClasses, Expiry, Reply};
 
-pub(super) const COMMANDS: &[Command] =
-    &[Command::global(PUBLISH, 3, Store::publish).parsed_by(parse_publish).frees_space().level(1)];
+pub(super) const COMMANDS: &[CommandSpec] = &[CommandSpec::global(PUBLISH, 3, Store::publish)
+    .parsed_by(parse_publish)
+    .frees_space()
+    .level(1)];
 
 /// Appends the number of subscribers, which the state does not know.
 fn parse_publish(request: &Request<'_>) -> Parsed {
     #[cfg(feature = "doors")]
-    let receivers = crate::redis::receivers(request.args[0]);
+    let receivers = crate::redis::receiver_count(request.args[0]);
     #[cfg(not(feature = "doors"))]
     let receivers = 0;
     Ok(request.call([receivers.to_string()]))
@@ -22,9 +24,9 @@ fn parse_publish(request: &Request<'_>) -> Parsed {
 
 impl Store {
     fn publish(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let [channel, message, count] = args else { return Err(no_request()) };
+        let [channel, message, count] = args else { return Err(not_a_request_error()) };
         self.messages.extend([Some(channel.clone()), Some(message.clone())]);
-        Ok(Reply::Number(integer(count).unwrap_or(0)))
+        Ok(Reply::Number(parse_i64(count).unwrap_or(0)))
     }
 }
 
@@ -32,24 +34,24 @@ impl Store {
 ///   the notifications have been published.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Events {
-    pub(super) classes: Classes,
+    pub(super) classes: EventClasses,
     /// The number of the database, which is part of the channels' names.
     pub(super) database: u8,
     /// Keys that the current command has changed so far, in order.
-    changed: Vec<Vec<u8>>,
+    changed_keys: Vec<Vec<u8>>,
     /// Channels, each followed by its message.
     messages: Vec<Option<Vec<u8>>>,
 }
 
 impl Events {
-    pub(super) fn changed(&mut self, key: &[u8]) {
+    pub(super) fn record_change(&mut self, key: &[u8]) {
         if self.classes.has_channel_type() {
-            self.changed.push(key.to_vec());
+            self.changed_keys.push(key.to_vec());
         }
     }
 
-    /// Queues a notification if its `class`, a letter from [`Classes`], is enabled.
-    pub(super) fn add(&mut self, class: u8, event: &str, key: &[u8]) {
+    /// Queues a notification if its `class`, a letter from [`EventClasses`], is enabled.
+    pub(super) fn notify(&mut self, class: u8, event: &str, key: &[u8]) {
         if !self.classes.has(class) {
             return;
         }
@@ -80,78 +82,78 @@ impl Events {
 
     /// Forgets the keys that the current command has changed, if it queues its own notifications.
     pub(super) fn forget_changes(&mut self) {
-        self.changed.clear();
+        self.changed_keys.clear();
     }
 
     /// Returns whether the current command has changed a key while notifications are enabled.
     pub(super) const fn has_changes(&self) -> bool {
-        !self.changed.is_empty()
+        !self.changed_keys.is_empty()
     }
 }
 
 impl Database {
     /// Queues the notifications for the keys that a command has changed.
-    pub(super) fn name_events(&mut self, command: &Word) {
-        let mut keys = std::mem::take(&mut self.events.changed);
+    pub(super) fn queue_events(&mut self, command: &Command) {
+        let mut keys = std::mem::take(&mut self.events.changed_keys);
         // Each pair of an `MSET` is a separate event, even if a key is repeated.
-        if !matches!(command, Word::Change(Change::MSet { .. })) {
+        if !matches!(command, Command::Change(Change::MSet { .. })) {
             keys.dedup();
         }
         match command {
-            Word::Change(Change::Call(words)) => self.name_call(words, &keys),
-            Word::Change(Change::Rename { key, to, .. }) => {
-                self.events.add(b'g', "rename_from", key);
-                self.events.add(b'g', "rename_to", to);
+            Command::Change(Change::Call(words)) => self.queue_collection_events(words, &keys),
+            Command::Change(Change::Rename { key, to, .. }) => {
+                self.events.notify(b'g', "rename_from", key);
+                self.events.notify(b'g', "rename_to", to);
             }
-            _ => keys.iter().for_each(|key| self.name_text(command, key)),
+            _ => keys.iter().for_each(|key| self.queue_string_events(command, key)),
         }
-        self.events.changed.clear();
+        self.events.changed_keys.clear();
     }
 
-    fn name_text(&mut self, command: &Word, key: &[u8]) {
+    fn queue_string_events(&mut self, command: &Command, key: &[u8]) {
         let (written, expiry) = match command {
-            Word::Change(Change::Set { expiry, .. }) => {
+            Command::Change(Change::Set { expiry, .. }) => {
                 (Some("set"), Some(*expiry).filter(|it| *it != Expiry::Never))
             }
-            Word::Change(Change::GetEx { expiry, .. } | Change::Expire { expiry, .. }) => {
+            Command::Change(Change::GetEx { expiry, .. } | Change::Expire { expiry, .. }) => {
                 (None, Some(*expiry))
             }
-            Word::Change(Change::Extend { ms, unix_ms, .. }) => {
+            Command::Change(Change::Extend { ms, unix_ms, .. }) => {
                 (None, Some(Expiry::After { ms: *ms, unix_ms: *unix_ms }))
             }
-            Word::Change(Change::IncrBy { .. }) => (Some("incrby"), None),
-            Word::Change(Change::IncrByFloat { .. }) => (Some("incrbyfloat"), None),
-            Word::Change(Change::Append { .. }) => (Some("append"), None),
-            Word::Change(Change::SetRange { .. }) => (Some("setrange"), None),
+            Command::Change(Change::IncrBy { .. }) => (Some("incrby"), None),
+            Command::Change(Change::IncrByFloat { .. }) => (Some("incrbyfloat"), None),
+            Command::Change(Change::Append { .. }) => (Some("append"), None),
+            Command::Change(Change::SetRange { .. }) => (Some("setrange"), None),
             _ => (self.value(key).map(|_| "set"), None),
         };
-        written.into_iter().for_each(|event| self.events.add(b'$', event, key));
+        written.into_iter().for_each(|event| self.events.notify(b'$', event, key));
         match expiry {
             _ if written.is_none() && self.value(key).is_none() => {
                 // An expiry in the past deletes the key, which must not also be reported as
                 // expired.
                 self.discard(key);
-                self.events.add(b'g', "del", key);
+                self.events.notify(b'g', "del", key);
             }
-            Some(Expiry::After { .. }) => self.events.add(b'g', "expire", key),
-            Some(Expiry::Never) => self.events.add(b'g', "persist", key),
+            Some(Expiry::After { .. }) => self.events.notify(b'g', "expire", key),
+            Some(Expiry::Never) => self.events.notify(b'g', "persist", key),
             Some(Expiry::Unchanged) | None => {}
         }
     }
 
     /// Queues the notifications for a collection command.
-    fn name_call(&mut self, words: &[Vec<u8>], keys: &[Vec<u8>]) {
+    fn queue_collection_events(&mut self, words: &[Vec<u8>], keys: &[Vec<u8>]) {
         let name = String::from_utf8_lossy(&words[0]).to_lowercase();
         let has = |option: &str| {
             words.iter().rev().take(3).any(|it| it.eq_ignore_ascii_case(option.as_bytes()))
         };
         let name = match name.as_str() {
-            "copy" => return self.events.add(b'g', "copy_to", &words[2]),
-            "setbit" | "bitfield" => return self.events.add(b'$', "setbit", &words[1]),
+            "copy" => return self.events.notify(b'g', "copy_to", &words[2]),
+            "setbit" | "bitfield" => return self.events.notify(b'$', "setbit", &words[1]),
             "bitop" if self.value(&words[2]).is_some() => {
-                return self.events.add(b'$', "set", &words[2]);
+                return self.events.notify(b'$', "set", &words[2]);
             }
-            "bitop" => return self.events.add(b'g', "del", &words[2]),
+            "bitop" => return self.events.notify(b'g', "del", &words[2]),
             "lmpop" | "blmpop" if has("left") => "lpop",
             "lmpop" | "blmpop" => "rpop",
             "zmpop" | "bzmpop" if has("min") => "zpopmin",
@@ -168,27 +170,27 @@ impl Database {
                 (if push { "lpush" } else { "rpush" }, &words[2]),
                 (if pop { "lpop" } else { "rpop" }, &words[1]),
             ],
-            "zadd" if increments(&words[2..]) => vec![("zincr", &words[1])],
+            "zadd" if has_incr_option(&words[2..]) => vec![("zincr", &words[1])],
             // The destination set is unchanged if it already contains the member.
             "smove" if keys.len() == 1 => vec![("srem", &words[1])],
             "smove" => vec![("srem", &words[1]), ("sadd", &words[2])],
-            _ => keys.iter().map(|key| (event_of(name), key)).collect(),
+            _ => keys.iter().map(|key| (event_name(name), key)).collect(),
         };
         let class = if name.starts_with('r') { b'l' } else { name.as_bytes()[0] };
         for (event, key) in events {
             let is_gone = self.value(key).is_none();
             if !(is_gone && event.ends_with("store")) {
-                self.events.add(class, event, key);
+                self.events.notify(class, event, key);
             }
             if is_gone {
-                self.events.add(b'g', "del", key);
+                self.events.notify(b'g', "del", key);
             }
         }
     }
 }
 
 /// Returns the Redis event name for a collection command.
-fn event_of(command: &str) -> &str {
+fn event_name(command: &str) -> &str {
     match command {
         "hmset" | "hsetnx" => "hset",
         "lpushx" => "lpush",
@@ -199,7 +201,7 @@ fn event_of(command: &str) -> &str {
 }
 
 /// Returns whether `INCR` is among the options of a `ZADD`, which end at the first score.
-fn increments(words: &[Vec<u8>]) -> bool {
+fn has_incr_option(words: &[Vec<u8>]) -> bool {
     let is = |word: &[u8], option: &str| word.eq_ignore_ascii_case(option.as_bytes());
     let is_other = |word: &&Vec<u8>| ["nx", "xx", "gt", "lt", "ch"].iter().any(|it| is(word, it));
     words.iter().find(|word| !is_other(word)).is_some_and(|word| is(word, "incr"))

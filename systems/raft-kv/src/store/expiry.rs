@@ -6,59 +6,63 @@
 use squall_node::Refusal;
 
 use super::deadlines::Deadline;
-use super::{Database, no_request};
-use crate::commands::{Command, Parsed, Request, SYNTAX, parse_integer, unix_ms};
-use crate::message::Word;
-use crate::words::{Change, Expiry, Question, When};
+use super::{Database, not_a_request_error};
+use crate::commands::{CommandSpec, Parsed, Request, SYNTAX, parse_integer, unix_ms};
+use crate::message::Command;
+use crate::operations::{Change, ExpireCondition, Expiry, Query};
 
-pub(super) const COMMANDS: &[Command] = &[
-    Command::write("expire", -3, parse_expire),
-    Command::write("expireat", -3, parse_expire),
-    Command::read("expiretime", 2, |it| Ok(Word::Ask(Question::ExpireTime(it.bytes(0))))),
-    Command::write("getex", -2, |it| parse_getex(it.args[0], &it.args[1..])),
-    Command::write("persist", 2, |it| {
-        let (expiry, when) = (Expiry::Never, When::Always);
-        Ok(Word::Change(Change::Expire { key: it.bytes(0), expiry, when }))
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    CommandSpec::write("expire", -3, parse_expire),
+    CommandSpec::write("expireat", -3, parse_expire),
+    CommandSpec::read("expiretime", 2, |it| Ok(Command::Ask(Query::ExpireTime(it.bytes(0))))),
+    CommandSpec::write("getex", -2, |it| parse_getex(it.args[0], &it.args[1..])),
+    CommandSpec::write("persist", 2, |it| {
+        let (expiry, when) = (Expiry::Never, ExpireCondition::Always);
+        Ok(Command::Change(Change::Expire { key: it.bytes(0), expiry, when }))
     }),
-    Command::write("pexpire", -3, parse_expire),
-    Command::write("pexpireat", -3, parse_expire),
-    Command::read("pexpiretime", 2, |it| Ok(Word::Ask(Question::PExpireTime(it.bytes(0))))),
-    Command::write("psetex", 4, |it| parse_setex(it, Unit::MILLISECONDS)),
-    Command::read("pttl", 2, |it| Ok(Word::Change(Change::Ttl { key: it.bytes(0), in_ms: true }))),
-    Command::write("set", -3, |it| parse_set(it.args[0], it.args[1], &it.args[2..])),
-    Command::write("setex", 4, |it| parse_setex(it, Unit::SECONDS)),
-    Command::read("ttl", 2, |it| Ok(Word::Change(Change::Ttl { key: it.bytes(0), in_ms: false }))),
+    CommandSpec::write("pexpire", -3, parse_expire),
+    CommandSpec::write("pexpireat", -3, parse_expire),
+    CommandSpec::read("pexpiretime", 2, |it| Ok(Command::Ask(Query::PExpireTime(it.bytes(0))))),
+    CommandSpec::write("psetex", 4, |it| parse_setex(it, TimeUnit::MILLISECONDS)),
+    CommandSpec::read("pttl", 2, |it| {
+        Ok(Command::Change(Change::Ttl { key: it.bytes(0), in_ms: true }))
+    }),
+    CommandSpec::write("set", -3, |it| parse_set(it.args[0], it.args[1], &it.args[2..])),
+    CommandSpec::write("setex", 4, |it| parse_setex(it, TimeUnit::SECONDS)),
+    CommandSpec::read("ttl", 2, |it| {
+        Ok(Command::Change(Change::Ttl { key: it.bytes(0), in_ms: false }))
+    }),
 ];
 
 /// The unit and origin of a time argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Unit {
+struct TimeUnit {
     in_seconds: bool,
-    since_1970: bool,
+    is_absolute: bool,
 }
 
-impl Unit {
-    const SECONDS: Self = Self { in_seconds: true, since_1970: false };
-    const MILLISECONDS: Self = Self { in_seconds: false, since_1970: false };
+impl TimeUnit {
+    const SECONDS: Self = Self { in_seconds: true, is_absolute: false };
+    const MILLISECONDS: Self = Self { in_seconds: false, is_absolute: false };
 
     /// Returns the unit for an expiry option of `SET`.
-    fn find(option: &[u8]) -> Option<Self> {
+    fn from_option(option: &[u8]) -> Option<Self> {
         Some(match option {
             b"ex" => Self::SECONDS,
             b"px" => Self::MILLISECONDS,
-            b"exat" => Self { since_1970: true, ..Self::SECONDS },
-            b"pxat" => Self { since_1970: true, ..Self::MILLISECONDS },
+            b"exat" => Self { is_absolute: true, ..Self::SECONDS },
+            b"pxat" => Self { is_absolute: true, ..Self::MILLISECONDS },
             _ => return None,
         })
     }
 
     /// Converts a time argument to an expiry, or returns `None` on overflow.
-    fn expiry(self, time: i64) -> Option<Expiry> {
+    fn to_expiry(self, time: i64) -> Option<Expiry> {
         let ms = if self.in_seconds { time.checked_mul(1_000)? } else { time };
         let now_ms = unix_ms();
-        let unix_ms = if self.since_1970 { ms } else { ms.checked_add(now_ms)? };
+        let unix_ms = if self.is_absolute { ms } else { ms.checked_add(now_ms)? };
         let since_now = |ms: i64| u64::try_from(ms).unwrap_or(0);
-        let ms = since_now(if self.since_1970 { ms.saturating_sub(now_ms) } else { ms });
+        let ms = since_now(if self.is_absolute { ms.saturating_sub(now_ms) } else { ms });
         Some(Expiry::After { ms, unix_ms: since_now(unix_ms) })
     }
 }
@@ -66,17 +70,17 @@ impl Unit {
 /// Parses an expiry given in milliseconds from now.
 #[cfg(feature = "doors")]
 pub(crate) fn parse_ttl_ms(time: &[u8]) -> Result<Expiry, String> {
-    positive("pexpire", Unit::MILLISECONDS, time)
+    parse_positive_expiry("pexpire", TimeUnit::MILLISECONDS, time)
 }
 
-fn invalid(name: &str) -> String {
+fn invalid_expire_time(name: &str) -> String {
     format!("ERR invalid expire time in '{name}' command")
 }
 
 /// Parses a time argument that must be positive.
-fn positive(name: &str, unit: Unit, time: &[u8]) -> Result<Expiry, String> {
+fn parse_positive_expiry(name: &str, unit: TimeUnit, time: &[u8]) -> Result<Expiry, String> {
     let time = Some(parse_integer(time)?).filter(|&time| time > 0);
-    time.and_then(|time| unit.expiry(time)).ok_or_else(|| invalid(name))
+    time.and_then(|time| unit.to_expiry(time)).ok_or_else(|| invalid_expire_time(name))
 }
 
 /// Parses `SET key value [NX|XX] [GET] [KEEPTTL|EX seconds|PX …|EXAT …|PXAT …]`.
@@ -85,7 +89,7 @@ fn parse_set(key: &[u8], value: &[u8], mut options: &[&[u8]]) -> Parsed {
     while let [option, rest @ ..] = options {
         options = rest;
         let option = option.to_ascii_lowercase();
-        match (option.as_slice(), Unit::find(&option), rest) {
+        match (option.as_slice(), TimeUnit::from_option(&option), rest) {
             (b"nx", ..) if only_if != Some(true) => only_if = Some(false),
             (b"xx", ..) if only_if != Some(false) => only_if = Some(true),
             (b"get", ..) => gives_old = true,
@@ -101,25 +105,25 @@ fn parse_set(key: &[u8], value: &[u8], mut options: &[&[u8]]) -> Parsed {
     }
     let (key, value) = (key.to_vec(), value.to_vec());
     let expiry = match time {
-        Some((unit, time)) => positive("set", unit, time)?,
+        Some((unit, time)) => parse_positive_expiry("set", unit, time)?,
         None if keeps => Expiry::Unchanged,
         // Use the plain form, which every version supports.
-        None if !gives_old => return Ok(Word::Set { key, value, only_if }),
+        None if !gives_old => return Ok(Command::Set { key, value, only_if }),
         None => Expiry::Never,
     };
-    Ok(Word::Change(Change::Set { key, value, only_if, expiry, gives_old }))
+    Ok(Command::Change(Change::Set { key, value, only_if, expiry, gives_old }))
 }
 
 /// Parses `GETEX key [PERSIST|EX seconds|PX …|EXAT …|PXAT …]`.
 fn parse_getex(key: &[u8], options: &[&[u8]]) -> Parsed {
     let name = options.first().map(|option| option.to_ascii_lowercase()).unwrap_or_default();
-    let expiry = match (options, Unit::find(&name)) {
-        ([], _) => return Ok(Word::Get(key.to_vec())),
+    let expiry = match (options, TimeUnit::from_option(&name)) {
+        ([], _) => return Ok(Command::Get(key.to_vec())),
         ([_], None) if name == b"persist" => Expiry::Never,
-        ([_, time], Some(unit)) => positive("getex", unit, time)?,
+        ([_, time], Some(unit)) => parse_positive_expiry("getex", unit, time)?,
         _ => return Err(SYNTAX.to_owned()),
     };
-    Ok(Word::Change(Change::GetEx { key: key.to_vec(), expiry }))
+    Ok(Command::Change(Change::GetEx { key: key.to_vec(), expiry }))
 }
 
 fn parse_expire(request: &Request<'_>) -> Parsed {
@@ -134,7 +138,7 @@ fn parse_expire(request: &Request<'_>) -> Parsed {
         return Err(format!("ERR Unsupported option {other}"));
     }
     let when = match [has("nx"), has("xx"), has("gt"), has("lt")] {
-        [true, false, false, false] => When::IsPersistent,
+        [true, false, false, false] => ExpireCondition::IsPersistent,
         [true, ..] => {
             let text = "ERR NX and XX, GT or LT options at the same time are not compatible";
             return Err(text.to_owned());
@@ -142,56 +146,62 @@ fn parse_expire(request: &Request<'_>) -> Parsed {
         [_, _, true, true] => {
             return Err("ERR GT and LT options at the same time are not compatible".to_owned());
         }
-        [_, _, true, _] => When::IsLater,
-        [_, true, _, true] => When::IsVolatileAndSooner,
-        [_, _, _, true] => When::IsSooner,
-        [_, true, ..] => When::IsVolatile,
-        _ => When::Always,
+        [_, _, true, _] => ExpireCondition::IsLater,
+        [_, true, _, true] => ExpireCondition::IsVolatileAndSooner,
+        [_, _, _, true] => ExpireCondition::IsSooner,
+        [_, true, ..] => ExpireCondition::IsVolatile,
+        _ => ExpireCondition::Always,
     };
-    let unit = Unit { in_seconds: !name.starts_with('p'), since_1970: name.ends_with("at") };
-    let expiry = unit.expiry(parse_integer(time)?).ok_or_else(|| invalid(name))?;
-    Ok(Word::Change(Change::Expire { key: key.to_vec(), expiry, when }))
+    let unit = TimeUnit { in_seconds: !name.starts_with('p'), is_absolute: name.ends_with("at") };
+    let expiry = unit.to_expiry(parse_integer(time)?).ok_or_else(|| invalid_expire_time(name))?;
+    Ok(Command::Change(Change::Expire { key: key.to_vec(), expiry, when }))
 }
 
-fn parse_setex(request: &Request<'_>, unit: Unit) -> Parsed {
-    let expiry = positive(request.command.name, unit, request.args[1])?;
+fn parse_setex(request: &Request<'_>, unit: TimeUnit) -> Parsed {
+    let expiry = parse_positive_expiry(request.command.name, unit, request.args[1])?;
     let (key, value) = (request.bytes(0), request.bytes(2));
-    Ok(Word::Change(Change::Set { key, value, only_if: None, expiry, gives_old: false }))
+    Ok(Command::Change(Change::Set { key, value, only_if: None, expiry, gives_old: false }))
 }
 
 impl Database {
-    pub(super) fn expire(&mut self, key: &[u8], expiry: Expiry, when: When) -> Word {
-        let before = self.deadlines.of(key);
+    pub(super) fn parse_expire(
+        &mut self,
+        key: &[u8],
+        expiry: Expiry,
+        when: ExpireCondition,
+    ) -> Command {
+        let before = self.deadlines.get(key);
         let is_meant = self.value(key).is_some()
-            && is_then(when, before, self.deadlines.after(key, expiry))
+            && meets_expire_condition(when, before, self.deadlines.resolve_expiry(key, expiry))
             && (before.is_some() || expiry != Expiry::Never);
         if is_meant {
-            self.changed(key);
-            self.deadlines.change(key, expiry);
+            self.notify_key_changed(key);
+            self.deadlines.apply_expiry(key, expiry);
         }
-        Word::Changed(u64::from(is_meant))
+        Command::Changed(u64::from(is_meant))
     }
 
     /// Executes [`Change::Extend`].
-    pub(super) fn extend(&mut self, change: &Change) -> Result<Word, Refusal> {
+    pub(super) fn extend_expiry(&mut self, change: &Change) -> Result<Command, Refusal> {
         let Change::Extend { key, expected, ms, unix_ms, adds, only_volatile } = change else {
-            return Err(no_request());
+            return Err(not_a_request_error());
         };
-        let deadline = self.deadlines.of(key);
-        let is_meant = self.text(key)? == Some(expected) && (deadline.is_some() || !*only_volatile);
+        let deadline = self.deadlines.get(key);
+        let is_meant =
+            self.string_value(key)? == Some(expected) && (deadline.is_some() || !*only_volatile);
         if is_meant {
             let left = deadline.map_or(0, |it| it.due_ms.saturating_sub(self.deadlines.now_ms));
             let more = if *adds { left } else { 0 };
             let [ms, unix_ms] = [ms, unix_ms].map(|time| time.saturating_add(more));
-            self.changed(key);
-            self.deadlines.change(key, Expiry::After { ms, unix_ms });
+            self.notify_key_changed(key);
+            self.deadlines.apply_expiry(key, Expiry::After { ms, unix_ms });
         }
-        Ok(Word::Changed(u64::from(is_meant)))
+        Ok(Command::Changed(u64::from(is_meant)))
     }
 
     /// Returns a key's remaining time to live.
-    pub(super) fn left(&self, key: &[u8], in_ms: bool) -> i64 {
-        let Some(deadline) = self.deadlines.of(key) else { return self.without_deadline(key) };
+    pub(super) fn time_to_live(&self, key: &[u8], in_ms: bool) -> i64 {
+        let Some(deadline) = self.deadlines.get(key) else { return self.no_deadline_code(key) };
         let left_ms = deadline.due_ms - self.deadlines.now_ms;
         let left = if in_ms { left_ms } else { left_ms.saturating_add(500) / 1_000 };
         i64::try_from(left).unwrap_or(i64::MAX)
@@ -201,18 +211,22 @@ impl Database {
 /// Returns whether changing a deadline from `before` to `after` satisfies `when`. Deadlines are
 /// compared on the group's clock, but equal Unix timestamps count as equal regardless of command
 /// latency.
-fn is_then(when: When, before: Option<Deadline>, after: Option<Deadline>) -> bool {
+fn meets_expire_condition(
+    when: ExpireCondition,
+    before: Option<Deadline>,
+    after: Option<Deadline>,
+) -> bool {
     let is_same = |a: Deadline, b: Deadline| a.unix_ms == b.unix_ms;
     let is_sooner = |a: Option<Deadline>, b: Option<Deadline>| match (a, b) {
         (Some(a), Some(b)) => a.due_ms < b.due_ms && !is_same(a, b),
         (a, b) => a.is_some() && b.is_none(),
     };
     match when {
-        When::Always => true,
-        When::IsPersistent => before.is_none(),
-        When::IsVolatile => before.is_some(),
-        When::IsLater => is_sooner(before, after),
-        When::IsSooner => is_sooner(after, before),
-        When::IsVolatileAndSooner => before.is_some() && is_sooner(after, before),
+        ExpireCondition::Always => true,
+        ExpireCondition::IsPersistent => before.is_none(),
+        ExpireCondition::IsVolatile => before.is_some(),
+        ExpireCondition::IsLater => is_sooner(before, after),
+        ExpireCondition::IsSooner => is_sooner(after, before),
+        ExpireCondition::IsVolatileAndSooner => before.is_some() && is_sooner(after, before),
     }
 }

@@ -35,19 +35,19 @@ pub(super) fn is_infinite(text: &[u8]) -> bool {
 }
 
 /// Adds two decimal strings and returns the sum as a string.
-pub(super) fn add(a: &[u8], b: &[u8]) -> Result<String, FloatError> {
-    let (a, b) = (Float::read(a)?, Float::read(b)?);
-    a.plus(b).write().ok_or(FloatError::TooLong)
+pub(super) fn increment(a: &[u8], b: &[u8]) -> Result<String, FloatError> {
+    let (a, b) = (Float::parse(a)?, Float::parse(b)?);
+    a.plus(b).to_decimal().ok_or(FloatError::TooLong)
 }
 
 /// Returns 10^`power`, or `None` if twice that would overflow.
-fn ten(power: i32) -> Option<u128> {
+fn checked_pow10(power: i32) -> Option<u128> {
     let ten = 10_u128.checked_pow(u32::try_from(power).ok()?);
     ten.filter(|ten| ten.leading_zeros() > 0)
 }
 
 /// Divides by `2^shift`, rounding to nearest with ties to even.
-const fn halved(n: u128, shift: u32) -> u128 {
+const fn shift_right_rounded(n: u128, shift: u32) -> u128 {
     if shift == 0 {
         return n;
     }
@@ -67,10 +67,10 @@ impl Float {
             return Self { is_negative, mantissa: n << missing, scale };
         }
         // Rounding may carry into an extra bit, in which case the lowest bit is zero.
-        Self { is_negative, mantissa: halved(n, missing.unsigned_abs()), scale }
+        Self { is_negative, mantissa: shift_right_rounded(n, missing.unsigned_abs()), scale }
     }
 
-    fn read(text: &[u8]) -> Result<Self, FloatError> {
+    fn parse(text: &[u8]) -> Result<Self, FloatError> {
         let text = std::str::from_utf8(text).map_err(|_| FloatError::NoNumber)?;
         let is_negative = text.starts_with('-');
         let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
@@ -86,18 +86,18 @@ impl Float {
         let places = i32::try_from(part.len()).map_err(|_| FloatError::TooLong)?;
         let number = match exponent.saturating_sub(places) {
             _ if digits == 0 => Some((0, 1)),
-            power @ 0.. => ten(power).and_then(|ten| Some((digits.checked_mul(ten)?, 1))),
-            power => ten(power.saturating_neg()).map(|ten| (digits, ten)),
+            power @ 0.. => checked_pow10(power).and_then(|ten| Some((digits.checked_mul(ten)?, 1))),
+            power => checked_pow10(power.saturating_neg()).map(|ten| (digits, ten)),
         };
         let (above, below) = number.ok_or(FloatError::TooLong)?;
         if above / below >= LIMIT / ONE {
             return Err(FloatError::TooLong);
         }
-        Ok(Self::quotient(is_negative, above, below))
+        Ok(Self::from_ratio(is_negative, above, below))
     }
 
     /// Returns the representable number closest to `above / below`.
-    const fn quotient(is_negative: bool, above: u128, below: u128) -> Self {
+    const fn from_ratio(is_negative: bool, above: u128, below: u128) -> Self {
         let (mut whole, mut rest, mut scale) = (above / below, above % below, 1);
         // Compute two guard bits for rounding, plus a sticky bit for the remainder.
         while rest > 0 && whole < 1 << 66 {
@@ -142,10 +142,10 @@ impl Float {
     }
 
     /// Formats the number in decimal, or returns `None` if it is too large.
-    fn write(self) -> Option<String> {
+    fn to_decimal(self) -> Option<String> {
         let units = self.mantissa.checked_mul(ONE)?;
         let units = match u32::try_from(self.scale) {
-            Ok(scale) => halved(units, scale),
+            Ok(scale) => shift_right_rounded(units, scale),
             Err(_) => units.checked_mul(1_u128.checked_shl(self.scale.unsigned_abs())?)?,
         };
         if units >= LIMIT {

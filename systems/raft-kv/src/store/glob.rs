@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use squall_node::Refusal;
 
-use super::refused;
+use super::command_error;
 
 /// Maximum length of a pattern.
 pub(crate) const PATTERN_BYTES_MAX: usize = 1 << 10;
@@ -24,7 +24,9 @@ impl<'p> Pattern<'p> {
     /// Creates a pattern. `None` matches everything.
     pub(super) fn new(bytes: Option<&'p [u8]>) -> Result<Self, Refusal> {
         match bytes.unwrap_or(b"*") {
-            bytes if bytes.len() > PATTERN_BYTES_MAX => Err(refused("the pattern is too long")),
+            bytes if bytes.len() > PATTERN_BYTES_MAX => {
+                Err(command_error("the pattern is too long"))
+            }
             bytes => Ok(Self { bytes, steps_left: Cell::new(Some(STEPS_MAX)) }),
         }
     }
@@ -39,7 +41,10 @@ impl<'p> Pattern<'p> {
 
     /// Returns the command's result, or an error if the budget ran out.
     pub(super) fn finish<T>(&self, result: T) -> Result<T, Refusal> {
-        self.steps_left.get().map(|_| result).ok_or_else(|| refused("the pattern is too complex"))
+        self.steps_left
+            .get()
+            .map(|_| result)
+            .ok_or_else(|| command_error("the pattern is too complex"))
     }
 }
 
@@ -63,7 +68,7 @@ fn matches_within(pattern: &[u8], text: &[u8], steps: &mut usize) -> Option<bool
         if pattern.get(at) == Some(&b'*') {
             at += 1;
             star = Some((at, seen));
-        } else if let Some(used) = one(&pattern[at..], text[seen]) {
+        } else if let Some(used) = match_element(&pattern[at..], text[seen]) {
             (at, seen) = (at + used, seen + 1);
         } else if let Some((behind, from)) = star {
             // Backtrack, letting the `*` consume one more byte.
@@ -77,12 +82,12 @@ fn matches_within(pattern: &[u8], text: &[u8], steps: &mut usize) -> Option<bool
 }
 
 /// Returns the length of the pattern's first element if it matches this byte.
-fn one(pattern: &[u8], byte: u8) -> Option<usize> {
+fn match_element(pattern: &[u8], byte: u8) -> Option<usize> {
     match pattern {
         [] => None,
         [b'?', ..] => Some(1),
         [b'[', set @ ..] => {
-            let (is_in, used) = in_set(set, byte);
+            let (is_in, used) = match_class(set, byte);
             is_in.then_some(1 + used)
         }
         [b'\\', meant, ..] => (*meant == byte).then_some(2),
@@ -92,7 +97,7 @@ fn one(pattern: &[u8], byte: u8) -> Option<usize> {
 
 /// Returns whether a character class contains `byte`, and the length of the class. An unterminated
 /// class extends to the end of the pattern.
-fn in_set(set: &[u8], byte: u8) -> (bool, usize) {
+fn match_class(set: &[u8], byte: u8) -> (bool, usize) {
     let is_inverted = set.first() == Some(&b'^');
     let (mut rest, mut is_in) = (&set[usize::from(is_inverted)..], false);
     loop {

@@ -4,46 +4,51 @@ use squall_node::{Refusal, code};
 
 use super::pair::{self, Pair};
 use super::{Database, ValueType};
-use crate::commands::{Command, Keys, Parsed, Request, SYNTAX, parse_integer};
-use crate::message::Word;
-use crate::words::{Change, Expiry, Kind, Only, Question};
+use crate::commands::{CommandSpec, KeyPositions, Parsed, Request, SYNTAX, parse_integer};
+use crate::message::Command;
+use crate::operations::{Change, Expiry, Kind, Query, TypeFilter};
 
 const SUMMED: &[&str] = &["request_policy:multi_shard", "response_policy:agg_sum"];
 
-pub(super) const COMMANDS: &[Command] = &[
-    Command::read("dbsize", 1, |_| Ok(Word::Ask(Question::DbSize)))
-        .keys(Keys::NONE)
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    CommandSpec::read("dbsize", 1, |_| Ok(Command::Ask(Query::DbSize)))
+        .keys(KeyPositions::NONE)
         .tips(&["request_policy:all_shards", "response_policy:agg_sum"]),
-    Command::write("del", -2, |it| Ok(Word::Del(it.all()))).keys(Keys::ALL).tips(SUMMED),
-    Command::read("exists", -2, parse_exists).keys(Keys::ALL).tips(SUMMED),
-    Command::read("keys", 2, |it| Ok(Word::Ask(Question::Keys(it.bytes(0)))))
-        .keys(Keys::NONE)
+    CommandSpec::write("del", -2, |it| Ok(Command::Del(it.all())))
+        .keys(KeyPositions::ALL)
+        .tips(SUMMED),
+    CommandSpec::read("exists", -2, parse_exists).keys(KeyPositions::ALL).tips(SUMMED),
+    CommandSpec::read("keys", 2, |it| Ok(Command::Ask(Query::Keys(it.bytes(0)))))
+        .keys(KeyPositions::NONE)
         .tips(&["request_policy:all_shards"]),
-    Command::write("rename", 3, |it| parse_rename(it, false)).keys(Keys::TWO),
-    Command::write("renamenx", 3, |it| parse_rename(it, true)).keys(Keys::TWO),
-    Command::read("scan", -2, |it| parse_scan(it.args[0], &it.args[1..]))
-        .keys(Keys::NONE)
+    CommandSpec::write("rename", 3, |it| parse_rename(it, false)).keys(KeyPositions::TWO),
+    CommandSpec::write("renamenx", 3, |it| parse_rename(it, true)).keys(KeyPositions::TWO),
+    CommandSpec::read("scan", -2, |it| parse_scan(it.args[0], &it.args[1..]))
+        .keys(KeyPositions::NONE)
         .tips(&["request_policy:special"]),
-    Command::read("touch", -2, parse_exists).keys(Keys::ALL).tips(SUMMED),
-    Command::read("type", 2, |it| Ok(Word::Ask(Question::Type(it.bytes(0))))),
-    Command::write("unlink", -2, |it| Ok(Word::Del(it.all()))).keys(Keys::ALL).tips(SUMMED),
+    CommandSpec::read("touch", -2, parse_exists).keys(KeyPositions::ALL).tips(SUMMED),
+    CommandSpec::read("type", 2, |it| Ok(Command::Ask(Query::Type(it.bytes(0))))),
+    CommandSpec::write("unlink", -2, |it| Ok(Command::Del(it.all())))
+        .keys(KeyPositions::ALL)
+        .tips(SUMMED),
 ];
 
-/// [`Only`] cannot name streams, so a scan for them has [`Only::None`] and this bit in its count.
+/// [`TypeFilter`] cannot name streams, so a scan for them has [`TypeFilter::None`] and this bit in
+/// its count.
 pub(super) const ONLY_STREAMS: u64 = 1 << 63;
 
 fn parse_exists(request: &Request<'_>) -> Parsed {
-    Ok(Word::Ask(Question::Exists(request.all())))
+    Ok(Command::Ask(Query::Exists(request.all())))
 }
 
 fn parse_rename(request: &Request<'_>, only_new: bool) -> Parsed {
-    Ok(Word::Change(Change::Rename { key: request.bytes(0), to: request.bytes(1), only_new }))
+    Ok(Command::Change(Change::Rename { key: request.bytes(0), to: request.bytes(1), only_new }))
 }
 
 fn parse_scan(cursor: &[u8], options: &[&[u8]]) -> Parsed {
     let cursor = std::str::from_utf8(cursor).ok().and_then(|it| it.parse().ok());
     let cursor = cursor.ok_or_else(|| "ERR invalid cursor".to_owned())?;
-    let (mut pattern, mut count, mut kind, mut flag) = (None, 10, Only::All, 0);
+    let (mut pattern, mut count, mut kind, mut flag) = (None, 10, TypeFilter::All, 0);
     let (options, rest) = options.as_chunks::<2>();
     for [option, value] in options {
         match option.to_ascii_lowercase().as_slice() {
@@ -55,7 +60,7 @@ fn parse_scan(cursor: &[u8], options: &[&[u8]]) -> Parsed {
                 }
             }
             b"type" => {
-                kind = Kind::find(value).map_or(Only::None, Only::Of);
+                kind = Kind::from_name(value).map_or(TypeFilter::None, TypeFilter::Of);
                 let is_stream = value.eq_ignore_ascii_case(ValueType::Stream.name().as_bytes());
                 flag = if is_stream { ONLY_STREAMS } else { 0 };
             }
@@ -65,7 +70,7 @@ fn parse_scan(cursor: &[u8], options: &[&[u8]]) -> Parsed {
     if !rest.is_empty() {
         return Err(SYNTAX.to_owned());
     }
-    Ok(Word::Ask(Question::Scan { cursor, pattern, count: count | flag, kind }))
+    Ok(Command::Ask(Query::Scan { cursor, pattern, count: count | flag, kind }))
 }
 
 impl Database {
@@ -74,27 +79,28 @@ impl Database {
         key: &[u8],
         to: &[u8],
         only_new: bool,
-    ) -> Result<Word, Refusal> {
-        let renamed = |(pair, long): &pair::Row| (Pair::new(to, pair.parts().1), long.clone());
+    ) -> Result<Command, Refusal> {
+        let renamed =
+            |(pair, long): &pair::Row| (Pair::new(to, pair.key_and_value().1), long.clone());
         let Some(row) = self.row(key).map(renamed) else {
             let text = "no such key".to_owned();
             return Err(Refusal { code: code::KEY_DOES_NOT_EXIST, text });
         };
         let is_meant = !only_new || self.value(to).is_none();
         if is_meant && key != to {
-            let deadline = self.deadlines.of(key);
+            let deadline = self.deadlines.get(key);
             self.wake_stream_groups(key);
             let head = self.collections.take(key);
             self.remove(key);
             self.set_row(to, row, Expiry::Never);
             if let Some(head) = head {
-                self.collections.put_head(to, head);
+                self.collections.put_metadata(to, head);
                 self.touch(to, head.kind);
             }
             if let Some(deadline) = deadline {
                 self.deadlines.put(to.into(), deadline);
             }
         }
-        Ok(if only_new { Word::Changed(u64::from(is_meant)) } else { Word::Done(true) })
+        Ok(if only_new { Command::Changed(u64::from(is_meant)) } else { Command::Done(true) })
     }
 }

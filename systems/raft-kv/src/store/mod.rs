@@ -1,4 +1,5 @@
-//! The key-value state machine: numbered databases, and the transactions and scripts that span them.
+//! The key-value state machine: numbered databases, and the transactions and scripts that span
+//! them.
 
 mod database;
 mod deadlines;
@@ -15,7 +16,7 @@ mod expiry;
 mod float;
 mod glob;
 mod keys;
-mod questions;
+mod queries;
 #[cfg(feature = "doors")]
 mod scripts;
 mod strings;
@@ -29,13 +30,13 @@ use std::collections::BTreeMap;
 use squall_node::binary::Reader;
 use squall_node::{Refusal, WireError, code, mix};
 use squall_replica::groups::{Version, Versioned};
-use squall_replica::{Applied, Source, State};
+use squall_replica::{ApplyContext, SnapshotSource, State};
 
-use crate::commands::Command;
-use crate::message::Word;
-use crate::words::added::SCRIPT;
-use crate::words::{Change, Expiry, Question};
-pub(crate) use changes::integer;
+use crate::commands::CommandSpec;
+use crate::message::Command;
+use crate::operations::level1::SCRIPT;
+use crate::operations::{Change, Expiry, Query};
+pub(crate) use changes::parse_i64;
 #[cfg(feature = "doors")]
 pub(crate) use collections::streams::resolve_request;
 pub(crate) use database::{Database, topic_in};
@@ -43,7 +44,7 @@ pub(crate) use database::{Database, topic_in};
 pub(crate) use expiry::parse_ttl_ms;
 #[cfg(feature = "doors")]
 pub(crate) use glob::{PATTERN_BYTES_MAX, matches};
-pub(crate) use usage::only_removes;
+pub(crate) use usage::is_removal_only;
 use value_type::ValueType;
 
 /// Maximum size of a value, in bytes.
@@ -61,7 +62,7 @@ pub struct Store {
     messages: Vec<Option<Vec<u8>>>,
 }
 
-pub(crate) fn command_tables() -> impl Iterator<Item = &'static [Command]> {
+pub(crate) fn command_tables() -> impl Iterator<Item = &'static [CommandSpec]> {
     let tables = [
         strings::COMMANDS,
         expiry::COMMANDS,
@@ -73,7 +74,7 @@ pub(crate) fn command_tables() -> impl Iterator<Item = &'static [Command]> {
     tables.into_iter().chain(collections::command_tables())
 }
 
-pub(crate) fn no_request() -> Refusal {
+pub(crate) fn not_a_request_error() -> Refusal {
     Refusal {
         code: code::NOT_SUPPORTED,
         text: "expected a request, but received a response".to_owned(),
@@ -82,13 +83,13 @@ pub(crate) fn no_request() -> Refusal {
 
 /// Builds the error for a command that the current state does not allow. `text` follows Redis's
 /// wording.
-fn refused(text: &str) -> Refusal {
+fn command_error(text: &str) -> Refusal {
     Refusal { code: code::PRECONDITION_FAILED, text: text.to_owned() }
 }
 
 impl Store {
-    /// Returns the number of keys, including expired ones that have not been removed yet. This method
-    /// and the next two concern database 0.
+    /// Returns the number of keys, including expired ones that have not been removed yet. This
+    /// method and the next two concern database 0.
     #[must_use]
     pub const fn keys_count(&self) -> usize {
         self.first.pairs.len()
@@ -97,7 +98,7 @@ impl Store {
     /// Returns a key's string value, with the version of its last leaderless write.
     #[must_use]
     pub fn versioned(&self, key: &[u8]) -> Versioned {
-        let value = self.first.text(key).unwrap_or_default().map(<[u8]>::to_vec);
+        let value = self.first.string_value(key).unwrap_or_default().map(<[u8]>::to_vec);
         Versioned { version: self.version(key), value }
     }
 
@@ -108,8 +109,8 @@ impl Store {
     }
 
     /// Updates the clock and log index before an entry is applied.
-    fn hear(&mut self, at: Applied) {
-        self.databases_mut().for_each(|database| database.hear(at));
+    fn begin_entry(&mut self, at: ApplyContext) {
+        self.databases_mut().for_each(|database| database.advance_to(at));
     }
 
     /// Loads keys of database 0 into the CPU cache.
@@ -138,17 +139,17 @@ impl PartialEq for Store {
 impl Eq for Store {}
 
 impl State for Store {
-    type Command = Word;
-    type Answer = Word;
-    type Query = Question;
+    type Command = Command;
+    type Answer = Command;
+    type Query = Query;
     type View = Self;
 
     const HAS_DEADLINES: bool = true;
     const READS_ON_TIME: bool = true;
     const IS_COMPARABLE: bool = true;
 
-    fn apply(&mut self, at: Applied, command: &Word) -> Result<Word, Refusal> {
-        self.hear(at);
+    fn apply(&mut self, at: ApplyContext, command: &Command) -> Result<Command, Refusal> {
+        self.begin_entry(at);
         let answer = self.execute(command);
         self.selected = 0;
         answer
@@ -156,10 +157,10 @@ impl State for Store {
 
     fn apply_encoded(
         &mut self,
-        at: Applied,
+        at: ApplyContext,
         name: &str,
         body: &[u8],
-    ) -> Option<Result<Word, Refusal>> {
+    ) -> Option<Result<Command, Refusal>> {
         if name != "set" || self.first.events.classes.has_channel_type() {
             return None;
         }
@@ -167,9 +168,9 @@ impl State for Store {
         let (key, value) = (from.bytes().ok()?, from.bytes().ok()?);
         let is_unconditional = from.rest() == [0];
         is_unconditional.then(|| {
-            self.hear(at);
+            self.begin_entry(at);
             self.first.set(key, value, Expiry::Never);
-            Ok(Word::Done(true))
+            Ok(Command::Done(true))
         })
     }
 
@@ -180,12 +181,14 @@ impl State for Store {
 
     /// A watch starts at an index, so no write may have the same one. The leader evaluates a script
     /// for an index of its own.
-    fn can_share_entry(command: &Word) -> bool {
-        !command.any(&|word| matches!(word, Word::Change(Change::Watch)) || word.is_effects())
+    fn can_share_entry(command: &Command) -> bool {
+        !command.any_command(&|word| {
+            matches!(word, Command::Change(Change::Watch)) || word.is_effects()
+        })
     }
 
     fn deadline(&self) -> Option<u64> {
-        self.databases().filter_map(|database| database.deadlines.next()).min()
+        self.databases().filter_map(|database| database.deadlines.earliest()).min()
     }
 
     fn touched(&mut self, topics: &mut Vec<u64>) {
@@ -196,27 +199,31 @@ impl State for Store {
         self.data_bytes()
     }
 
-    fn growth(&self, command: &Word) -> usize {
-        self.growth_by(command)
+    fn growth(&self, command: &Command) -> usize {
+        self.max_growth(command)
     }
 
-    fn prepare(&self, command: &mut Word) {
-        if let Word::Exec(transaction) = command {
+    fn prepare(&self, command: &mut Command) {
+        if let Command::Exec(transaction) = command {
             self.prepare_watches(transaction);
         }
     }
 
-    fn needs_evaluation(command: &Word) -> bool {
-        command.any(&|word| word.call(SCRIPT).is_some())
+    fn needs_evaluation(command: &Command) -> bool {
+        command.any_command(&|word| word.as_call(SCRIPT).is_some())
     }
 
     #[cfg(feature = "doors")]
-    fn evaluate(&self, at: Applied, command: &mut Word) -> squall_replica::Evaluation {
+    fn evaluate(&self, at: ApplyContext, command: &mut Command) -> squall_replica::Evaluation {
         self.evaluate_scripts(at, command)
     }
 
     #[cfg(feature = "doors")]
-    fn begin_evaluation(&self, at: Applied, command: &mut Word) -> squall_replica::Progress<Word> {
+    fn begin_evaluation(
+        &self,
+        at: ApplyContext,
+        command: &mut Command,
+    ) -> squall_replica::Progress<Command> {
         self.begin_scripts(at, command)
     }
 
@@ -224,46 +231,47 @@ impl State for Store {
         Some(self.clone())
     }
 
-    fn is_unknown_to_older_members(command: &Word) -> bool {
+    fn is_unknown_to_older_members(command: &Command) -> bool {
         command.feature_level() > 0
     }
 
-    fn feature_level(command: &Word) -> u32 {
+    fn feature_level(command: &Command) -> u32 {
         Some(command.feature_level()).filter(|level| *level > 1).unwrap_or(0)
     }
 
-    fn answer_bytes(answer: &Word) -> usize {
-        changes::answer_bytes(answer)
+    fn answer_bytes(answer: &Command) -> usize {
+        changes::response_size(answer)
     }
 
-    fn announcement(&mut self) -> Option<Word> {
-        (!self.messages.is_empty()).then(|| Word::Values(std::mem::take(&mut self.messages)))
+    fn announcement(&mut self) -> Option<Command> {
+        (!self.messages.is_empty()).then(|| Command::Values(std::mem::take(&mut self.messages)))
     }
 
-    fn tick(&mut self, at: Applied) {
-        self.hear(at);
+    fn tick(&mut self, at: ApplyContext) {
+        self.begin_entry(at);
         for database in [&mut self.first].into_iter().chain(self.others.values_mut()) {
-            for key in database.deadlines.passed() {
+            for key in database.deadlines.expired_keys() {
                 database.remove(&key);
             }
             self.messages.extend(database.events.take());
         }
     }
 
-    fn resume(&mut self, at: Applied, unix_us: u64) {
-        self.hear(at);
-        self.databases_mut().for_each(|database| database.deadlines.catch_up(unix_us / 1_000));
+    fn resume(&mut self, at: ApplyContext, unix_us: u64) {
+        self.begin_entry(at);
+        self.databases_mut()
+            .for_each(|database| database.deadlines.sync_to_unix_time(unix_us / 1_000));
     }
 
     fn view(&self) -> Self {
         self.clone()
     }
 
-    fn query(view: &Self, question: &Question) -> Result<Word, Refusal> {
+    fn query(view: &Self, question: &Query) -> Result<Command, Refusal> {
         view.answer(question)
     }
 
-    fn query_now(&self, question: &Question) -> Result<Word, Refusal> {
+    fn query_now(&self, question: &Query) -> Result<Command, Refusal> {
         self.answer(question)
     }
 
@@ -274,7 +282,7 @@ impl State for Store {
         }
     }
 
-    fn restore(from: &mut Source<'_>) -> Result<Self, WireError> {
+    fn restore(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
         let (mut state, mut cursor) = (Self::default(), Some(0));
         while let Some(at) = cursor {
             cursor = Self::restore_from(&mut state, at, from)?;
@@ -286,14 +294,18 @@ impl State for Store {
         snapshot::write_store(view, cursor, sink)
     }
 
-    fn canonical_from(view: &mut Self, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
+    fn canonical_snapshot_from(
+        view: &mut Self,
+        cursor: u64,
+        sink: &mut dyn FnMut(&[u8]),
+    ) -> Option<u64> {
         canonical::write_store(view, cursor, sink)
     }
 
     fn restore_from(
         state: &mut Self,
         cursor: u64,
-        from: &mut Source<'_>,
+        from: &mut SnapshotSource<'_>,
     ) -> Result<Option<u64>, WireError> {
         snapshot::read_store(state, cursor, from)
     }

@@ -16,27 +16,27 @@ pub(super) type LongValue = Option<Arc<Vec<u8>>>;
 /// An entry of the table of keys.
 pub(super) type Row = (Pair, LongValue);
 
-pub(super) fn row(key: &[u8], value: &[u8]) -> Row {
+pub(super) fn new_row(key: &[u8], value: &[u8]) -> Row {
     match value.len() {
         ..LONG_BYTES_MIN => (Pair::new(key, value), None),
         _ => (Pair::new(key, &[]), Some(Arc::new(value.to_vec()))),
     }
 }
 
-pub(super) fn value_of((pair, long): &Row) -> &[u8] {
-    long.as_ref().map_or_else(|| pair.parts().1, |long| long.as_slice())
+pub(super) fn row_value((pair, long): &Row) -> &[u8] {
+    long.as_ref().map_or_else(|| pair.key_and_value().1, |long| long.as_slice())
 }
 
 /// Returns the size of a row's snapshot encoding.
-pub(super) fn size_of((pair, long): &Row) -> usize {
+pub(super) fn encoded_size((pair, long): &Row) -> usize {
     pair.bytes.len() + long.as_ref().map_or(0, |long| long.len())
 }
 
 /// Writes a row in its snapshot encoding.
-pub(super) fn write((pair, long): &Row, sink: &mut dyn FnMut(&[u8])) {
+pub(super) fn write_row((pair, long): &Row, sink: &mut dyn FnMut(&[u8])) {
     match long {
         None => sink(&pair.bytes),
-        Some(long) => sink(&Pair::new(pair.parts().0, long).bytes),
+        Some(long) => sink(&Pair::new(pair.key_and_value().0, long).bytes),
     }
 }
 
@@ -44,7 +44,7 @@ pub(super) fn write((pair, long): &Row, sink: &mut dyn FnMut(&[u8])) {
 /// are ordered by key hash first, so a lookup reads the bytes of only one pair.
 #[derive(Clone, Debug)]
 pub(super) struct Pair {
-    pub(super) number: u64,
+    pub(super) hash: u64,
     pub(super) bytes: Arc<[u8]>,
 }
 
@@ -58,13 +58,13 @@ impl Pair {
             place[..4].copy_from_slice(&length.to_le_bytes());
             place[4..].copy_from_slice(part);
         }
-        Self { number: hash_bytes(key), bytes }
+        Self { hash: hash_bytes(key), bytes }
     }
 
     /// Replaces the value in place, if the new one has the same size and no view shares the pair.
     pub(super) fn overwrite(&mut self, value: &[u8]) -> Option<()> {
-        let start =
-            self.bytes.len() - Some(self.parts().1.len()).filter(|old| *old == value.len())?;
+        let start = self.bytes.len()
+            - Some(self.key_and_value().1.len()).filter(|old| *old == value.len())?;
         Arc::get_mut(&mut self.bytes).map(|bytes| bytes[start..].copy_from_slice(value))
     }
 
@@ -77,11 +77,11 @@ impl Pair {
     }
 
     /// Returns a lower bound for all pairs whose hash is at least `number`.
-    pub(super) fn before(number: u64) -> Self {
-        Self { number, ..Self::new(&[], &[]) }
+    pub(super) fn lower_bound(hash: u64) -> Self {
+        Self { hash, ..Self::new(&[], &[]) }
     }
 
-    pub(super) fn parts(&self) -> (&[u8], &[u8]) {
+    pub(super) fn key_and_value(&self) -> (&[u8], &[u8]) {
         let (length, rest) =
             self.bytes.split_first_chunk().expect("a pair starts with the key length");
         let (key, rest) = rest.split_at(u32::from_le_bytes(*length) as usize);
@@ -91,14 +91,14 @@ impl Pair {
 
 impl Hashed for Pair {
     fn number(&self) -> u64 {
-        self.number
+        self.hash
     }
 }
 
 impl Ord for Pair {
     fn cmp(&self, other: &Self) -> Ordering {
-        let by_key = || self.parts().0.cmp(other.parts().0);
-        self.number.cmp(&other.number).then_with(by_key)
+        let by_key = || self.key_and_value().0.cmp(other.key_and_value().0);
+        self.hash.cmp(&other.hash).then_with(by_key)
     }
 }
 

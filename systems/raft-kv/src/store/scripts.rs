@@ -1,65 +1,75 @@
 //! Runs scripts on the leader, and turns them into their effects.
 
 use squall_node::{Duration, Wire};
-use squall_replica::{Applied, Evaluation, Progress};
+use squall_replica::{ApplyContext, Evaluation, Progress};
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
 
 use super::transactions::TRANSACTION_GROWTH_MAX;
-use super::{Store, only_removes};
-use crate::commands::{Context, keys_of, split_call};
-use crate::message::Word;
+use super::{Store, is_removal_only};
+use crate::commands::{Context, command_keys, split_call};
+use crate::message::Command;
+use crate::operations::databases::SELECT;
+use crate::operations::level1::SCRIPT;
+use crate::operations::{Change, Query};
 use crate::redis::{Script, Subscribers, translate_for_script, write_result};
-use crate::script::{Runner, in_background, run, run_briefly};
+use crate::script::{Runner, run, spawn_background, try_run_inline};
 use crate::slots::slot;
-use crate::words::added::SCRIPT;
-use crate::words::databases::SELECT;
-use crate::words::{Change, Question};
 
 impl Store {
     /// Replaces each script in a command with its effects. If that takes long, it starts over on
     /// another thread.
-    pub(super) fn begin_scripts(&self, at: Applied, command: &mut Word) -> Progress<Word> {
+    pub(super) fn begin_scripts(
+        &self,
+        at: ApplyContext,
+        command: &mut Command,
+    ) -> Progress<Command> {
         let mut evaluated = command.clone();
-        if let Some(evaluation) = self.try_scripts(at, &mut evaluated, run_briefly) {
+        if let Some(evaluation) = self.try_scripts(at, &mut evaluated, try_run_inline) {
             *command = evaluated;
             return Progress::Done(evaluation);
         }
-        let (store, mut command, subscribers) = (self.clone(), command.clone(), Subscribers::get());
-        Progress::Running(Box::new(in_background(move || {
-            subscribers.set();
+        let (store, mut command, subscribers) =
+            (self.clone(), command.clone(), Subscribers::current());
+        Progress::Running(Box::new(spawn_background(move || {
+            subscribers.set_current();
             let evaluation = store.evaluate_scripts(at, &mut command);
             (command, evaluation)
         })))
     }
 
     /// Replaces each script in a command with its effects.
-    pub(super) fn evaluate_scripts(&self, at: Applied, command: &mut Word) -> Evaluation {
+    pub(super) fn evaluate_scripts(&self, at: ApplyContext, command: &mut Command) -> Evaluation {
         let evaluation = self.try_scripts(at, command, |job, commands| Some(run(job, commands)));
         evaluation.expect("this runner never gives up")
     }
 
-    fn try_scripts(&self, at: Applied, command: &mut Word, runner: Runner) -> Option<Evaluation> {
+    fn try_scripts(
+        &self,
+        at: ApplyContext,
+        command: &mut Command,
+        runner: Runner,
+    ) -> Option<Evaluation> {
         let mut copy = self.clone();
-        copy.hear(at);
+        copy.begin_entry(at);
         let words = match command {
-            Word::Exec(transaction) => &mut transaction.words[..],
+            Command::Exec(transaction) => &mut transaction.words[..],
             command => std::slice::from_mut(command),
         };
-        let mut budget = Budget { took: Duration::ZERO, bytes: REQUEST_BYTES_MAX };
+        let mut budget = Budget { elapsed: Duration::ZERO, bytes_left: REQUEST_BYTES_MAX };
         let mut may_free_space = true;
         for word in words {
-            if let Some(script) = word.call(SCRIPT).and_then(Script::decode) {
+            if let Some(script) = word.as_call(SCRIPT).and_then(Script::decode) {
                 let (reply, writes) = copy.run_script(&script, &mut budget, runner)?;
-                may_free_space &= writes.iter().all(only_removes);
-                *word = Word::effects(reply, writes);
+                may_free_space &= writes.iter().all(is_removal_only);
+                *word = Command::from_effects(reply, writes);
             } else {
-                may_free_space &= only_removes(word);
+                may_free_space &= is_removal_only(word);
                 // Later scripts must see the write. The log entry produces its result.
                 copy.execute_nested(word).ok();
             }
         }
         let growth = copy.data_bytes().saturating_sub(self.data_bytes());
-        Some(Evaluation { took: budget.took, growth, may_free_space })
+        Some(Evaluation { took: budget.elapsed, growth, may_free_space })
     }
 
     /// Returns a script's reply and its writes. If it exceeds a limit, they are undone.
@@ -68,15 +78,15 @@ impl Store {
         script: &Script<'_>,
         budget: &mut Budget,
         runner: Runner,
-    ) -> Option<(Vec<u8>, Vec<Word>)> {
+    ) -> Option<(Vec<u8>, Vec<Command>)> {
         let (before, mut writes, mut bytes) = (self.clone(), Vec::new(), 0);
         let is_too_much = |store: &Self, bytes: usize| {
-            bytes > budget.bytes
+            bytes > budget.bytes_left
                 || store.data_bytes() > before.data_bytes() + TRANSACTION_GROWTH_MAX
         };
         let mut commands = |words: Vec<Vec<u8>>| {
             let mut word = match translate(script, &words, self.selected) {
-                Ok(_) if is_too_much(self, bytes) => return error("ERR too many writes"),
+                Ok(_) if is_too_much(self, bytes) => return error_reply("ERR too many writes"),
                 Ok(word) => word,
                 Err(reply) => return reply,
             };
@@ -94,7 +104,7 @@ impl Store {
             }
             reply
         };
-        let (outcome, took) = match budget.took < TRANSACTION_TIME_MAX {
+        let (outcome, took) = match budget.elapsed < TRANSACTION_TIME_MAX {
             true => runner(script.job, &mut commands)?,
             false => (Err("the time of its transaction".to_owned()), Default::default()),
         };
@@ -103,17 +113,17 @@ impl Store {
             false => Ok(reply),
         });
         self.selected = before.selected;
-        budget.took = Duration(budget.took.0 + u64::try_from(took.as_nanos()).unwrap_or(0));
+        budget.elapsed = Duration(budget.elapsed.0 + u64::try_from(took.as_nanos()).unwrap_or(0));
         Some(match outcome {
             Ok(reply) => {
-                budget.bytes -= bytes + reply.len();
+                budget.bytes_left -= bytes + reply.len();
                 (reply, writes)
             }
             Err(limit) => {
                 *self = before;
                 let text =
                     format!("ERR the script had no effect, because it exceeded a limit: {limit}");
-                (error(&text), Vec::new())
+                (error_reply(&text), Vec::new())
             }
         })
     }
@@ -126,38 +136,43 @@ const WRITE_BYTES: usize = 16;
 
 /// The time that a command's scripts have taken, and the space that remains in its log entry.
 struct Budget {
-    took: Duration,
-    bytes: usize,
+    elapsed: Duration,
+    bytes_left: usize,
 }
 
-fn error(text: &str) -> Vec<u8> {
+fn error_reply(text: &str) -> Vec<u8> {
     let mut out = Vec::new();
     write_reply(&mut out, Reply::Error(text), false);
     out
 }
 
-fn is_read(word: &Word) -> bool {
+fn is_read(word: &Command) -> bool {
     match word {
-        Word::Change(Change::Call(words)) => split_call(words).is_some_and(|(it, _)| !it.is_write),
-        _ => matches!(word, Word::Get(_) | Word::Ask(_) | Word::Change(Change::Ttl { .. })),
+        Command::Change(Change::Call(words)) => {
+            split_call(words).is_some_and(|(it, _)| !it.is_write)
+        }
+        _ => {
+            matches!(word, Command::Get(_) | Command::Ask(_) | Command::Change(Change::Ttl { .. }))
+        }
     }
 }
 
 /// Translates a script's command. Returns the reply instead if it does not involve the state.
-fn translate(script: &Script<'_>, words: &[Vec<u8>], database: u8) -> Result<Word, Vec<u8>> {
-    let context = Context { is_third: false, is_in_cluster: script.is_in_cluster, database };
+fn translate(script: &Script<'_>, words: &[Vec<u8>], database: u8) -> Result<Command, Vec<u8>> {
+    let context = Context { is_resp3: false, is_in_cluster: script.is_in_cluster, database };
     let word = translate_for_script(words, context)?;
     let is_on_all_keys = matches!(
         word,
-        Word::Ask(Question::DbSize | Question::Keys(_) | Question::Scan { .. })
-            | Word::Change(Change::FlushAll)
+        Command::Ask(Query::DbSize | Query::Keys(_) | Query::Scan { .. })
+            | Command::Change(Change::FlushAll)
     );
     let own = script.job.keys.first().map(|key| slot(key));
-    let is_foreign = || is_on_all_keys || keys_of(words).iter().any(|key| Some(slot(key)) != own);
+    let is_foreign =
+        || is_on_all_keys || command_keys(words).iter().any(|key| Some(slot(key)) != own);
     if script.is_readonly && !is_read(&word) {
-        Err(error("ERR Write commands are not allowed from read-only scripts."))
+        Err(error_reply("ERR Write commands are not allowed from read-only scripts."))
     } else if script.is_in_cluster && is_foreign() {
-        Err(error("ERR Script attempted to access a non local key in a cluster node"))
+        Err(error_reply("ERR Script attempted to access a non local key in a cluster node"))
     } else {
         Ok(word)
     }

@@ -6,14 +6,14 @@
 
 use squall_node::WireError;
 use squall_node::binary::{put_bytes, put_u64};
-use squall_replica::Source;
+use squall_replica::SnapshotSource;
 use squall_replica::groups::Version;
 
 use super::deadlines::Deadline;
 use super::pair;
 use super::{Database, Store};
-use crate::words::Classes;
-use crate::words::databases::DATABASES;
+use crate::operations::EventClasses;
+use crate::operations::databases::DATABASES;
 
 /// Marker in place of the pair count: a section of deadlines follows.
 const WITH_DEADLINES: u64 = u64::MAX;
@@ -61,12 +61,12 @@ pub(super) fn write_store(
 ) -> Option<u64> {
     let cursor = cursor & !NEXT_DATABASE;
     let Some(mut other) = view.others.first_entry() else {
-        return write(&mut view.first, cursor, sink);
+        return write_entry(&mut view.first, cursor, sink);
     };
     if cursor == 0 {
         sink(&[WITH_DATABASE, u64::from(*other.key())].map(u64::to_le_bytes).concat());
     }
-    write(other.get_mut(), cursor, sink).or_else(|| {
+    write_entry(other.get_mut(), cursor, sink).or_else(|| {
         other.remove();
         Some(NEXT_DATABASE)
     })
@@ -76,7 +76,7 @@ pub(super) fn write_store(
 pub(super) fn read_store(
     state: &mut Store,
     cursor: u64,
-    from: &mut Source<'_>,
+    from: &mut SnapshotSource<'_>,
 ) -> Result<Option<u64>, WireError> {
     let ((mut number, cursor), mut first) = (split_cursor(cursor & !NEXT_DATABASE), None);
     if cursor == 0 {
@@ -87,15 +87,16 @@ pub(super) fn read_store(
                 valid.ok_or_else(|| WireError::Malformed("invalid database number".to_owned()))?;
         }
     }
-    Ok(match read(state.database_mut(number), cursor, first, from)? {
+    Ok(match read_entry(state.database_mut(number), cursor, first, from)? {
         Some(next) => Some(join_cursor(number, next)),
         None => (number > 0).then_some(NEXT_DATABASE),
     })
 }
 
-fn write(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
+fn write_entry(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
     let mut out = Vec::new();
-    if cursor == 0 && (!view.versions.is_empty() || view.events.classes != Classes::default()) {
+    if cursor == 0 && (!view.versions.is_empty() || view.events.classes != EventClasses::default())
+    {
         let begin = [WITH_VERSIONS, view.events.classes.0.into(), view.versions.len() as u64];
         begin.into_iter().for_each(|number| put_u64(&mut out, number));
         sink(&out);
@@ -104,7 +105,7 @@ fn write(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Optio
     if cursor & VERSIONS == 0 {
         return write_keys(view, cursor, sink);
     }
-    let Some(((key, version), next)) = view.versions.at(cursor & !VERSIONS) else {
+    let Some(((key, version), next)) = view.versions.entry_at(cursor & !VERSIONS) else {
         return write_keys(view, 0, sink);
     };
     put_bytes(&mut out, key);
@@ -117,7 +118,7 @@ fn write(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Optio
 /// Writes one entry of the sections after the versions, and returns the next cursor.
 fn write_keys(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
     let mut out = Vec::new();
-    if cursor == 0 && view.watches.are_on {
+    if cursor == 0 && view.watches.is_enabled {
         put_u64(&mut out, WITH_WATCHES);
         let buckets = view.watches.buckets();
         put_u64(&mut out, buckets.len() as u64);
@@ -128,17 +129,17 @@ fn write_keys(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> 
     }
     if cursor == 0 && !view.collections.is_unused() {
         put_u64(&mut out, WITH_COLLECTIONS);
-        view.collections.write_begin(&mut out);
+        view.collections.write_header(&mut out);
         sink(&out);
         return Some(PARTS);
     }
     if cursor & PARTS != 0 {
-        let next = view.collections.write_part(cursor & !PARTS, &mut out);
+        let next = view.collections.write_element(cursor & !PARTS, &mut out);
         sink(&out);
         return Some(next.map_or(HEADS, |next| next | PARTS));
     }
     if cursor & HEADS != 0 {
-        let next = view.collections.write_head(cursor & !HEADS, &mut out);
+        let next = view.collections.write_metadata(cursor & !HEADS, &mut out);
         sink(&out);
         return Some(next.map_or(BEHIND, |next| next | HEADS));
     }
@@ -152,7 +153,7 @@ fn write_keys(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> 
     }
     let mut cursor = cursor;
     if cursor & DEADLINES != 0 {
-        if let Some(((key, deadline), next)) = view.deadlines.at(cursor & !DEADLINES) {
+        if let Some(((key, deadline), next)) = view.deadlines.entry_at(cursor & !DEADLINES) {
             put_bytes(&mut out, key);
             put_u64(&mut out, deadline.due_ms);
             put_u64(&mut out, deadline.unix_ms);
@@ -165,29 +166,29 @@ fn write_keys(view: &mut Database, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> 
         put_u64(&mut out, view.pairs.len() as u64);
         sink(&out);
     }
-    let (row, next) = view.pairs.at(cursor)?;
-    pair::write(row, sink);
+    let (row, next) = view.pairs.entry_at(cursor)?;
+    pair::write_row(row, sink);
     view.pairs.release(next);
     Some(next)
 }
 
 /// Reads one entry. The cursor holds the number of entries remaining in the current section.
 /// `first` is the database's first number, if the caller has already read it.
-fn read(
+fn read_entry(
     state: &mut Database,
     cursor: u64,
     first: Option<u64>,
-    from: &mut Source<'_>,
+    from: &mut SnapshotSource<'_>,
 ) -> Result<Option<u64>, WireError> {
     if cursor & PARTS != 0 {
-        let left = state.collections.read_part(cursor & !PARTS, from)?;
+        let left = state.collections.read_element(cursor & !PARTS, from)?;
         return Ok(Some(match left {
             Some(left) => left | PARTS,
             None => from.u64()? | HEADS,
         }));
     }
     if cursor & HEADS != 0 {
-        let left = state.collections.read_head(cursor & !HEADS, from)?;
+        let left = state.collections.read_metadata(cursor & !HEADS, from)?;
         return Ok(Some(left.map_or(BEHIND, |left| left | HEADS)));
     }
     if cursor & VERSIONS != 0 && cursor != VERSIONS {
@@ -199,18 +200,18 @@ fn read(
     if cursor == 0 || cursor == DEADLINES || cursor == BEHIND {
         let mut count = first.map_or_else(|| from.u64(), Ok)?;
         if cursor == 0 && count == WITH_VERSIONS {
-            state.events.classes = Classes(u16::try_from(from.u64()?).unwrap_or(0));
+            state.events.classes = EventClasses(u16::try_from(from.u64()?).unwrap_or(0));
             return Ok(Some(from.u64()? | VERSIONS));
         }
         if cursor == 0 && count == WITH_WATCHES {
-            state.watches.are_on = true;
+            state.watches.is_enabled = true;
             for _ in 0..from.u64()? {
-                state.watches.last.insert(from.u64()?, from.u64()?);
+                state.watches.last_change.insert(from.u64()?, from.u64()?);
             }
             count = from.u64()?;
         }
         if cursor == 0 && count == WITH_COLLECTIONS {
-            return Ok(Some(state.collections.read_begin(from)? | PARTS));
+            return Ok(Some(state.collections.read_header(from)? | PARTS));
         }
         if cursor != DEADLINES && count == WITH_DEADLINES {
             state.deadlines.now_ms = from.u64()?;
@@ -225,7 +226,7 @@ fn read(
         return Ok(Some(cursor - 1));
     }
     let (mut key, mut value) = (key, from.bytes()?);
-    state.put_row(pair::row(&key, &value));
+    state.put_row(pair::new_row(&key, &value));
     let (count, mut left) = (cursor.min(PAIRS_PER_READ), cursor - 1);
     for _ in 1..count {
         if key.len() + value.len() > SMALL_VALUE_BYTES {
@@ -233,7 +234,7 @@ fn read(
         }
         from.bytes_into(&mut key)?;
         from.bytes_into(&mut value)?;
-        state.put_row(pair::row(&key, &value));
+        state.put_row(pair::new_row(&key, &value));
         left -= 1;
     }
     Ok(Some(left).filter(|&left| left > 0))

@@ -2,14 +2,14 @@
 
 use squall_node::{Refusal, code};
 
-use super::changes::answer_bytes;
-use super::questions::ANSWER_BYTES_MAX;
-use super::{Store, no_request, refused};
-use crate::commands::{Args, Command, Handler, Keys, split_call};
-use crate::message::Word;
-use crate::words::added::{EFFECTS, EFFECTS_LEVEL_3, SCRIPT, writes_of};
-use crate::words::databases::START_IN;
-use crate::words::{Change, Question, Reply, Transaction};
+use super::changes::response_size;
+use super::queries::ANSWER_BYTES_MAX;
+use super::{Store, command_error, not_a_request_error};
+use crate::commands::{Args, CommandSpec, Handler, KeyPositions, split_call};
+use crate::message::Command;
+use crate::operations::databases::START_IN;
+use crate::operations::level1::{EFFECTS, EFFECTS_LEVEL_3, SCRIPT, decode_writes};
+use crate::operations::{Change, Query, Reply, Transaction};
 
 /// A transaction that adds more data than this is rolled back. The limit is the same on every
 /// replica, unlike the memory limit, so it can be enforced while the entry is applied.
@@ -18,11 +18,11 @@ pub(super) const TRANSACTION_GROWTH_MAX: usize = 256 << 20;
 /// A watch token has the number of its database above this bit, and a log index below.
 const DATABASE_SHIFT: u32 = 56;
 
-pub(super) const COMMANDS: &[Command] = &[
-    Command::read("watch", -2, |_| Ok(Word::Change(Change::Watch))).keys(Keys::ALL),
-    Command::global(EFFECTS, 3, Store::apply_effects).level(1),
-    Command::global(EFFECTS_LEVEL_3, 3, Store::apply_effects).level(3),
-    Command::global(SCRIPT, -4, |_, _, _| Err(no_request())).counted_keys(3).level(1),
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    CommandSpec::read("watch", -2, |_| Ok(Command::Change(Change::Watch))).keys(KeyPositions::ALL),
+    CommandSpec::global(EFFECTS, 3, Store::apply_effects).level(1),
+    CommandSpec::global(EFFECTS_LEVEL_3, 3, Store::apply_effects).level(3),
+    CommandSpec::global(SCRIPT, -4, |_, _, _| Err(not_a_request_error())).counted_keys(3).level(1),
 ];
 
 pub(super) fn watch_token(database: u8, index: u64) -> u64 {
@@ -34,28 +34,28 @@ const fn split_watch_token(token: u64) -> (u8, u64) {
 }
 
 impl Store {
-    pub(super) fn execute(&mut self, command: &Word) -> Result<Word, Refusal> {
+    pub(super) fn execute(&mut self, command: &Command) -> Result<Command, Refusal> {
         match command {
-            Word::Exec(transaction) => {
+            Command::Exec(transaction) => {
                 return match command.split_database() {
-                    (0, _) => self.exec(transaction),
+                    (0, _) => self.execute_transaction(transaction),
                     (number, command) => {
                         self.selected = number;
                         self.execute(command)
                     }
                 };
             }
-            Word::Change(Change::FlushAll | Change::Announce(Some(_))) => {
+            Command::Change(Change::FlushAll | Change::Announce(Some(_))) => {
                 self.others
                     .values_mut()
                     .try_for_each(|database| database.execute(command).map(drop))?;
                 return self.first.execute(command);
             }
-            Word::Change(Change::Call(words)) => {
-                if let Some((Command { name, handler: Handler::Global(update), .. }, args)) =
+            Command::Change(Change::Call(words)) => {
+                if let Some((CommandSpec { name, handler: Handler::Global(update), .. }, args)) =
                     split_call(words)
                 {
-                    return update(self, name, args).map(Word::Reply);
+                    return update(self, name, args).map(Command::Reply);
                 }
             }
             _ => {}
@@ -70,67 +70,69 @@ impl Store {
         for (key, token) in &mut transaction.watched {
             let (number, since) = split_watch_token(*token);
             if let Some(database) = self.database(number) {
-                *token = watch_token(number, database.watches.past_harmless_flush(key, since));
+                *token = watch_token(number, database.watches.skip_unrelated_flush(key, since));
             }
         }
     }
 
     /// Executes a transaction atomically, or aborts it if a watched key has changed.
-    fn exec(&mut self, transaction: &Transaction) -> Result<Word, Refusal> {
+    fn execute_transaction(&mut self, transaction: &Transaction) -> Result<Command, Refusal> {
         let has_changed = |(key, token): &(Vec<u8>, u64)| {
             let (number, since) = split_watch_token(*token);
             self.database(number).is_some_and(|it| {
-                it.watches.has_changed(key, since) || it.deadlines.has_passed(key)
+                it.watches.has_changed(key, since) || it.deadlines.is_expired(key)
             })
         };
         if transaction.watched.iter().any(has_changed) {
-            return Ok(Word::Results(None));
+            return Ok(Command::Results(None));
         }
         let before = self.clone();
         let (mut left, mut results) = (ANSWER_BYTES_MAX, Vec::new());
         for word in &transaction.words {
             let result = self.execute_nested(word);
-            let Some(rest) = left.checked_sub(result.as_ref().map_or(0, answer_bytes)) else {
+            let Some(rest) = left.checked_sub(result.as_ref().map_or(0, response_size)) else {
                 *self = before;
-                return Err(refused(
+                return Err(command_error(
                     "the replies would be too long: the transaction was rolled back",
                 ));
             };
             left = rest;
             if self.data_bytes() > before.data_bytes() + TRANSACTION_GROWTH_MAX {
                 *self = before;
-                return Err(refused(
+                return Err(command_error(
                     "the transaction adds more than 256 MiB, so it was rolled back",
                 ));
             }
-            results.extend(word.call(START_IN).is_none().then_some(result));
+            results.extend(word.as_call(START_IN).is_none().then_some(result));
         }
-        Ok(Word::Results(Some(results)))
+        Ok(Command::Results(Some(results)))
     }
 
     /// Executes a command of a transaction or a script, where it never blocks.
-    pub(super) fn execute_nested(&mut self, word: &Word) -> Result<Word, Refusal> {
+    pub(super) fn execute_nested(&mut self, word: &Command) -> Result<Command, Refusal> {
         let result = match word {
-            Word::Get(key) => self.answer(&Question::Get(key.clone())),
-            Word::Ask(question) => self.answer(question),
-            Word::Refuse(why) => Err(refused(why)),
-            Word::Exec(_) => Err(no_request()),
+            Command::Get(key) => self.answer(&Query::Get(key.clone())),
+            Command::Ask(question) => self.answer(question),
+            Command::Refuse(why) => Err(command_error(why)),
+            Command::Exec(_) => Err(not_a_request_error()),
             command => self.execute(command),
         };
         match result {
-            Err(refusal) if refusal.code == code::NOT_YET => Ok(Word::Reply(Reply::NoList)),
+            Err(refusal) if refusal.code == code::NOT_YET => Ok(Command::Reply(Reply::NoList)),
             result => result,
         }
     }
 
     /// Repeats a script's writes. A database that it selects stays selected only until it ends.
     fn apply_effects(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let ([reply, writes], selected) = (args, self.selected) else { return Err(no_request()) };
-        for write in writes_of(writes).map_err(|_| no_request())? {
+        let ([reply, writes], selected) = (args, self.selected) else {
+            return Err(not_a_request_error());
+        };
+        for write in decode_writes(writes).map_err(|_| not_a_request_error())? {
             // The script has already seen the result, which is the same on every member.
             self.execute_nested(&write).ok();
         }
         self.selected = selected;
-        Ok(Reply::encoded(reply.clone()))
+        Ok(Reply::from_encoded(reply.clone()))
     }
 }

@@ -2,7 +2,7 @@
 
 use squall_node::WireError;
 
-use crate::words::Kind;
+use crate::operations::Kind;
 
 /// The type of a key's value. Unlike the public [`Kind`], it can gain variants. Snapshots store the
 /// discriminant.

@@ -4,27 +4,27 @@
 use std::collections::BTreeSet;
 
 use squall_node::{Form, Wire};
-use squall_raft_kv::message::Word;
+use squall_raft_kv::message::Command;
+use squall_raft_kv::operations::{Change, Kind, Query, Reply, Score};
 use squall_raft_kv::state::Store;
-use squall_raft_kv::words::{Change, Kind, Question, Reply, Score};
 use squall_replica::State;
 
-use crate::store::{at, read, written};
+use crate::store::{applied_at, read_snapshot, write_snapshot};
 
-fn words(line: &str) -> Vec<Vec<u8>> {
+fn split_args(line: &str) -> Vec<Vec<u8>> {
     line.split(' ').map(|word| word.as_bytes().to_vec()).collect()
 }
 
-fn change(store: &mut Store, line: &str) -> Reply {
-    match store.apply(at(0), &Word::Change(Change::Call(words(line)))) {
-        Ok(Word::Reply(reply)) => reply,
+fn execute_write(store: &mut Store, line: &str) -> Reply {
+    match store.apply(applied_at(0), &Command::Change(Change::Call(split_args(line)))) {
+        Ok(Command::Reply(reply)) => reply,
         other => panic!("{line}: {other:?}"),
     }
 }
 
-fn look(store: &Store, line: &str) -> Reply {
-    match Store::query(store, &Question::Call(words(line))) {
-        Ok(Word::Reply(reply)) => reply,
+fn execute_read(store: &Store, line: &str) -> Reply {
+    match Store::query(store, &Query::Call(split_args(line))) {
+        Ok(Command::Reply(reply)) => reply,
         other => panic!("{line}: {other:?}"),
     }
 }
@@ -41,20 +41,20 @@ fn snapshot_preserves_all_collection_types() {
         "sadd gone x",
         "spop gone",
     ] {
-        change(&mut store, line);
+        execute_write(&mut store, line);
     }
-    let copy = read(&written(&store));
+    let copy = read_snapshot(&write_snapshot(&store));
     assert_eq!((&copy, copy.digest()), (&store, store.digest()));
-    assert_eq!(look(&copy, "lrange list 0 -1"), look(&store, "lrange list 0 -1"));
-    let score = |number: f64| Reply::Score(Score::of(number).expect("a number"));
-    assert_eq!(look(&copy, "zscore sorted less"), score(-1.5));
-    assert_eq!(look(&copy, "hget hash other"), Reply::Value(b"7".to_vec()));
+    assert_eq!(execute_read(&copy, "lrange list 0 -1"), execute_read(&store, "lrange list 0 -1"));
+    let score = |number: f64| Reply::Score(Score::from_f64(number).expect("a number"));
+    assert_eq!(execute_read(&copy, "zscore sorted less"), score(-1.5));
+    assert_eq!(execute_read(&copy, "hget hash other"), Reply::Value(b"7".to_vec()));
     // The original and the restored copy must behave identically.
     let [mut store, mut copy] = [store, copy];
     for line in ["spop set 2", "sadd new x", "rpop list"] {
-        assert_eq!(change(&mut store, line), change(&mut copy, line), "{line}");
+        assert_eq!(execute_write(&mut store, line), execute_write(&mut copy, line), "{line}");
     }
-    assert_eq!(written(&store), written(&copy));
+    assert_eq!(write_snapshot(&store), write_snapshot(&copy));
 }
 
 /// Later commands free its elements incrementally, but they are invisible in the meantime.
@@ -62,33 +62,33 @@ fn snapshot_preserves_all_collection_types() {
 fn large_collection_disappears_immediately() {
     let mut store = Store::default();
     for n in 0..3_000 {
-        change(&mut store, &format!("sadd many {n}"));
+        execute_write(&mut store, &format!("sadd many {n}"));
     }
-    let full = written(&store).len();
-    store.apply(at(0), &Word::Del(vec![b"many".to_vec()])).expect("it is there");
-    assert_eq!(look(&store, "scard many"), Reply::Number(0));
-    assert!(written(&store).len() > full / 2);
+    let full = write_snapshot(&store).len();
+    store.apply(applied_at(0), &Command::Del(vec![b"many".to_vec()])).expect("it is there");
+    assert_eq!(execute_read(&store, "scard many"), Reply::Number(0));
+    assert!(write_snapshot(&store).len() > full / 2);
     for _ in 0..20 {
-        change(&mut store, "sadd many new");
+        execute_write(&mut store, "sadd many new");
     }
-    assert!(written(&store).len() < 200, "{}", written(&store).len());
-    assert_eq!(look(&store, "smembers many"), Reply::Set(vec![b"new".to_vec()]));
+    assert!(write_snapshot(&store).len() < 200, "{}", write_snapshot(&store).len());
+    assert_eq!(execute_read(&store, "smembers many"), Reply::Set(vec![b"new".to_vec()]));
 }
 
 #[test]
 fn hash_scan_finds_every_field_present_throughout() {
     let mut store = Store::default();
     for n in 0..2_000 {
-        change(&mut store, &format!("hset many {n} v"));
+        execute_write(&mut store, &format!("hset many {n} v"));
     }
     let (mut cursor, mut found, mut pages) = (0, BTreeSet::new(), 0);
     loop {
-        let page = look(&store, &format!("hscan many {cursor} match *[05] count 10"));
+        let page = execute_read(&store, &format!("hscan many {cursor} match *[05] count 10"));
         let Reply::Page(next, names) = page else { panic!("{page:?}") };
         found.extend(names.into_iter().step_by(2));
         (cursor, pages) = (next, pages + 1);
-        change(&mut store, &format!("hdel many {}", pages * 10 + 1));
-        change(&mut store, &format!("hset many new{pages} v"));
+        execute_write(&mut store, &format!("hdel many {}", pages * 10 + 1));
+        execute_write(&mut store, &format!("hset many new{pages} v"));
         if next == 0 {
             break;
         }
@@ -100,7 +100,7 @@ fn hash_scan_finds_every_field_present_throughout() {
 
 #[test]
 fn replies_round_trip() {
-    let score = Score::of(-0.5).expect("a number");
+    let score = Score::from_f64(-0.5).expect("a number");
     let bytes = || b"a\0b".to_vec();
     for reply in [
         Reply::Nothing,
@@ -115,10 +115,10 @@ fn replies_round_trip() {
         Reply::Scores(vec![(bytes(), score)]),
         Reply::Page(7, vec![bytes(), bytes()]),
     ] {
-        let word = Word::Reply(reply);
+        let word = Command::Reply(reply);
         let mut body = Vec::new();
         word.encode(&mut body);
-        assert_eq!(Word::decode(&word.name(), Form::Binary, &body).as_ref(), Ok(&word));
+        assert_eq!(Command::decode(&word.name(), Form::Binary, &body).as_ref(), Ok(&word));
     }
 }
 
@@ -127,12 +127,12 @@ fn replies_round_trip() {
 fn random_pops_do_not_depend_on_how_a_set_was_built() {
     let mut store = Store::default();
     for n in 0..3_000 {
-        change(&mut store, &format!("sadd many {n}"));
-        change(&mut store, &format!("srem many {}", n * 7 % 1_000));
+        execute_write(&mut store, &format!("sadd many {n}"));
+        execute_write(&mut store, &format!("srem many {}", n * 7 % 1_000));
     }
-    let mut copy = read(&written(&store));
+    let mut copy = read_snapshot(&write_snapshot(&store));
     for line in ["spop many", "spop many 3", "spop many 700"].repeat(5) {
-        assert_eq!(change(&mut store, line), change(&mut copy, line), "{line}");
+        assert_eq!(execute_write(&mut store, line), execute_write(&mut copy, line), "{line}");
     }
-    assert_eq!(look(&store, "scard many"), Reply::Number(0));
+    assert_eq!(execute_read(&store, "scard many"), Reply::Number(0));
 }

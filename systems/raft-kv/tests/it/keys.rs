@@ -1,6 +1,6 @@
 //! Key positions in requests, and hash slots.
 
-use squall_raft_kv::message::keys_of;
+use squall_raft_kv::message::command_keys;
 use squall_raft_kv::slot;
 
 /// The expected values come from the Redis Cluster specification and a Redis 7 server.
@@ -26,6 +26,6 @@ fn keys_are_distinguished_from_other_arguments() {
         ("dbsize", ""),
     ] {
         let words: Vec<_> = line.split(' ').map(|word| word.as_bytes().to_vec()).collect();
-        assert_eq!(keys_of(&words).join(&b' '), keys.as_bytes(), "{line}");
+        assert_eq!(command_keys(&words).join(&b' '), keys.as_bytes(), "{line}");
     }
 }

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use squall_disk::{MemoryDevice, Store};
 use squall_node::{
-    ActorId, Arrival, Bytes, Driver, DriverInput, Duration, Effect, Effects, EventNo, Identity,
-    Instant, Lineage, Moment, Outgoing, PeerHint, Position, Refusal, Roster, Rules, Timers, Wire,
-    scan_error,
+    ActorId, Bytes, Driver, DriverInput, Duration, Effect, Effects, EventNo, Identity,
+    IncomingMessage, Instant, Lineage, Moment, Outgoing, PeerHint, Position, Refusal, Roster,
+    Rules, Timers, Wire, scan_error,
 };
-use squall_raft::{Append, Appended, Body, Entry, EntryId, Index, Kind, Term};
-use squall_raft_kv::message::Word;
+use squall_raft::{Append, AppendOutcome, Body, Entry, EntryId, EntryKind, Index, Term};
+use squall_raft_kv::message::Command;
 use squall_raft_kv::node::{Node, node};
-use squall_raft_kv::words::{Change, Expiry};
+use squall_raft_kv::operations::{Change, Expiry};
 use squall_replica::Message;
 
 const TICK: Duration = Duration::from_millis(10);
@@ -24,14 +24,15 @@ struct Member {
     now: Instant,
     events: u64,
     client: ActorId,
-    asked: u64,
+    request_count: u64,
     /// Outgoing messages that the test has not consumed yet.
-    said: Vec<Outgoing>,
+    outbox: Vec<Outgoing>,
     /// The position of the sync in progress, if any.
     syncing: Option<Position>,
-    /// The last entry sent to the peers. `room` is the last entry that they have space for.
-    last: Index,
-    room: Index,
+    /// The last entry sent to the peers. `peer_capacity` is the last entry that they have space
+    /// for.
+    last_sent: Index,
+    peer_capacity: Index,
 }
 
 impl Member {
@@ -41,7 +42,7 @@ impl Member {
         let (me, roster, members) = (members[0], Arc::new(roster), members.into());
         let identity = Identity { me, roster, members, incarnation: 0 };
         let mut driver = Driver::new(node(false), identity, Rules::default());
-        let client = driver.meet("client");
+        let client = driver.register_actor("client");
         let mut member = Self {
             driver,
             disk: Store::new(MemoryDevice::new()),
@@ -49,11 +50,11 @@ impl Member {
             now: Instant(0),
             events: 0,
             client,
-            asked: 0,
-            said: Vec::new(),
+            request_count: 0,
+            outbox: Vec::new(),
             syncing: None,
-            last: Index(0),
-            room: Index(u64::MAX),
+            last_sent: Index(0),
+            peer_capacity: Index(u64::MAX),
         };
         member.step(DriverInput::Start);
         member
@@ -68,7 +69,7 @@ impl Member {
         self.driver.flush(&mut fx);
         for effect in fx.list {
             match effect {
-                Effect::Send(message) => self.said.push(message),
+                Effect::Send(message) => self.outbox.push(message),
                 Effect::Arm { token, after, .. } => self.timers.arm(self.now, after, token),
                 Effect::Sync { upto, .. } => self.syncing = Some(upto),
                 Effect::Halt { reason } => panic!("{reason}"),
@@ -83,17 +84,22 @@ impl Member {
         }
     }
 
-    fn hear(&mut self, from: ActorId, ids: (Option<u64>, Option<u64>), message: &Message<Word>) {
+    fn deliver(
+        &mut self,
+        from: ActorId,
+        ids: (Option<u64>, Option<u64>),
+        message: &Message<Command>,
+    ) {
         let (name, mut body) = (message.name(), Vec::new());
         message.encode(&mut body);
         let (msg_id, in_reply_to) = ids;
         let form = message.form();
-        let arrival = Arrival { from, msg_id, in_reply_to, name: &name, form, body: &body };
+        let arrival = IncomingMessage { from, msg_id, in_reply_to, name: &name, form, body: &body };
         self.step(DriverInput::Message(arrival));
     }
 
-    fn hear_member(&mut self, from: ActorId, term: Term, body: Body) {
-        self.hear(from, (None, None), &Message::Member(squall_raft::Message { term, body }));
+    fn deliver_from_peer(&mut self, from: ActorId, term: Term, body: Body) {
+        self.deliver(from, (None, None), &Message::Member(squall_raft::Message { term, body }));
     }
 
     /// Advances the clock by one tick and fires the timers that are due.
@@ -105,17 +111,17 @@ impl Member {
     }
 
     /// Runs for `ticks` ticks, completing syncs and replying on behalf of the peers.
-    fn work(&mut self, ticks: u32) {
+    fn run_ticks(&mut self, ticks: u32) {
         for _ in 0..ticks {
             self.tick();
             self.sync();
-            while let Some(at) = self.said.iter().position(|it| OTHERS.contains(&it.to)) {
-                let said = self.said.remove(at);
+            while let Some(at) = self.outbox.iter().position(|it| OTHERS.contains(&it.to)) {
+                let said = self.outbox.remove(at);
                 let message = squall_raft::Message::decode(&said.name, said.form, &said.body);
                 // Skip non-Raft messages, which are the leader's time announcements.
                 let Ok(squall_raft::Message { term, body }) = message else { continue };
-                if let Some(reply) = self.reply(body) {
-                    self.hear_member(said.to, term, reply);
+                if let Some(reply) = self.follower_reply(body) {
+                    self.deliver_from_peer(said.to, term, reply);
                     self.sync();
                 }
             }
@@ -123,17 +129,20 @@ impl Member {
     }
 
     /// Returns a follower's reply to a Raft message.
-    fn reply(&mut self, body: Body) -> Option<Body> {
+    fn follower_reply(&mut self, body: Body) -> Option<Body> {
         Some(match body {
             Body::PreVote { .. } => Body::PreVoteReply { granted: true },
             Body::Vote { .. } => Body::VoteReply { granted: true },
             Body::Beat { round, .. } => Body::BeatReply { round },
             Body::Append(Append { prev, round, entries, .. }) => {
                 let last = entries.last().map_or(prev.index, |entry| entry.id.index);
-                self.last = self.last.max(last);
-                let is_full = last > self.room;
-                let outcome =
-                    if is_full { Appended::Full(self.room) } else { Appended::Upto(last) };
+                self.last_sent = self.last_sent.max(last);
+                let is_full = last > self.peer_capacity;
+                let outcome = if is_full {
+                    AppendOutcome::Full(self.peer_capacity)
+                } else {
+                    AppendOutcome::Upto(last)
+                };
                 Body::AppendReply { outcome, round }
             }
             _ => return None,
@@ -141,15 +150,15 @@ impl Member {
     }
 
     /// Submits a client request and returns its message id.
-    fn ask(&mut self, word: Word) -> u64 {
-        self.asked += 1;
-        self.hear(self.client, (Some(self.asked), None), &Message::Client(word));
-        self.asked
+    fn send_request(&mut self, word: Command) -> u64 {
+        self.request_count += 1;
+        self.deliver(self.client, (Some(self.request_count), None), &Message::Client(word));
+        self.request_count
     }
 
-    fn answer(&self, number: u64) -> Option<Result<Word, Refusal>> {
+    fn response_to(&self, number: u64) -> Option<Result<Command, Refusal>> {
         let is_it = |it: &&Outgoing| it.to == self.client && it.in_reply_to == Some(number);
-        let said = self.said.iter().find(is_it)?;
+        let said = self.outbox.iter().find(is_it)?;
         if said.name == "error" {
             return Some(Err(scan_error(&said.body)));
         }
@@ -160,49 +169,49 @@ impl Member {
     }
 }
 
-fn set(value: &str) -> Word {
-    Word::Set { key: b"k".to_vec(), value: value.into(), only_if: None }
+fn set_command(value: &str) -> Command {
+    Command::Set { key: b"k".to_vec(), value: value.into(), only_if: None }
 }
 
 #[test]
 fn client_can_read_while_its_write_has_no_space() {
     let mut member = Member::start();
-    member.work(200);
-    let first = member.ask(set("old"));
-    member.work(5);
-    assert_eq!(member.answer(first), Some(Ok(Word::Done(true))));
-    member.room = member.last;
-    let second = member.ask(set("new"));
-    let read = Word::Get(b"k".to_vec());
-    let at_once = member.ask(read.clone());
-    member.work(150);
-    let refusal = member.answer(second).unwrap().unwrap_err();
+    member.run_ticks(200);
+    let first = member.send_request(set_command("old"));
+    member.run_ticks(5);
+    assert_eq!(member.response_to(first), Some(Ok(Command::Done(true))));
+    member.peer_capacity = member.last_sent;
+    let second = member.send_request(set_command("new"));
+    let read = Command::Get(b"k".to_vec());
+    let at_once = member.send_request(read.clone());
+    member.run_ticks(150);
+    let refusal = member.response_to(second).unwrap().unwrap_err();
     assert!(!refusal.is_definite(), "{refusal:?}");
-    let later = member.ask(read);
-    member.work(20);
+    let later = member.send_request(read);
+    member.run_ticks(20);
     for read in [at_once, later] {
-        assert_eq!(member.answer(read), Some(Ok(Word::Value(Some(b"old".to_vec())))));
+        assert_eq!(member.response_to(read), Some(Ok(Command::Value(Some(b"old".to_vec())))));
     }
 }
 
 #[test]
 fn read_after_expiry_does_not_find_the_key() {
     let mut member = Member::start();
-    member.work(200);
+    member.run_ticks(200);
     let (key, value) = (b"k".to_vec(), b"v".to_vec());
     let expiry = Expiry::After { ms: 1_000, unix_ms: 0 };
     let set = Change::Set { key, value, only_if: None, expiry, gives_old: false };
-    let first = member.ask(Word::Change(set));
-    member.work(5);
-    assert_eq!(member.answer(first), Some(Ok(Word::Done(true))));
-    let early = member.ask(Word::Get(b"k".to_vec()));
-    member.work(5);
-    assert_eq!(member.answer(early), Some(Ok(Word::Value(Some(b"v".to_vec())))));
+    let first = member.send_request(Command::Change(set));
+    member.run_ticks(5);
+    assert_eq!(member.response_to(first), Some(Ok(Command::Done(true))));
+    let early = member.send_request(Command::Get(b"k".to_vec()));
+    member.run_ticks(5);
+    assert_eq!(member.response_to(early), Some(Ok(Command::Value(Some(b"v".to_vec())))));
     // Advance the clock without firing any timers.
     member.now = member.now + Duration::from_millis(1_000);
-    let late = member.ask(Word::Get(b"k".to_vec()));
-    member.work(5);
-    assert_eq!(member.answer(late), Some(Ok(Word::Value(None))));
+    let late = member.send_request(Command::Get(b"k".to_vec()));
+    member.run_ticks(5);
+    assert_eq!(member.response_to(late), Some(Ok(Command::Value(None))));
 }
 
 /// A request that is waiting for its member's sync is forwarded later, even if the leader was
@@ -211,20 +220,24 @@ fn read_after_expiry_does_not_find_the_key() {
 fn request_that_may_still_be_sent_gets_no_definite_error() {
     let (mut member, leader, term) = (Member::start(), OTHERS[0], Term(1));
     let id = EntryId { term, index: Index(1) };
-    let entries = vec![Entry { id, kind: Kind::Noop, data: Bytes::new() }];
+    let entries = vec![Entry { id, kind: EntryKind::Noop, data: Bytes::new() }];
     let (prev, commit) = (EntryId::default(), Index(0));
-    member.hear_member(leader, term, Body::Append(Append { prev, commit, round: 0, entries }));
-    let number = member.ask(set("late"));
+    member.deliver_from_peer(
+        leader,
+        term,
+        Body::Append(Append { prev, commit, round: 0, entries }),
+    );
+    let number = member.send_request(set_command("late"));
     for _ in 0..150 {
         member.tick();
         member.step(DriverInput::PeerGone { peer: leader, hint: PeerHint::Refused });
         member.tick();
-        member.hear_member(leader, term, Body::Beat { commit, round: 0 });
+        member.deliver_from_peer(leader, term, Body::Beat { commit, round: 0 });
     }
-    assert_eq!(member.answer(number), None);
+    assert_eq!(member.response_to(number), None);
     member.sync();
-    let asked: Vec<u64> = member.said.iter().filter_map(|it| it.msg_id).collect();
+    let asked: Vec<u64> = member.outbox.iter().filter_map(|it| it.msg_id).collect();
     let [asked] = asked[..] else { panic!("it is sent once: {asked:?}") };
-    member.hear(leader, (None, Some(asked)), &Message::Client(Word::Done(true)));
-    assert_eq!(member.answer(number), Some(Ok(Word::Done(true))));
+    member.deliver(leader, (None, Some(asked)), &Message::Client(Command::Done(true)));
+    assert_eq!(member.response_to(number), Some(Ok(Command::Done(true))));
 }

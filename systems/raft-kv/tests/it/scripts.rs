@@ -1,6 +1,6 @@
 //! Recognition of client Lua scripts that release or extend a lock.
 
-use squall_raft_kv::script::{Deed, deed, load, loaded};
+use squall_raft_kv::script::{LockAction, infer_lock_action, load, lookup};
 
 /// Scripts that delete the key if it holds the caller's token, and return the number of deleted
 /// keys.
@@ -43,41 +43,45 @@ const OTHERS: &[&str] = &[
 #[test]
 fn lock_scripts_are_recognized_by_behavior() {
     for script in RELEASING {
-        assert_eq!(deed(script.as_bytes(), None), Some(Deed::Release), "{script}");
+        assert_eq!(
+            infer_lock_action(script.as_bytes(), None),
+            Some(LockAction::Release),
+            "{script}"
+        );
     }
     for script in OTHERS {
-        assert_eq!(deed(script.as_bytes(), None), None, "{script}");
+        assert_eq!(infer_lock_action(script.as_bytes(), None), None, "{script}");
     }
     let deep = format!("return {}1{}", "(".repeat(1_000), ")".repeat(1_000));
-    assert_eq!(deed(deep.as_bytes(), None), None);
-    assert_eq!(deed(&[0xff, 0xfe], None), None);
+    assert_eq!(infer_lock_action(deep.as_bytes(), None), None);
+    assert_eq!(infer_lock_action(&[0xff, 0xfe], None), None);
 }
 
 #[test]
 fn extend_scripts_add_to_or_replace_the_ttl() {
-    let extend = |adds, only_volatile| Some(Deed::Extend { adds, only_volatile });
+    let extend = |adds, only_volatile| Some(LockAction::Extend { adds, only_volatile });
     let plain = b"if redis.call('GET', KEYS[1]) == ARGV[1] then \
                   return redis.call('PEXPIRE', KEYS[1], ARGV[2]) else return 0 end";
-    assert_eq!(deed(plain, None), extend(false, false));
+    assert_eq!(infer_lock_action(plain, None), extend(false, false));
     let checked =
         b"local it = redis.call('get', KEYS[1]) if not it or it ~= ARGV[1] then return 0 \
                     end if tonumber(ARGV[2]) > 0 then redis.call('pexpire', KEYS[1], ARGV[2]) end \
                     return 1";
-    assert_eq!(deed(checked, None), extend(false, false));
+    assert_eq!(infer_lock_action(checked, None), extend(false, false));
     // The third argument determines whether the time is added to the TTL or replaces it.
     let both = b"if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end \
                  local left = redis.call('pttl', KEYS[1]) if left < 0 then return 0 end \
                  local time = ARGV[2] if ARGV[3] == '0' then time = ARGV[2] + left end \
                  redis.call('pexpire', KEYS[1], time) return 1";
-    assert_eq!(deed(both, Some(b"0")), extend(true, true));
-    assert_eq!(deed(both, Some(b"1")), extend(false, true));
+    assert_eq!(infer_lock_action(both, Some(b"0")), extend(true, true));
+    assert_eq!(infer_lock_action(both, Some(b"1")), extend(false, true));
 }
 
 #[test]
 fn a_loaded_script_is_found_by_its_hash() {
     // The output of `printf 'return 71' | sha1sum`. No other test loads this script.
     let hash = "06b555ee214f71a214c48a849fe0110dabba4a4d";
-    assert_eq!(loaded(hash.as_bytes()), None);
+    assert_eq!(lookup(hash.as_bytes()), None);
     assert_eq!(load(b"return 71"), hash);
-    assert_eq!(loaded(hash.to_uppercase().as_bytes()), Some(b"return 71".to_vec()));
+    assert_eq!(lookup(hash.to_uppercase().as_bytes()), Some(b"return 71".to_vec()));
 }

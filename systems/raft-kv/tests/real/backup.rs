@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use squall_raft_kv::backup;
-use squall_wire::resp::{Partial, read_request};
+use squall_wire::resp::{ParseState, read_request};
 
 /// The slot range and the only key of each of two groups.
 const GROUPS: [(u16, u16, &str); 2] = [(0, 8_191, "b"), (8_192, 16_383, "a")];
@@ -18,18 +18,18 @@ struct Script {
     /// The leader of each group.
     leaders: [usize; 2],
     /// Stale leader assignments for member 0 to return in its next responses.
-    outdated: Vec<[usize; 2]>,
+    stale_leaders: Vec<[usize; 2]>,
     /// The leaders that take over once a key has been read.
-    later: Option<[usize; 2]>,
+    next_leaders: Option<[usize; 2]>,
     /// Number of upcoming scans that fail because a group has no leader.
     refusals: u32,
 }
 
 impl Script {
-    fn answer(&mut self, me: usize, members: &[SocketAddr], verb: &[u8]) -> String {
+    fn respond(&mut self, me: usize, members: &[SocketAddr], verb: &[u8]) -> String {
         match verb {
             b"CLUSTER" => {
-                let outdated = if me == 0 { self.outdated.pop() } else { None };
+                let outdated = if me == 0 { self.stale_leaders.pop() } else { None };
                 let part = |((first, last, _), leader): (&(u16, u16, &str), usize)| {
                     let port = members[leader].port();
                     format!("*3\r\n:{first}\r\n:{last}\r\n*2\r\n$9\r\n127.0.0.1\r\n:{port}\r\n")
@@ -47,7 +47,7 @@ impl Script {
                 format!("*2\r\n$1\r\n0\r\n*{}\r\n{}", keys.len(), keys.concat())
             }
             b"GET" => {
-                self.leaders = self.later.take().unwrap_or(self.leaders);
+                self.leaders = self.next_leaders.take().unwrap_or(self.leaders);
                 "$1\r\nv\r\n".to_owned()
             }
             b"TYPE" => "+string\r\n".to_owned(),
@@ -59,7 +59,7 @@ impl Script {
 
 /// Serves one connection, choosing each response by the command name.
 fn serve(mut stream: TcpStream, answer: impl Fn(&[u8]) -> String) {
-    let (mut bytes, mut partial, mut buffer) = (Vec::new(), Partial::default(), [0; 512]);
+    let (mut bytes, mut partial, mut buffer) = (Vec::new(), ParseState::default(), [0; 512]);
     while let Ok(read @ 1..) = stream.read(&mut buffer) {
         bytes.extend_from_slice(&buffer[..read]);
         while let Some(request) = read_request(&mut partial, &bytes).unwrap() {
@@ -71,13 +71,13 @@ fn serve(mut stream: TcpStream, answer: impl Fn(&[u8]) -> String) {
 
 /// Asserts that the backup contains each key exactly once and reports the right count.
 #[track_caller]
-fn assert_whole(script: Script) {
+fn assert_backup_complete(script: Script) {
     let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let members = listeners.each_ref().map(|listener| listener.local_addr().unwrap());
     let (script, is_over, mut file) = (&Mutex::new(script), &AtomicBool::new(false), Vec::new());
     let count = thread::scope(|scope| {
         for (me, listener) in listeners.iter().enumerate() {
-            let answer = move |verb: &[u8]| script.lock().unwrap().answer(me, &members, verb);
+            let answer = move |verb: &[u8]| script.lock().unwrap().respond(me, &members, verb);
             let streams = listener.incoming().take_while(|_| !is_over.load(Ordering::SeqCst));
             scope.spawn(move || streams.for_each(|stream| serve(stream.unwrap(), answer)));
         }
@@ -95,15 +95,23 @@ fn assert_whole(script: Script) {
 
 #[test]
 fn backup_includes_a_group_whose_new_leader_is_not_yet_known() {
-    assert_whole(Script { leaders: [1, 2], outdated: vec![[1, 1]; 3], ..Script::default() });
+    assert_backup_complete(Script {
+        leaders: [1, 2],
+        stale_leaders: vec![[1, 1]; 3],
+        ..Script::default()
+    });
 }
 
 #[test]
 fn backup_counts_the_keys_of_a_moving_group_once() {
-    assert_whole(Script { leaders: [1, 2], later: Some([2, 2]), ..Script::default() });
+    assert_backup_complete(Script {
+        leaders: [1, 2],
+        next_leaders: Some([2, 2]),
+        ..Script::default()
+    });
 }
 
 #[test]
 fn a_backup_waits_while_a_group_has_no_leader() {
-    assert_whole(Script { leaders: [1, 2], refusals: 1, ..Script::default() });
+    assert_backup_complete(Script { leaders: [1, 2], refusals: 1, ..Script::default() });
 }

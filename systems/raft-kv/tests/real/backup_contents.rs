@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use squall_raft_kv::backup;
-use squall_raft_kv::client::{Answer, Client};
+use squall_raft_kv::client::{Client, RedisReply};
 
 use crate::group::Group;
 use crate::redis_server::RedisServer;
@@ -32,9 +32,9 @@ fn connect(address: SocketAddr) -> Client {
 }
 
 #[track_caller]
-fn run(client: &mut Client, line: &str) -> Answer {
-    let answer = client.ask(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>()).unwrap();
-    assert!(!matches!(answer, Answer::Error(_)), "{line}: {answer:?}");
+fn run(client: &mut Client, line: &str) -> RedisReply {
+    let answer = client.call(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>()).unwrap();
+    assert!(!matches!(answer, RedisReply::Error(_)), "{line}: {answer:?}");
     answer
 }
 
@@ -66,10 +66,10 @@ fn fill(address: SocketAddr) {
 }
 
 /// Returns the replies that describe the keys of `fill`, apart from idle times and memory layout.
-fn contents(address: SocketAddr) -> Vec<Answer> {
+fn contents(address: SocketAddr) -> Vec<RedisReply> {
     let (mut client, mut all) = (connect(address), Vec::new());
     let items =
-        |answer| if let Answer::List(items) = answer { items } else { panic!("{answer:?}") };
+        |answer| if let RedisReply::List(items) = answer { items } else { panic!("{answer:?}") };
     for database in DATABASES {
         let mut request = |line: &str| run(&mut client, line);
         request(&format!("SELECT {database}"));
@@ -107,8 +107,8 @@ fn databases_and_streams_survive_a_round_trip_from_redis() {
     let (source, target) = (RedisServer::start(), RedisServer::start());
     let group = Group::start("round-trip");
     // Streams are refused until the leader knows that all members support them.
-    group.ask(0, &["XADD", "ready", "*", "a", "b"]);
-    group.ask(0, &["DEL", "ready"]);
+    group.request_with_retry(0, &["XADD", "ready", "*", "a", "b"]);
+    group.request_with_retry(0, &["DEL", "ready"]);
     fill(source.address);
     let expected = contents(source.address);
     transfer(source.address, group.clients[0]);

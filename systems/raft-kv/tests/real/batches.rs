@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::thread;
 
-use crate::connection::{Connection, words};
+use crate::connection::{Connection, parse_request};
 use crate::group::Group;
 
 const CLIENTS: usize = 6;
@@ -17,9 +17,9 @@ fn integer(response: &[u8]) -> usize {
 /// Adds 1 to the counter with a read and a conditional write.
 fn increment_optimistically(connection: &mut Connection) {
     loop {
-        let value = integer(&connection.ask(&["WATCH n", "GET n"].map(words))[1]);
-        let update = ["MULTI", &format!("SET n {}", value + 1), "EXEC"].map(words);
-        if connection.ask(&update)[2] == b"*1\r\n+OK\r\n" {
+        let value = integer(&connection.pipeline(&["WATCH n", "GET n"].map(parse_request))[1]);
+        let update = ["MULTI", &format!("SET n {}", value + 1), "EXEC"].map(parse_request);
+        if connection.pipeline(&update)[2] == b"*1\r\n+OK\r\n" {
             return;
         }
     }
@@ -33,7 +33,8 @@ fn run_client(address: SocketAddr, client: usize) {
         let commands = values.iter().flat_map(|value| {
             ["INCR n".into(), format!("SET k{client} {value}"), format!("STRLEN k{client}")]
         });
-        let responses = connection.ask(&commands.map(|it| words(&it)).collect::<Vec<_>>());
+        let responses =
+            connection.pipeline(&commands.map(|it| parse_request(&it)).collect::<Vec<_>>());
         let column = |at: usize| responses.chunks(3).map(move |row| integer(&row[at]));
         assert!(column(0).is_sorted_by(|a, b| a < b), "a pipeline takes effect in order");
         assert!(column(2).eq(values.iter().map(String::len)), "a read sees the write before it");
@@ -45,18 +46,18 @@ fn run_client(address: SocketAddr, client: usize) {
 fn concurrent_pipelines_and_transactions_lose_no_update() {
     let mut group = Group::start("batches");
     // `MOVE` is accepted once every member is known to support batches.
-    group.ask(0, &["MOVE", "missing", "1"]);
-    group.ask(0, &["SET", "n", "0"]);
+    group.request_with_retry(0, &["MOVE", "missing", "1"]);
+    group.request_with_retry(0, &["SET", "n", "0"]);
     thread::scope(|scope| {
         for (client, &address) in group.clients.iter().cycle().take(CLIENTS).enumerate() {
             scope.spawn(move || run_client(address, client));
         }
     });
-    (0..3).for_each(|at| group.stop(at));
-    (0..3).for_each(|at| group.go(at));
+    (0..3).for_each(|at| group.stop_member(at));
+    (0..3).for_each(|at| group.start_member(at));
     for at in 0..3 {
-        let total = group.ask(at, &["INCRBY", "n", "0"]);
+        let total = group.request_with_retry(at, &["INCRBY", "n", "0"]);
         let expected = i64::try_from(CLIENTS * ROUNDS * (DEPTH + 1)).unwrap();
-        assert_eq!(total, squall_raft_kv::client::Answer::Number(expected));
+        assert_eq!(total, squall_raft_kv::client::RedisReply::Number(expected));
     }
 }

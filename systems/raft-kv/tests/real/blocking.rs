@@ -1,6 +1,6 @@
 //! Compares blocking list and sorted-set commands with Redis.
 
-use crate::connection::{Connection, Request, words};
+use crate::connection::{Connection, Request, parse_request};
 use crate::group::Group;
 use crate::redis_server::RedisServer;
 
@@ -10,8 +10,8 @@ use crate::redis_server::RedisServer;
 fn blocked_client_receives_the_pushed_element() {
     let peer = RedisServer::start();
     let mut group = Group::new("waiting", &["n1", "n2", "n3"]);
-    (0..3).for_each(|at| group.go(at));
-    group.ask(0, &["SET", "all", "there"]);
+    (0..3).for_each(|at| group.start_member(at));
+    group.request_with_retry(0, &["SET", "all", "there"]);
     for (waits, gives) in [
         ("BLPOP a b 0", "RPUSH b 1 2"),
         ("BRPOP a b 9.5", "RPUSH a 1 2"),
@@ -26,12 +26,12 @@ fn blocked_client_receives_the_pushed_element() {
     ] {
         let told = |[first, second]: [std::net::SocketAddr; 2]| {
             let [mut waiting, mut giving] = [first, second].map(Connection::open);
-            let before: Vec<Request> = ["FLUSHALL", "RPUSH c 7"].map(words).into();
-            let mut told = giving.ask(&before);
+            let before: Vec<Request> = ["FLUSHALL", "RPUSH c 7"].map(parse_request).into();
+            let mut told = giving.pipeline(&before);
             // The next request on the same connection must wait too.
-            waiting.send(&[words(waits), words("DEL a b")]);
-            told.extend(giving.ask(&[words(gives)]));
-            told.extend([waiting.answer("blpop"), waiting.answer("del")]);
+            waiting.send(&[parse_request(waits), parse_request("DEL a b")]);
+            told.extend(giving.pipeline(&[parse_request(gives)]));
+            told.extend([waiting.read_response("blpop"), waiting.read_response("del")]);
             told
         };
         let theirs = told([peer.address; 2]);
@@ -44,14 +44,14 @@ fn blocked_client_receives_the_pushed_element() {
 #[test]
 fn push_within_a_batch_wakes_the_blocked_client() {
     let mut group = Group::new("waking", &["n1"]);
-    group.go(0);
-    group.ask(0, &["SET", "all", "there"]);
+    group.start_member(0);
+    group.request_with_retry(0, &["SET", "all", "there"]);
     let [mut waiting, mut giving] = [group.clients[0]; 2].map(Connection::open);
     for _ in 0..20 {
-        waiting.send(&[words("BLPOP list 30")]);
-        giving.ask(&[words("SET a 1")]);
-        giving.ask(&["SET a 2", "RPUSH list 7", "SET a 3", "SET a 4"].map(words));
-        assert_eq!(waiting.answer("blpop"), b"*2\r\n$4\r\nlist\r\n$1\r\n7\r\n");
+        waiting.send(&[parse_request("BLPOP list 30")]);
+        giving.pipeline(&[parse_request("SET a 1")]);
+        giving.pipeline(&["SET a 2", "RPUSH list 7", "SET a 3", "SET a 4"].map(parse_request));
+        assert_eq!(waiting.read_response("blpop"), b"*2\r\n$4\r\nlist\r\n$1\r\n7\r\n");
     }
 }
 
@@ -60,8 +60,8 @@ fn push_within_a_batch_wakes_the_blocked_client() {
 fn commands_do_not_block_on_errors_or_in_transactions() {
     let peer = RedisServer::start();
     let mut group = Group::new("not-waiting", &["n1"]);
-    group.go(0);
-    group.ask(0, &["SET", "all", "there"]);
+    group.start_member(0);
+    group.request_with_retry(0, &["SET", "all", "there"]);
     let requests: Vec<Request> = [
         "SET text 1",
         "BLPOP text 0",
@@ -77,9 +77,9 @@ fn commands_do_not_block_on_errors_or_in_transactions() {
         "EXEC",
         "BRPOP a 0",
     ]
-    .map(words)
+    .map(parse_request)
     .into();
     let [theirs, ours] =
-        [peer.address, group.clients[0]].map(|it| Connection::open(it).ask(&requests));
+        [peer.address, group.clients[0]].map(|it| Connection::open(it).pipeline(&requests));
     assert_eq!(ours, theirs);
 }

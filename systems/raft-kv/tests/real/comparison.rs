@@ -6,7 +6,7 @@
 use std::env;
 use std::net::SocketAddr;
 
-use crate::connection::{Connection, Request, name_of, words};
+use crate::connection::{Connection, Request, command_name, parse_request};
 use crate::grammar::{Generator, Rules, Step};
 use crate::group::Group;
 use crate::redis_server::RedisServer;
@@ -45,14 +45,14 @@ pub(crate) fn assert_same_events(name: &str, rules: Rules, classes: &[&str]) {
         let events = |addresses: [SocketAddr; 3]| -> Vec<String> {
             let mut clients = clients(addresses, seed);
             let setting = format!("CONFIG SET notify-keyspace-events {classes}");
-            assert_eq!(clients[0].ask(&[words(&setting)]), [b"+OK\r\n"]);
-            let mut subscriber = Connection::speaking(addresses[2], version(seed));
+            assert_eq!(clients[0].pipeline(&[parse_request(&setting)]), [b"+OK\r\n"]);
+            let mut subscriber = Connection::open_with_version(addresses[2], version(seed));
             // The read ensures that the subscriber's member has applied all earlier entries.
-            subscriber.ask(&["GET a", "PSUBSCRIBE __key*"].map(words));
+            subscriber.pipeline(&["GET a", "PSUBSCRIBE __key*"].map(parse_request));
             let events_of = |steps: &Vec<Step>| {
                 execute(&mut clients, steps);
-                clients[0].ask(&[words("PUBLISH __key marker")]);
-                subscriber.messages_until("marker")
+                clients[0].pipeline(&[parse_request("PUBLISH __key marker")]);
+                subscriber.read_messages_until("marker")
             };
             batches.iter().map(events_of).collect()
         };
@@ -73,7 +73,7 @@ fn execute(clients: &mut [Connection; 2], steps: &[Step]) -> Vec<String> {
         clients[client].send(&requests);
         for request in &requests {
             // Without a command name, the connection does not mask or sort anything.
-            let bytes = clients[client].answer("");
+            let bytes = clients[client].read_response("");
             let mut reply = Reply::parse(&mut bytes.as_slice());
             let name = command_of(request);
             if reply.text == "+QUEUED" {
@@ -94,7 +94,7 @@ fn execute(clients: &mut [Connection; 2], steps: &[Step]) -> Vec<String> {
 
 fn start(name: &str) -> (RedisServer, Group) {
     let group = Group::start(name);
-    (0..3).for_each(|at| drop(group.ask(at, &["XADD", "ready", "*", "f", "v"])));
+    (0..3).for_each(|at| drop(group.request_with_retry(at, &["XADD", "ready", "*", "f", "v"])));
     (RedisServer::start(), group)
 }
 
@@ -117,8 +117,8 @@ fn version(seed: u64) -> &'static str {
 
 /// Connects both clients, and deletes all keys.
 fn clients(addresses: [SocketAddr; 3], seed: u64) -> [Connection; 2] {
-    let mut clients = [0, 1].map(|at| Connection::speaking(addresses[at], version(seed)));
-    assert_eq!(clients[0].ask(&[words("FLUSHALL")]), [b"+OK\r\n"]);
+    let mut clients = [0, 1].map(|at| Connection::open_with_version(addresses[at], version(seed)));
+    assert_eq!(clients[0].pipeline(&[parse_request("FLUSHALL")]), [b"+OK\r\n"]);
     clients
 }
 
@@ -132,7 +132,7 @@ fn transcript(steps: &[Step]) -> String {
 fn command_of(request: &Request) -> String {
     let mut names = request.iter().map(|word| String::from_utf8_lossy(word).to_lowercase());
     let timed = names.find(|name| ["xinfo", "xpending", "ttl"].contains(&name.as_str()));
-    timed.unwrap_or_else(|| name_of(request))
+    timed.unwrap_or_else(|| command_name(request))
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]

@@ -33,9 +33,9 @@ impl Connection {
     }
 
     /// Opens a connection with the given RESP version, and discards the `HELLO` response.
-    pub(crate) fn speaking(address: SocketAddr, version: &str) -> Self {
+    pub(crate) fn open_with_version(address: SocketAddr, version: &str) -> Self {
         let mut connection = Self::open(address);
-        connection.ask(&[vec![b"HELLO".to_vec(), version.as_bytes().to_vec()]]);
+        connection.pipeline(&[vec![b"HELLO".to_vec(), version.as_bytes().to_vec()]]);
         connection
     }
 
@@ -53,21 +53,21 @@ impl Connection {
     }
 
     /// Pipelines the requests and returns their responses.
-    pub(crate) fn ask(&mut self, requests: &[Request]) -> Vec<Vec<u8>> {
+    pub(crate) fn pipeline(&mut self, requests: &[Request]) -> Vec<Vec<u8>> {
         self.send(requests);
-        requests.iter().map(|request| self.answer(&name_of(request))).collect()
+        requests.iter().map(|request| self.read_response(&command_name(request))).collect()
     }
 
     /// Reads pub/sub messages up to and including the first one that contains `word`.
-    pub(crate) fn messages_until(&mut self, word: &str) -> String {
+    pub(crate) fn read_messages_until(&mut self, word: &str) -> String {
         let mut heard = String::new();
         while !heard.contains(word) {
-            heard += &self.answer("message").escape_ascii().to_string();
+            heard += &self.read_response("message").escape_ascii().to_string();
         }
         heard
     }
 
-    pub(crate) fn answer(&mut self, name: &str) -> Vec<u8> {
+    pub(crate) fn read_response(&mut self, name: &str) -> Vec<u8> {
         let mut answer = Vec::new();
         self.0.read_until(b'\n', &mut answer).expect("it answers");
         let number: i64 = String::from_utf8_lossy(&answer[1..]).trim_end().parse().unwrap_or(0);
@@ -79,7 +79,7 @@ impl Connection {
             }
             kind @ (b'*' | b'~' | b'%' | b'>') => {
                 let count = if kind == b'%' { 2 * number } else { number };
-                let mut parts: Vec<_> = (0..count).map(|_| self.answer(name)).collect();
+                let mut parts: Vec<_> = (0..count).map(|_| self.read_response(name)).collect();
                 if WITHOUT_ORDER.contains(&name) {
                     parts.sort();
                 }
@@ -98,10 +98,10 @@ impl Connection {
     }
 }
 
-pub(crate) fn name_of(request: &[Vec<u8>]) -> String {
+pub(crate) fn command_name(request: &[Vec<u8>]) -> String {
     String::from_utf8_lossy(&request[0]).to_lowercase()
 }
 
-pub(crate) fn words(line: &str) -> Request {
+pub(crate) fn parse_request(line: &str) -> Request {
     line.split(' ').map(|word| word.as_bytes().to_vec()).collect()
 }

@@ -1,7 +1,7 @@
 //! Numbered databases: comparisons with Redis, blocking commands, and restarts.
 
 use crate::comparison::{assert_same_events, assert_same_responses};
-use crate::connection::{Connection, words};
+use crate::connection::{Connection, parse_request};
 use crate::grammar::Rules;
 use crate::group::Group;
 
@@ -135,19 +135,19 @@ fn blocking_pops_wake_only_for_their_own_database() {
     let group = start("database-pops");
     let mut waiters = [0, 1, 2].map(|database| {
         let mut waiter = select(&group, 1, database);
-        waiter.send(&[words("BLPOP list 60")]);
+        waiter.send(&[parse_request("BLPOP list 60")]);
         waiter
     });
     let popped = |value: &str| format!("*2\r\n$4\r\nlist\r\n$1\r\n{value}\r\n").into_bytes();
     let mut mover = select(&group, 2, 3);
-    mover.ask(&[words("RPUSH list 2")]);
+    mover.pipeline(&[parse_request("RPUSH list 2")]);
     for database in [1, 0] {
-        select(&group, 2, database).ask(&[words(&format!("RPUSH list {database}"))]);
-        assert_eq!(waiters[database].answer("blpop"), popped(&database.to_string()));
+        select(&group, 2, database).pipeline(&[parse_request(&format!("RPUSH list {database}"))]);
+        assert_eq!(waiters[database].read_response("blpop"), popped(&database.to_string()));
     }
     // The first list is still there, and wakes the last client when it moves to its database.
-    assert_eq!(mover.ask(&[words("MOVE list 2")]), [b":1\r\n"]);
-    assert_eq!(waiters[2].answer("blpop"), popped("2"));
+    assert_eq!(mover.pipeline(&[parse_request("MOVE list 2")]), [b":1\r\n"]);
+    assert_eq!(waiters[2].read_response("blpop"), popped("2"));
 }
 
 #[test]
@@ -155,19 +155,20 @@ fn databases_survive_a_restart() {
     let mut group = start("database-restart");
     for database in 0..16 {
         let writes = [format!("SET k {database}"), format!("XADD s 1-{database} f v")];
-        select(&group, database % 3, database).ask(&writes.map(|it| words(&it)));
+        select(&group, database % 3, database).pipeline(&writes.map(|it| parse_request(&it)));
     }
-    select(&group, 0, 3).ask(&["FLUSHDB", "SET new 1 EX 100000", "MOVE new 4"].map(words));
+    select(&group, 0, 3)
+        .pipeline(&["FLUSHDB", "SET new 1 EX 100000", "MOVE new 4"].map(parse_request));
     let state = |group: &Group, at: usize| -> Vec<Vec<u8>> {
-        let reads = ["DBSIZE", "GET k", "TTL new", "XRANGE s - +"].map(words);
-        (0..16).map(|database| select(group, at, database).ask(&reads).concat()).collect()
+        let reads = ["DBSIZE", "GET k", "TTL new", "XRANGE s - +"].map(parse_request);
+        (0..16).map(|database| select(group, at, database).pipeline(&reads).concat()).collect()
     };
     let before = state(&group, 0);
     assert_eq!(before[3], b":0\r\n$-1\r\n:-2\r\n*0\r\n");
     assert!(before[4].starts_with(b":3\r\n$1\r\n4\r\n:a time*1\r\n*2\r\n$3\r\n1-4\r\n"));
     assert!(before[15].starts_with(b":2\r\n$2\r\n15\r\n:-2\r\n"));
-    (0..3).for_each(|at| group.stop(at));
-    (0..3).for_each(|at| group.go(at));
+    (0..3).for_each(|at| group.stop_member(at));
+    (0..3).for_each(|at| group.start_member(at));
     for at in 0..3 {
         await_databases(&group, at);
         assert_eq!(state(&group, at), before);
@@ -182,11 +183,11 @@ fn start(name: &str) -> Group {
 
 /// Waits until a member accepts commands that involve other databases.
 fn await_databases(group: &Group, at: usize) {
-    group.ask(at, &["MOVE", "missing", "1"]);
+    group.request_with_retry(at, &["MOVE", "missing", "1"]);
 }
 
 fn select(group: &Group, at: usize, database: usize) -> Connection {
     let mut connection = Connection::open(group.clients[at]);
-    assert_eq!(connection.ask(&[words(&format!("SELECT {database}"))]), [b"+OK\r\n"]);
+    assert_eq!(connection.pipeline(&[parse_request(&format!("SELECT {database}"))]), [b"+OK\r\n"]);
     connection
 }

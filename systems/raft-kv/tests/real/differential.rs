@@ -10,7 +10,7 @@ use std::time::SystemTime;
 use squall_node::{Random, draw_key};
 
 use crate::collections;
-use crate::connection::{Connection, Request, WITHOUT_ORDER, name_of, words};
+use crate::connection::{Connection, Request, WITHOUT_ORDER, command_name, parse_request};
 use crate::group::Group;
 use crate::redis_server::RedisServer;
 use crate::scripts;
@@ -24,17 +24,18 @@ const REQUESTS: usize = 100;
 fn responses_match_redis() {
     let peer = RedisServer::start();
     let mut group = Group::new("like-redis", &["n1", "n2", "n3"]);
-    (0..3).for_each(|at| group.go(at));
-    group.ask(0, &["SET", "all", "there"]);
+    (0..3).for_each(|at| group.start_member(at));
+    group.request_with_retry(0, &["SET", "all", "there"]);
     let count = env::var("SQUALL_SEQUENCES").ok().and_then(|it| it.parse().ok());
     for sequence in 0..count.unwrap_or(SEQUENCES) {
         let mut random = Random::new(draw_key(sequence, 0x7265_6469, 0, 0));
         let at = usize::try_from(sequence % 3).unwrap();
         let addresses = [peer.address, group.clients[at]];
         let mut requests = vec![vec![b"FLUSHALL".to_vec()]];
-        requests.extend((0..REQUESTS).map(|_| draw(&mut random)));
+        requests.extend((0..REQUESTS).map(|_| random_request(&mut random)));
         let version = if sequence % 2 == 0 { "2" } else { "3" };
-        let [theirs, ours] = addresses.map(|it| Connection::speaking(it, version).ask(&requests));
+        let [theirs, ours] =
+            addresses.map(|it| Connection::open_with_version(it, version).pipeline(&requests));
         for (number, request) in requests.iter().enumerate() {
             let shown = |it: &[u8]| it.escape_ascii().to_string();
             let told = |at: usize| {
@@ -43,12 +44,12 @@ fn responses_match_redis() {
             };
             // C leaves the conversion of 2^63 to an integer undefined. squall saturates.
             let is_saturated =
-                name_of(request) == "eval" && ours[number] == b":9223372036854775807\r\n";
+                command_name(request) == "eval" && ours[number] == b":9223372036854775807\r\n";
             let wrapped = b":-9223372036854775808\r\n";
             assert!(
                 ours[number] == theirs[number] || is_saturated && theirs[number] == wrapped,
                 "sequence {sequence}, {}: {}, and not as Redis:\n{}",
-                name_of(request),
+                command_name(request),
                 shown(&ours[number]),
                 (0..=number).map(told).collect::<Vec<_>>().join("\n")
             );
@@ -62,31 +63,33 @@ fn responses_match_redis() {
 fn transactions_match_redis() {
     let peer = RedisServer::start();
     let mut group = Group::new("transactions", &["n1", "n2"]);
-    (0..2).for_each(|at| group.go(at));
-    group.ask(0, &["SET", "all", "there"]);
+    (0..2).for_each(|at| group.start_member(at));
+    group.request_with_retry(0, &["SET", "all", "there"]);
     let mut random = Random::new(draw_key(0, 0x6d75_6c74, 0, 0));
     let mut clients = [0, 1].map(|at| [peer.address, group.clients[at]].map(Connection::open));
     let (mut said, mut given_up) = (Vec::new(), 0);
     let mut ask = |at: usize, requests: &[Request]| {
-        let [theirs, ours] = clients[at].each_mut().map(|client| client.ask(requests).concat());
+        let [theirs, ours] =
+            clients[at].each_mut().map(|client| client.pipeline(requests).concat());
         said.push(format!("{at}: {requests:?} {}", theirs.escape_ascii()));
         assert!(ours == theirs, "{}, and not as Redis:\n{}", ours.escape_ascii(), said.join("\n"));
         theirs
     };
-    ask(0, &[words("FLUSHALL")]);
+    ask(0, &[parse_request("FLUSHALL")]);
     for _ in 0..300 {
         let mut draw = || loop {
             let line = pick(&mut random, PLAIN);
             // Skip commands that list keys, because their order differs.
             if !["KEYS", "SCAN"].iter().any(|name| line.starts_with(name)) {
-                return fill(&mut random, line);
+                return fill_template(&mut random, line);
             }
         };
         let watch = vec![b"WATCH".to_vec(), draw().get(1).cloned().unwrap_or_default()];
         // The `GET` is pipelined, and must wait for the `WATCH` to complete.
-        ask(0, &[watch, words("GET a")]);
+        ask(0, &[watch, parse_request("GET a")]);
         ask(1, &[draw()]);
-        let answer = ask(0, &[words("MULTI"), draw(), draw(), draw(), words("EXEC")]);
+        let answer =
+            ask(0, &[parse_request("MULTI"), draw(), draw(), draw(), parse_request("EXEC")]);
         given_up += usize::from(answer.ends_with(b"*-1\r\n"));
     }
     assert!((10..200).contains(&given_up), "{given_up}");
@@ -98,26 +101,26 @@ fn transactions_match_redis() {
 fn keyspace_events_match_redis() {
     let peer = RedisServer::start();
     let mut group = Group::new("events", &["n1", "n2"]);
-    (0..2).for_each(|at| group.go(at));
-    group.ask(0, &["SET", "all", "there"]);
+    (0..2).for_each(|at| group.start_member(at));
+    group.request_with_retry(0, &["SET", "all", "there"]);
     let count = env::var("SQUALL_SEQUENCES").ok().and_then(|it| it.parse().ok());
     for sequence in 0..count.unwrap_or(SEQUENCES) / 3 {
         let mut random = Random::new(draw_key(sequence, 0x6576_656e, 0, 0));
         // Skip `SPOP`, which picks a random member.
-        let is_certain = |request: &Request| name_of(request) != "spop";
-        let requests = (0..REQUESTS).map(|_| draw(&mut random)).filter(is_certain);
-        let requests: Vec<_> = requests.flat_map(|it| [it, words("SET mark 1")]).collect();
+        let is_certain = |request: &Request| command_name(request) != "spop";
+        let requests = (0..REQUESTS).map(|_| random_request(&mut random)).filter(is_certain);
+        let requests: Vec<_> = requests.flat_map(|it| [it, parse_request("SET mark 1")]).collect();
         let classes = pick(&mut random, &["KA", "EA", "E$l", "K$gz", "K$hs"]);
         let version = if sequence % 2 == 0 { "2" } else { "3" };
         let heard = |[asked, listened]: [SocketAddr; 2]| {
             let mut giving = Connection::open(asked);
             let classes = format!("CONFIG SET notify-keyspace-events {classes}");
-            giving.ask(&["FLUSHALL", &classes].map(words));
-            let mut hearing = Connection::speaking(listened, version);
+            giving.pipeline(&["FLUSHALL", &classes].map(parse_request));
+            let mut hearing = Connection::open_with_version(listened, version);
             // The read ensures that the subscriber's member has applied all earlier entries.
-            hearing.ask(&["GET a", "PSUBSCRIBE __key*"].map(words));
-            giving.ask(&requests);
-            (0..requests.len() / 2).map(|_| hearing.messages_until("mark")).collect::<Vec<_>>()
+            hearing.pipeline(&["GET a", "PSUBSCRIBE __key*"].map(parse_request));
+            giving.pipeline(&requests);
+            (0..requests.len() / 2).map(|_| hearing.read_messages_until("mark")).collect::<Vec<_>>()
         };
         let [theirs, ours] = [[peer.address; 2], [group.clients[0], group.clients[1]]].map(heard);
         for (at, (ours, theirs)) in ours.iter().zip(&theirs).enumerate() {
@@ -132,10 +135,11 @@ fn keyspace_events_match_redis() {
 fn connection_commands_are_queued_in_a_transaction() {
     let peer = RedisServer::start();
     let group = Group::start("queued");
-    group.ask(0, &["SET", "all", "there"]);
+    group.request_with_retry(0, &["SET", "all", "there"]);
     for script in ["PING", "PING hi,SET k 1,ECHO x,GET k,PING", "UNWATCH,SELECT 0,INCR k"] {
-        let requests: Vec<_> = format!("MULTI,{script},EXEC").split(',').map(words).collect();
-        let ask = |address| Connection::open(address).ask(&requests).concat();
+        let requests: Vec<_> =
+            format!("MULTI,{script},EXEC").split(',').map(parse_request).collect();
+        let ask = |address| Connection::open(address).pipeline(&requests).concat();
         let [theirs, ours] = [peer.address, group.clients[1]].map(ask);
         assert_eq!(ours.escape_ascii().to_string(), theirs.escape_ascii().to_string());
     }
@@ -151,39 +155,39 @@ fn pick<'a, T>(random: &mut Random, from: &'a [T]) -> &'a T {
 ///
 /// `H`, `I`, `S` and `Z` are keys that usually hold hashes, lists, sets and sorted sets. `M` is a
 /// member and `R` is a score.
-fn draw(random: &mut Random) -> Request {
+fn random_request(random: &mut Random) -> Request {
     let line = match random.below(19) {
-        16 => return scripts::wrap(draw_once(random)),
-        17 | 18 => return draw_script(random),
+        16 => return scripts::wrap_in_script(random_deterministic_request(random)),
+        17 | 18 => return random_script(random),
         0 => pick(random, WRONG),
         1..=3 => pick(random, TIMED),
         4..=7 => pick(random, PLAIN),
         _ => pick(random, collections::REQUESTS),
     };
-    fill(random, line)
+    fill_template(random, line)
 }
 
 /// Returns a request whose response has a fixed order, and no time.
-fn draw_once(random: &mut Random) -> Request {
+fn random_deterministic_request(random: &mut Random) -> Request {
     loop {
         let lines = *pick(random, &[PLAIN, collections::REQUESTS]);
         let line = pick(random, lines);
-        let request = fill(random, line);
-        if !WITHOUT_ORDER.contains(&name_of(&request).as_str()) {
+        let request = fill_template(random, line);
+        if !WITHOUT_ORDER.contains(&command_name(&request).as_str()) {
             return request;
         }
     }
 }
 
-fn draw_script(random: &mut Random) -> Request {
+fn random_script(random: &mut Random) -> Request {
     let (source, arguments) = pick(random, scripts::SCRIPTS);
-    let mut request = fill(random, &format!("EVAL {arguments}"));
+    let mut request = fill_template(random, &format!("EVAL {arguments}"));
     request.insert(1, source.as_bytes().to_vec());
     request
 }
 
-fn fill(random: &mut Random, line: &str) -> Request {
-    let mut request = words(line);
+fn fill_template(random: &mut Random, line: &str) -> Request {
+    let mut request = parse_request(line);
     for word in request.iter_mut().skip(1) {
         *word = match word.as_slice() {
             b"K" => pick(random, KEYS).to_vec(),
@@ -192,7 +196,7 @@ fn fill(random: &mut Random, line: &str) -> Request {
             // Floats use separate keys that are never appended to, because squall limits their
             // number of digits.
             b"F" => pick(random, &[b"f1", b"f2"]).to_vec(),
-            b"D" => decimal(random).into_bytes(),
+            b"D" => random_decimal(random).into_bytes(),
             b"P" => pick(random, PATTERNS).to_vec(),
             b"H" => pick(random, &[b"h1", b"h2"]).to_vec(),
             b"I" => pick(random, &[b"l1", b"l2"]).to_vec(),
@@ -202,8 +206,8 @@ fn fill(random: &mut Random, line: &str) -> Request {
             b"R" => pick(random, collections::SCORES).as_bytes().to_vec(),
             b"T" => pick(random, &["1000", "20000"]).as_bytes().to_vec(),
             // Use a future time: Redis counts a key even if it was set with an expiry in the past.
-            b"L" => time(5_000).into_bytes(),
-            b"A" => time(*pick(random, &[-100, 5_000, 9_000])).into_bytes(),
+            b"L" => unix_time(5_000).into_bytes(),
+            b"A" => unix_time(*pick(random, &[-100, 5_000, 9_000])).into_bytes(),
             _ => continue,
         };
     }
@@ -211,7 +215,7 @@ fn fill(random: &mut Random, line: &str) -> Request {
 }
 
 /// Returns a random decimal number.
-fn decimal(random: &mut Random) -> String {
+fn random_decimal(random: &mut Random) -> String {
     let places = u32::try_from(random.below(16)).expect("few");
     let (whole, part) = (random.below(10_u64.pow(places / 2)), random.below(10_u64.pow(places)));
     let sign = pick(random, &["", "-", "+"]);
@@ -224,7 +228,7 @@ fn decimal(random: &mut Random) -> String {
 
 /// Returns a Unix time: negative `seconds` count from the start of today, and others from two days
 /// later.
-fn time(seconds: i64) -> String {
+fn unix_time(seconds: i64) -> String {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
     let day = i64::try_from(now.as_secs() / 86_400).unwrap() * 86_400;
     // This keeps each time firmly in the past or the future, whenever the test runs.

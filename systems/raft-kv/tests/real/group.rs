@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use squall_raft_kv::client::{Answer, Client};
+use squall_raft_kv::client::{Client, RedisReply};
 use squall_raft_kv::server::serve;
 use squall_tcp::{Options, Peer, ServeError};
 
@@ -17,28 +17,28 @@ use crate::ports::free_address;
 const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(crate) struct Group {
-    pub(crate) folder: PathBuf,
+    pub(crate) dir: PathBuf,
     peers: Vec<Peer>,
     pub(crate) clients: Vec<SocketAddr>,
-    running: Vec<Option<Running>>,
+    running: Vec<Option<RunningMember>>,
 }
 
-struct Running {
+struct RunningMember {
     stop: Arc<AtomicBool>,
-    outcome: JoinHandle<Result<(), ServeError>>,
+    thread: JoinHandle<Result<(), ServeError>>,
 }
 
 impl Group {
     /// Creates a group of three members and starts them all.
     pub(crate) fn start(name: &str) -> Self {
         let mut group = Self::new(name, &["n0", "n1", "n2"]);
-        (0..3).for_each(|at| group.go(at));
+        (0..3).for_each(|at| group.start_member(at));
         group
     }
 
     /// Creates a group without starting any members.
     pub(crate) fn new(name: &str, members: &[&str]) -> Self {
-        let folder = tempfile::TempDir::with_prefix(name).expect("a temporary directory").keep();
+        let dir = tempfile::TempDir::with_prefix(name).expect("a temporary directory").keep();
         let free: Vec<SocketAddr> = (0..2 * members.len()).map(|_| free_address()).collect();
         let (inside, clients) = free.split_at(members.len());
         let peer = |(name, address): (&&str, &SocketAddr)| Peer {
@@ -47,20 +47,20 @@ impl Group {
         };
         let peers = members.iter().zip(inside).map(peer).collect();
         let running = members.iter().map(|_| None).collect();
-        Self { folder, peers, clients: clients.to_vec(), running }
+        Self { dir, peers, clients: clients.to_vec(), running }
     }
 
-    pub(crate) fn data(&self, at: usize) -> PathBuf {
-        self.folder.join(&self.peers[at].name)
+    pub(crate) fn data_dir(&self, at: usize) -> PathBuf {
+        self.dir.join(&self.peers[at].name)
     }
 
     /// Starts or restarts a member.
-    pub(crate) fn go(&mut self, at: usize) {
+    pub(crate) fn start_member(&mut self, at: usize) {
         let options = Options {
             members: self.peers.clone(),
             me: at,
             clients: self.clients[at],
-            data: self.data(at),
+            data: self.data_dir(at),
             recovers: false,
             trace: None,
             fail_sync: None,
@@ -69,29 +69,29 @@ impl Group {
         let stop = Arc::new(AtomicBool::new(false));
         let is_over = Arc::clone(&stop);
         let outcome = thread::spawn(move || serve(options, &is_over));
-        self.running[at] = Some(Running { stop, outcome });
+        self.running[at] = Some(RunningMember { stop, thread: outcome });
     }
 
-    pub(crate) fn stop(&mut self, at: usize) {
+    pub(crate) fn stop_member(&mut self, at: usize) {
         if let Some(running) = self.running[at].take() {
             running.stop.store(true, Ordering::Relaxed);
-            running.outcome.join().unwrap().unwrap();
+            running.thread.join().unwrap().unwrap();
         }
     }
 
     /// Waits for a member to stop by itself, and returns its error message.
-    pub(crate) fn reason(&mut self, at: usize) -> String {
+    pub(crate) fn wait_for_error(&mut self, at: usize) -> String {
         let running = self.running[at].take().unwrap();
-        until("it stops by itself", || running.outcome.is_finished().then_some(()));
-        running.outcome.join().unwrap().unwrap_err().to_string()
+        wait_until("it stops by itself", || running.thread.is_finished().then_some(()));
+        running.thread.join().unwrap().unwrap_err().to_string()
     }
 
     /// Retries a request to a member until the response is not an error.
-    pub(crate) fn ask(&self, at: usize, parts: &[&str]) -> Answer {
+    pub(crate) fn request_with_retry(&self, at: usize, parts: &[&str]) -> RedisReply {
         let bytes: Vec<&[u8]> = parts.iter().map(|part| part.as_bytes()).collect();
-        until(&parts.join(" "), || {
-            let answer = Client::connect(self.clients[at], PATIENCE).ok()?.ask(&bytes).ok()?;
-            Some(answer).filter(|answer| !matches!(answer, Answer::Error(_)))
+        wait_until(&parts.join(" "), || {
+            let answer = Client::connect(self.clients[at], PATIENCE).ok()?.call(&bytes).ok()?;
+            Some(answer).filter(|answer| !matches!(answer, RedisReply::Error(_)))
         })
     }
 }
@@ -100,13 +100,13 @@ impl Drop for Group {
     fn drop(&mut self) {
         for running in self.running.iter_mut().filter_map(Option::take) {
             running.stop.store(true, Ordering::Relaxed);
-            running.outcome.join().ok();
+            running.thread.join().ok();
         }
-        fs::remove_dir_all(&self.folder).ok();
+        fs::remove_dir_all(&self.dir).ok();
     }
 }
 
-pub(crate) fn until<T>(what: &str, mut done: impl FnMut() -> Option<T>) -> T {
+pub(crate) fn wait_until<T>(what: &str, mut done: impl FnMut() -> Option<T>) -> T {
     let begun = Instant::now();
     loop {
         if let Some(done) = done() {
@@ -118,7 +118,7 @@ pub(crate) fn until<T>(what: &str, mut done: impl FnMut() -> Option<T>) -> T {
 }
 
 /// Copies the files in a directory.
-pub(crate) fn copy(from: &Path, to: &Path) {
+pub(crate) fn copy_dir(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for file in fs::read_dir(from).unwrap().map(Result::unwrap) {
         fs::copy(file.path(), to.join(file.file_name())).unwrap();

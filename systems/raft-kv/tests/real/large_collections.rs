@@ -3,7 +3,7 @@
 
 use squall_node::Random;
 
-use crate::connection::{Connection, words};
+use crate::connection::{Connection, parse_request};
 use crate::group::Group;
 use crate::redis_server::RedisServer;
 
@@ -44,7 +44,7 @@ const REQUESTS: &[&str] = &[
     "GETRANGE text ~# -1",
 ];
 
-fn fill(template: &str, random: &mut Random) -> String {
+fn fill_template(template: &str, random: &mut Random) -> String {
     let part = |c| match c {
         '#' => random.below(SIZE).to_string(),
         '~' => random.below(5).to_string(),
@@ -58,7 +58,7 @@ fn fill(template: &str, random: &mut Random) -> String {
 #[ignore = "needs redis-server"]
 fn large_collections_match_redis() {
     let (peer, group) = (RedisServer::start(), Group::start("large"));
-    group.ask(0, &["SET", "all", "there"]);
+    group.request_with_retry(0, &["SET", "all", "there"]);
     let mut random = Random::new(1);
     let mut lines: Vec<_> = [
         ("ZADD z", " # m#", SIZE),
@@ -68,17 +68,20 @@ fn large_collections_match_redis() {
         ("RPUSH l", " m# e~", SIZE / 2),
     ]
     .map(|(command, element, count)| {
-        fill(&(command.to_owned() + &element.repeat(usize::try_from(count).unwrap())), &mut random)
+        fill_template(
+            &(command.to_owned() + &element.repeat(usize::try_from(count).unwrap())),
+            &mut random,
+        )
     })
     .into();
     for _ in 0..1_000 {
         let template = random.pick(REQUESTS).unwrap();
-        lines.push(fill(template, &mut random));
+        lines.push(fill_template(template, &mut random));
     }
     let mut clients = [peer.address, group.clients[0]].map(Connection::open);
     for batch in lines.chunks(20) {
-        let requests: Vec<_> = batch.iter().map(|line| words(line)).collect();
-        let [theirs, ours] = clients.each_mut().map(|client| client.ask(&requests));
+        let requests: Vec<_> = batch.iter().map(|line| parse_request(line)).collect();
+        let [theirs, ours] = clients.each_mut().map(|client| client.pipeline(&requests));
         for (line, (theirs, ours)) in batch.iter().zip(theirs.iter().zip(&ours)) {
             assert!(ours == theirs, "{line:.80}: {:.200}", ours.escape_ascii().to_string());
         }

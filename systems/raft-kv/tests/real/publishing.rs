@@ -1,28 +1,29 @@
 //! Publish/subscribe across members.
 
-use crate::connection::{Connection, words};
-use crate::group::{Group, until};
+use crate::connection::{Connection, parse_request};
+use crate::group::{Group, wait_until};
 
 #[test]
 fn subscribers_of_all_members_are_reached_and_counted() {
     let mut group = Group::start("publishing");
-    group.ask(0, &["SET", "all", "there"]);
+    group.request_with_retry(0, &["SET", "all", "there"]);
     let [mut publisher, mut first, mut second] =
         [0, 1, 2].map(|at| Connection::open(group.clients[at]));
-    first.ask(&[words("SUBSCRIBE news")]);
-    second.ask(&[words("SUBSCRIBE news")]);
+    first.pipeline(&[parse_request("SUBSCRIBE news")]);
+    second.pipeline(&[parse_request("SUBSCRIBE news")]);
     let mut expect = |count: usize| {
         let expected = format!("*2\r\n$4\r\nnews\r\n:{count}\r\n").into_bytes();
-        until(&format!("{count} subscribers"), || {
-            (publisher.ask(&[words("PUBSUB NUMSUB news")])[0] == expected).then_some(())
+        wait_until(&format!("{count} subscribers"), || {
+            (publisher.pipeline(&[parse_request("PUBSUB NUMSUB news")])[0] == expected)
+                .then_some(())
         });
     };
     expect(2);
-    group.ask(0, &["PUBLISH", "news", "hello"]);
+    group.request_with_retry(0, &["PUBLISH", "news", "hello"]);
     for subscriber in [&mut first, &mut second] {
-        assert!(subscriber.messages_until("hello").contains("message"));
+        assert!(subscriber.read_messages_until("hello").contains("message"));
     }
-    group.stop(2);
+    group.stop_member(2);
     expect(1);
     drop(first);
     expect(0);

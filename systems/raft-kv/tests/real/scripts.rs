@@ -3,7 +3,7 @@
 use crate::connection::Request;
 
 /// Returns a script that makes a request and returns its response.
-pub(crate) fn wrap(request: Request) -> Request {
+pub(crate) fn wrap_in_script(request: Request) -> Request {
     let script = ["EVAL", "return redis.call(unpack(ARGV))", "0"];
     script.iter().map(|word| word.as_bytes().to_vec()).chain(request).collect()
 }

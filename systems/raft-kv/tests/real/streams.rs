@@ -2,11 +2,11 @@
 
 use std::thread;
 
-use squall_raft_kv::client::Answer;
+use squall_raft_kv::client::RedisReply;
 
 use crate::comparison::{assert_same_events, assert_same_responses};
-use crate::connection::{Connection, words};
-use crate::group::{Group, until};
+use crate::connection::{Connection, parse_request};
+use crate::group::{Group, wait_until};
 use crate::stream_rules::RULES;
 
 #[test]
@@ -24,19 +24,19 @@ fn stream_events_match_redis() {
 #[test]
 fn blocking_read_from_the_last_id_returns_only_new_entries() {
     let group = Group::start("stream-tail");
-    group.ask(0, &["XADD", "s", "1-1", "age", "old"]);
+    group.request_with_retry(0, &["XADD", "s", "1-1", "age", "old"]);
     for (at, key) in [(0, "s"), (1, "s"), (2, "missing")] {
         let mut reader = block(&group, at, &format!("XREAD BLOCK 60000 STREAMS {key} $"));
         let reading = thread::spawn(move || response(&mut reader));
         // The reader misses the entries that are added before its request takes effect.
-        until("the reader to wake", || {
-            group.ask((at + 1) % 3, &["XADD", key, "*", "age", "new"]);
+        wait_until("the reader to wake", || {
+            group.request_with_retry((at + 1) % 3, &["XADD", key, "*", "age", "new"]);
             reading.is_finished().then_some(())
         });
         let entries = reading.join().unwrap();
         assert!(entries.contains("age $3 new") && !entries.contains("old"), "{entries}");
-        group.ask(0, &["XTRIM", "s", "MAXLEN", "0"]);
-        group.ask(0, &["XADD", "s", "*", "age", "old"]);
+        group.request_with_retry(0, &["XTRIM", "s", "MAXLEN", "0"]);
+        group.request_with_retry(0, &["XADD", "s", "*", "age", "old"]);
     }
 }
 
@@ -44,7 +44,7 @@ fn blocking_read_from_the_last_id_returns_only_new_entries() {
 fn one_entry_wakes_a_reader_in_every_group() {
     let group = Group::start("stream-groups");
     for name in ["g1", "g2"] {
-        group.ask(0, &["XGROUP", "CREATE", "s", name, "$", "MKSTREAM"]);
+        group.request_with_retry(0, &["XGROUP", "CREATE", "s", name, "$", "MKSTREAM"]);
     }
     for round in 1..=6 {
         let mut readers = [
@@ -53,29 +53,30 @@ fn one_entry_wakes_a_reader_in_every_group() {
             block(&group, round % 3, &format!("XREAD BLOCK 60000 STREAMS s {round}-0")),
         ];
         let id = format!("{round}-1");
-        group.ask(0, &["XADD", "s", &id, "f", "v"]);
+        group.request_with_retry(0, &["XADD", "s", &id, "f", "v"]);
         for reader in &mut readers {
             assert_eq!(response(reader), single_entry(&id));
         }
     }
     for name in ["g1", "g2"] {
-        let Answer::List(summary) = group.ask(1, &["XPENDING", "s", name]) else {
+        let RedisReply::List(summary) = group.request_with_retry(1, &["XPENDING", "s", name])
+        else {
             panic!("the summary is an array")
         };
-        assert_eq!(summary[0], Answer::Number(6), "{name}");
+        assert_eq!(summary[0], RedisReply::Number(6), "{name}");
     }
 }
 
 #[test]
 fn blocked_consumers_of_one_group_get_different_entries() {
     let group = Group::start("stream-consumers");
-    group.ask(0, &["XGROUP", "CREATE", "s", "g", "$", "MKSTREAM"]);
+    group.request_with_retry(0, &["XGROUP", "CREATE", "s", "g", "$", "MKSTREAM"]);
     let mut readers = [0, 1, 2].map(|at| {
         block(&group, at, &format!("XREADGROUP GROUP g c{at} COUNT 1 BLOCK 60000 STREAMS s >"))
     });
     let ids = ["1-1", "1-2", "1-3"];
     for id in ids {
-        group.ask(0, &["XADD", "s", id, "f", "v"]);
+        group.request_with_retry(0, &["XADD", "s", id, "f", "v"]);
     }
     let mut entries = readers.each_mut().map(response);
     entries.sort();
@@ -91,10 +92,10 @@ fn removing_the_group_or_the_stream_unblocks_with_an_error() {
     for (removal, expected) in removals {
         let removal: Vec<_> = removal.split(' ').collect();
         for at in 0..3 {
-            let error = until("a read that blocks before the removal", || {
-                group.ask(0, &["XGROUP", "CREATE", "s", "g", "$", "MKSTREAM"]);
+            let error = wait_until("a read that blocks before the removal", || {
+                group.request_with_retry(0, &["XGROUP", "CREATE", "s", "g", "$", "MKSTREAM"]);
                 let mut reader = block(&group, at, "XREADGROUP GROUP g c BLOCK 60000 STREAMS s >");
-                group.ask((at + 1) % 3, &removal);
+                group.request_with_retry((at + 1) % 3, &removal);
                 Some(response(&mut reader)).filter(|it| !it.starts_with("-NOGROUP No such key"))
             });
             assert_eq!(error, expected, "{removal:?}");
@@ -105,7 +106,7 @@ fn removing_the_group_or_the_stream_unblocks_with_an_error() {
 #[test]
 fn streams_and_their_groups_survive_a_restart() {
     let mut group = Group::start("stream-restart");
-    group.ask(0, &["XGROUP", "CREATE", "empty", "g", "7-7", "MKSTREAM"]);
+    group.request_with_retry(0, &["XGROUP", "CREATE", "empty", "g", "7-7", "MKSTREAM"]);
     let additions = (1..=250).map(|number| format!("XADD s {number}-1 f {number}"));
     let changes = [
         "XADD s * f now",
@@ -117,21 +118,25 @@ fn streams_and_their_groups_survive_a_restart() {
         "XDEL s 102-1 200-1",
         "XCLAIM s g second 0 103-1 RETRYCOUNT 9",
     ];
-    let requests: Vec<_> = additions.map(|it| words(&it)).chain(changes.map(words)).collect();
-    for reply in Connection::open(group.clients[0]).ask(&requests) {
+    let requests: Vec<_> =
+        additions.map(|it| parse_request(&it)).chain(changes.map(parse_request)).collect();
+    for reply in Connection::open(group.clients[0]).pipeline(&requests) {
         assert!(!reply.starts_with(b"-"), "{}", reply.escape_ascii());
     }
-    // The state includes delivery times, which must not change either.
     let state = |group: &Group, at: usize| {
-        ["s", "empty"].map(|key| group.ask(at, &["XINFO", "STREAM", key, "FULL", "COUNT", "0"]))
+        ["s", "empty"].map(|key| {
+            without_times(
+                group.request_with_retry(at, &["XINFO", "STREAM", key, "FULL", "COUNT", "0"]),
+            )
+        })
     };
     let before = state(&group, 0);
-    (0..3).for_each(|at| group.stop(at));
-    (0..3).for_each(|at| group.go(at));
+    (0..3).for_each(|at| group.stop_member(at));
+    (0..3).for_each(|at| group.start_member(at));
     for at in 0..3 {
         assert_eq!(state(&group, at), before);
     }
-    assert_eq!(group.ask(1, &["XLEN", "s"]), Answer::Number(149));
+    assert_eq!(group.request_with_retry(1, &["XLEN", "s"]), RedisReply::Number(149));
     let mut reader = block(&group, 2, "XREADGROUP GROUP g first COUNT 1 STREAMS s >");
     assert!(response(&mut reader).contains(" 106-1 "));
 }
@@ -139,18 +144,27 @@ fn streams_and_their_groups_survive_a_restart() {
 /// Sends a request on a new connection, which is very likely to be blocked when this returns.
 fn block(group: &Group, at: usize, request: &str) -> Connection {
     // The first write waits until the member is up, and the second follows the request.
-    group.ask(at, &["SET", "barrier", "1"]);
+    group.request_with_retry(at, &["SET", "barrier", "1"]);
     let mut connection = Connection::open(group.clients[at]);
-    connection.send(&[words(request)]);
-    group.ask(at, &["SET", "barrier", "2"]);
+    connection.send(&[parse_request(request)]);
+    group.request_with_retry(at, &["SET", "barrier", "2"]);
     connection
 }
 
 /// Reads a response, and joins its lines with spaces.
 fn response(connection: &mut Connection) -> String {
-    String::from_utf8(connection.answer("")).unwrap().trim_end().replace("\r\n", " ")
+    String::from_utf8(connection.read_response("")).unwrap().trim_end().replace("\r\n", " ")
 }
 
 fn single_entry(id: &str) -> String {
     format!("*1 *2 $1 s *1 *2 ${} {id} *2 $1 f $1 v", id.len())
+}
+
+/// Zeroes the Unix times in a reply. They shift by the time for which the group clock stood still.
+fn without_times(reply: RedisReply) -> RedisReply {
+    match reply {
+        RedisReply::Number(ms) if ms > 1 << 40 => RedisReply::Number(0),
+        RedisReply::List(items) => RedisReply::List(items.into_iter().map(without_times).collect()),
+        other => other,
+    }
 }

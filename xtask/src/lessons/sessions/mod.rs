@@ -10,8 +10,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use self::project::{LANGUAGES, Libraries, Project};
-use super::{Check, Lesson, Sandbox, all, lessons, shown};
-use crate::measure::{Scratch, squall};
+use super::{Check, Lesson, Sandbox, load_lessons, run_checks, transcripts};
+use crate::measure::{ScratchDir, build_release_binary};
 use crate::{Error, root};
 
 /// The options of `cargo xtask sessions`.
@@ -51,25 +51,25 @@ pub struct Options {
 pub fn run(options: &Options) -> Result<bool, Error> {
     let squall = match options.bin.as_ref().and_then(|bin| std::path::absolute(bin).ok()) {
         Some(squall) => squall,
-        None => squall()?,
+        None => build_release_binary()?,
     };
-    let place = Sandbox { squall, scratch: Scratch::new("sessions")? };
+    let place = Sandbox { squall, scratch: ScratchDir::new("sessions")? };
     let libraries = Libraries::new();
-    let sessions = sessions(&options.sessions)?;
+    let sessions = load_sessions(&options.sessions)?;
     let mut checks = VecDeque::new();
     for session in &sessions {
         if !options.containers {
-            let run = Box::new(|| shown::prove(&place, session, false));
+            let run = Box::new(|| transcripts::check_transcript(&place, session, false));
             checks.push_back(Check { name: format!("{} text", session.name), run });
         }
         for language in LANGUAGES {
-            let project = Project { place: &place, libraries: &libraries, session, language };
+            let project = Project { sandbox: &place, libraries: &libraries, session, language };
             if options.lang.as_ref().is_some_and(|only| only != language) {
                 continue;
             } else if options.containers {
-                checks.extend(containers::check(project));
+                checks.extend(containers::deployment_check(project));
             } else {
-                checks.push_back(project.check("types", Project::check_types));
+                checks.push_back(project.new_check("types", Project::check_types));
                 checks.extend(stars::checks(project, options)?);
             }
         }
@@ -79,11 +79,11 @@ pub fn run(options: &Options) -> Result<bool, Error> {
     if checks.is_empty() {
         return Err(Error::Usage("no check matches these options".into()));
     }
-    all(checks, options.jobs.max(1))
+    run_checks(checks, options.jobs.max(1))
 }
 
 /// Returns the sessions with these short names, or all of them, in order.
-fn sessions(names: &[String]) -> Result<Vec<Lesson>, Error> {
+fn load_sessions(names: &[String]) -> Result<Vec<Lesson>, Error> {
     let home = root().join("lessons/projects");
     let entries = fs::read_dir(&home).map_err(|error| Error::Io(home.display().to_string(), error));
     let mut sessions = Vec::new();
@@ -93,7 +93,7 @@ fn sessions(names: &[String]) -> Result<Vec<Lesson>, Error> {
             entries.any(|it| it.file_name().to_string_lossy().starts_with(&format!("{name}-")))
         };
         if names.is_empty() || names.iter().any(has) {
-            sessions.extend(lessons(&project)?);
+            sessions.extend(load_lessons(&project)?);
         }
     }
     sessions.retain(|it| {

@@ -6,7 +6,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use crate::lessons::{Check, Complaint, Lesson, Sandbox, read};
+use crate::lessons::{Check, CheckFailure, Lesson, Sandbox, read_file};
 use crate::measure::Program;
 use crate::{Error, root};
 
@@ -21,7 +21,7 @@ impl Libraries {
     }
 
     /// Links a language's libraries into `folder`, after installing them if necessary.
-    fn link(&self, language: &str, folder: &Path) -> Result<(), Error> {
+    fn link(&self, language: &str, dir: &Path) -> Result<(), Error> {
         let (manifest, name, install) = match language {
             "python" => (
                 "requirements.txt",
@@ -31,24 +31,24 @@ impl Libraries {
             _ => ("package.json", "node_modules", "npm install --silent"),
         };
         let _turn = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let wanted = read(&folder.join(manifest))?;
+        let wanted = read_file(&dir.join(manifest))?;
         let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(&wanted);
         let home = root().join(format!("target/sessions/{language}-{hash:016x}"));
         let record = home.join("installed");
         if !record.exists() {
             fs::remove_dir_all(&home).ok();
-            write(&home.join(manifest), &wanted)?;
+            write_file(&home.join(manifest), &wanted)?;
             let install = Program::new("sh").args(["-c", install]).env("PYTHONPATH", "");
-            install.in_folder(&home).run_checked()?;
-            write(&record, &wanted)?;
+            install.current_dir(&home).run_checked()?;
+            write_file(&record, &wanted)?;
         }
         // A learner's first check leaves a lock file behind, which the Docker build then uses.
-        fs::copy(home.join("package-lock.json"), folder.join("package-lock.json")).ok();
-        symlink(home.join(name), folder.join(name)).map_err(|it| Error::Io(name.to_owned(), it))
+        fs::copy(home.join("package-lock.json"), dir.join("package-lock.json")).ok();
+        symlink(home.join(name), dir.join(name)).map_err(|it| Error::Io(name.to_owned(), it))
     }
 }
 
-pub(super) fn write(path: &Path, text: &str) -> Result<(), Error> {
+pub(super) fn write_file(path: &Path, text: &str) -> Result<(), Error> {
     fs::create_dir_all(path.parent().unwrap_or(path))
         .and_then(|()| fs::write(path, text))
         .map_err(|error| Error::Io(path.display().to_string(), error))
@@ -57,7 +57,7 @@ pub(super) fn write(path: &Path, text: &str) -> Result<(), Error> {
 /// A session in one language.
 #[derive(Clone, Copy)]
 pub(super) struct Project<'a> {
-    pub(super) place: &'a Sandbox,
+    pub(super) sandbox: &'a Sandbox,
     pub(super) libraries: &'a Libraries,
     pub(super) session: &'a Lesson,
     pub(super) language: &'static str,
@@ -65,42 +65,42 @@ pub(super) struct Project<'a> {
 
 impl<'a> Project<'a> {
     /// Returns a check that calls `run` with a new directory that holds the session's starter.
-    pub(super) fn check(
+    pub(super) fn new_check(
         self,
         name: &str,
-        run: impl FnOnce(Self, &Path) -> Result<Complaint, Error> + Send + 'a,
+        run: impl FnOnce(Self, &Path) -> Result<CheckFailure, Error> + Send + 'a,
     ) -> Check<'a> {
         let name = format!("{} {} {name}", self.session.name, self.language);
         let directory = name.replace(' ', "-");
         let run = move || {
-            let (home, folder) = self.start(&directory)?;
-            let complaint = run(self, &folder)?;
+            let (home, dir) = self.create_starter(&directory)?;
+            let complaint = run(self, &dir)?;
             fs::remove_dir_all(home).ok();
             Ok(complaint)
         };
         Check { name, run: Box::new(run) }
     }
 
-    fn start(self, directory: &str) -> Result<(PathBuf, PathBuf), Error> {
-        let (home, name) = (self.place.folder(directory)?, &self.session.name);
+    fn create_starter(self, directory: &str) -> Result<(PathBuf, PathBuf), Error> {
+        let (home, name) = (self.sandbox.create_dir(directory)?, &self.session.name);
         let start = ["learn", "start", name, "--lang", self.language, "--dir", "project"];
-        let (ran, folder) = (self.place.squall(&start, &home)?, home.join("project"));
+        let (ran, dir) = (self.sandbox.run_squall(&start, &home)?, home.join("project"));
         if ran.code != Some(0) {
             return Err(Error::Answer(ran.stderr));
         }
-        self.libraries.link(self.language, &folder)?;
-        Ok((home, folder))
+        self.libraries.link(self.language, &dir)?;
+        Ok((home, dir))
     }
 
     /// Turns the starter in `folder` into the solution.
-    pub(super) fn solve(self, folder: &Path) -> Result<(), Error> {
-        let solution = self.session.folder.join("solution").join(self.language).join(".");
-        Program::new("cp").args([Path::new("-R"), &solution, folder]).run_checked().map(drop)
+    pub(super) fn apply_solution(self, dir: &Path) -> Result<(), Error> {
+        let solution = self.session.dir.join("solution").join(self.language).join(".");
+        Program::new("cp").args([Path::new("-R"), &solution, dir]).run_checked().map(drop)
     }
 
     /// Type-checks the starter and the solution. Python needs mypy.
-    pub(super) fn check_types(self, folder: &Path) -> Result<Complaint, Error> {
-        let cache = self.place.scratch.path().join("mypy");
+    pub(super) fn check_types(self, dir: &Path) -> Result<CheckFailure, Error> {
+        let cache = self.sandbox.scratch.path().join("mypy");
         let command = match self.language {
             "python" => format!(
                 "python3 -m mypy --python-executable .venv/bin/python --disallow-untyped-defs \
@@ -113,11 +113,11 @@ impl<'a> Project<'a> {
         static TURN: Mutex<()> = Mutex::new(());
         let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
         for part in ["starter", "solution"] {
-            let ran = Program::new("sh").args(["-c", &command]).in_folder(folder).run()?;
+            let ran = Program::new("sh").args(["-c", &command]).current_dir(dir).run()?;
             if ran.code != Some(0) {
                 return Ok(Some(format!("{part}: {}{}", ran.stdout, ran.stderr)));
             }
-            self.solve(folder)?;
+            self.apply_solution(dir)?;
         }
         Ok(None)
     }

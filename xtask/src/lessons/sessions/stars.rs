@@ -7,10 +7,10 @@ use serde_json::Value;
 use toml::Table;
 
 use super::Options;
-use super::project::{LANGUAGES, Project, write};
-use crate::lessons::programs::text;
-use crate::lessons::{Check, Complaint, read, table};
-use crate::{Error, say};
+use super::project::{LANGUAGES, Project, write_file};
+use crate::lessons::programs::string_field;
+use crate::lessons::{Check, CheckFailure, parse_table, read_file};
+use crate::{Error, print_line};
 
 /// The longest time that a correct service may need for a star.
 const STAR_TIME_MAX: Duration = Duration::from_secs(60);
@@ -23,79 +23,92 @@ pub(super) fn checks<'a>(project: Project<'a>, options: &Options) -> Result<Vec<
         return Ok(Vec::new());
     }
     // A learner sees only the first star that the starter fails.
-    let stars = session.list("star").into_iter().map(|star| text(star, "starter")).zip(1..);
+    let stars =
+        session.table_array("star").into_iter().map(|star| string_field(star, "starter")).zip(1..);
     let (expected, first) = { stars }.find(|(expected, _)| *expected != HELD).unwrap_or(("", 1));
-    let starter = move |project, folder: &Path| judge(project, folder, first, expected);
+    let starter = move |project, dir: &Path| check_star(project, dir, first, expected);
     let stars = if options.piece { vec![2] } else { [vec![1, 3], vec![2; options.times]].concat() };
     // CI shares its cores with other steps, so its times mean nothing.
     let is_timed = !options.piece;
-    let solution = move |project: Project<'_>, folder: &Path| {
-        project.solve(folder)?;
-        let mut complaints = stars.into_iter().map(|star| earn(project, folder, star, is_timed));
+    let solution = move |project: Project<'_>, dir: &Path| {
+        project.apply_solution(dir)?;
+        let mut complaints =
+            stars.into_iter().map(|star| check_star_earned(project, dir, star, is_timed));
         complaints.find(|it| !matches!(it, Ok(None))).unwrap_or(Ok(None))
     };
-    let mut checks = vec![project.check("starter", starter), project.check("solution", solution)];
-    let path = session.folder.join("mistakes.toml");
-    let variants = if path.exists() { table(&read(&path)?, &path)? } else { Table::new() };
+    let mut checks =
+        vec![project.new_check("starter", starter), project.new_check("solution", solution)];
+    let path = session.dir.join("mistakes.toml");
+    let variants =
+        if path.exists() { parse_table(&read_file(&path)?, &path)? } else { Table::new() };
     for kind in ["mistake", "lazy"] {
         let list = variants.get(kind).and_then(toml::Value::as_array).cloned().unwrap_or_default();
         if list.len() < 2 {
             let complaint = format!("mistakes.toml needs at least two [[{kind}]] entries");
-            checks.push(project.check(kind, |_, _| Ok(Some(complaint))));
+            checks.push(project.new_check(kind, |_, _| Ok(Some(complaint))));
         }
         for variant in list.iter().filter_map(toml::Value::as_table).filter(|_| !options.piece) {
-            let (name, variant) = (format!("{kind} {}", text(variant, "name")), variant.clone());
-            checks.push(
-                project.check(&name, move |project, folder| reject(project, folder, &variant)),
-            );
+            let (name, variant) =
+                (format!("{kind} {}", string_field(variant, "name")), variant.clone());
+            checks.push(project.new_check(&name, move |project, dir| {
+                check_variant_rejected(project, dir, &variant)
+            }));
         }
     }
     Ok(checks)
 }
 
 /// Applies a variant's edits to the solution, and checks that its star rejects the result.
-fn reject(project: Project<'_>, folder: &Path, variant: &Table) -> Result<Complaint, Error> {
-    project.solve(folder)?;
+fn check_variant_rejected(
+    project: Project<'_>,
+    dir: &Path,
+    variant: &Table,
+) -> Result<CheckFailure, Error> {
+    project.apply_solution(dir)?;
     let edits = variant.get(project.language).cloned().map(toml::Value::try_into);
     let Some(Ok::<Vec<[String; 3]>, _>(edits)) = edits else {
         return Ok(Some(format!("{} must be a list of [FILE, OLD, NEW]", project.language)));
     };
     for [file, old, new] in edits {
-        let source = read(&folder.join(&file))?;
+        let source = read_file(&dir.join(&file))?;
         if !source.contains(&old) {
             return Ok(Some(format!("{file} does not contain {old:?}")));
         }
-        write(&folder.join(file), &source.replace(&old, &new))?;
+        write_file(&dir.join(file), &source.replace(&old, &new))?;
     }
     let star = variant.get("star").and_then(toml::Value::as_integer).unwrap_or(1);
-    judge(project, folder, star, text(variant, "hint"))
+    check_star(project, dir, star, string_field(variant, "hint"))
 }
 
 /// Checks that a solution earns a star, and reports how long that took.
-fn earn(
+fn check_star_earned(
     project: Project<'_>,
-    folder: &Path,
+    dir: &Path,
     star: i64,
     is_timed: bool,
-) -> Result<Complaint, Error> {
+) -> Result<CheckFailure, Error> {
     let begun = Instant::now();
-    if let Some(complaint) = judge(project, folder, star, HELD)? {
+    if let Some(complaint) = check_star(project, dir, star, HELD)? {
         return Ok(Some(complaint));
     }
     let (Project { session, language, .. }, took) = (project, begun.elapsed());
-    say(&format!("  {} {language}: star {star} held in {} s", session.name, took.as_secs()))?;
+    print_line(&format!(
+        "  {} {language}: star {star} held in {} s",
+        session.name,
+        took.as_secs()
+    ))?;
     Ok((is_timed && took > STAR_TIME_MAX).then(|| format!("star {star} took over a minute")))
 }
 
 /// Checks one star. `expected` is `held`, or the acceptable hint keys separated by commas.
-fn judge(
+fn check_star(
     project: Project<'_>,
-    folder: &Path,
+    dir: &Path,
     star: i64,
     expected: &str,
-) -> Result<Complaint, Error> {
+) -> Result<CheckFailure, Error> {
     let check = ["learn", "check", "--json", "--star", &star.to_string()];
-    let ran = project.place.squall(&check, folder)?;
+    let ran = project.sandbox.run_squall(&check, dir)?;
     let mut lines = ran.stdout.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let Some(result) = lines.find(|line| line["type"] == "star") else {
         return Ok(Some(format!("star {star} has no result: {}{}", ran.stdout, ran.stderr)));

@@ -1,7 +1,7 @@
 //! Rules for documentation and other supporting files.
 
 use super::Rule;
-use crate::source::places_in;
+use crate::source::find_word;
 use crate::tree::{Finding, Tree};
 
 /// The files and directories that the repository must contain.
@@ -20,24 +20,24 @@ pub(super) const DOCUMENTS: &[&str] = &[
 /// The required documents must exist and must not be empty.
 pub(crate) const PRESENT: Rule = Rule {
     name: "documents",
-    check: present,
+    check: check_required_documents,
     bad: &[&[("GLOSSARY.md", "")], &[("docs/trace.md", " \n")]],
     good: &[],
 };
 
-fn present(tree: &Tree) -> Vec<Finding> {
+fn check_required_documents(tree: &Tree) -> Vec<Finding> {
     let is_there = |path: &str| match tree.text(path) {
         Some(text) => !text.trim().is_empty(),
-        None => tree.has(path),
+        None => tree.contains(path),
     };
     let missing = DOCUMENTS.iter().filter(|path| !is_there(path));
-    missing.map(|path| Finding::about(path, "is missing or empty")).collect()
+    missing.map(|path| Finding::for_file(path, "is missing or empty")).collect()
 }
 
 /// Both license texts must be complete.
 pub(crate) const LICENCES: Rule = Rule {
     name: "licences",
-    check: licences,
+    check: check_licences,
     bad: &[
         &[("LICENSE-MIT", "MIT")],
         &[("LICENSE-APACHE", "Apache License\nVersion 2.0, January 2004\n")],
@@ -45,7 +45,7 @@ pub(crate) const LICENCES: Rule = Rule {
     good: &[],
 };
 
-fn licences(tree: &Tree) -> Vec<Finding> {
+fn check_licences(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, sentences) in [
         ("LICENSE-MIT", &["Permission is hereby granted, free of charge,"][..]),
@@ -53,7 +53,7 @@ fn licences(tree: &Tree) -> Vec<Finding> {
     ] {
         let text = tree.text(path).unwrap_or_default();
         for sentence in sentences.iter().filter(|sentence| !text.contains(**sentence)) {
-            findings.push(Finding::about(path, format!("does not contain {sentence:?}")));
+            findings.push(Finding::for_file(path, format!("does not contain {sentence:?}")));
         }
     }
     findings
@@ -63,7 +63,7 @@ fn licences(tree: &Tree) -> Vec<Finding> {
 /// same commands as developers do.
 pub(crate) const COMMANDS: Rule = Rule {
     name: "commands",
-    check: commands,
+    check: check_commands,
     bad: &[
         &[("README.md", "# squall\n\ncargo test\n")],
         &[(".ci/run", "#!/bin/bash\nset -euo pipefail\ncargo fmt --all --check\ncargo clippy\n")],
@@ -72,7 +72,7 @@ pub(crate) const COMMANDS: Rule = Rule {
     good: &[],
 };
 
-fn commands(tree: &Tree) -> Vec<Finding> {
+fn check_commands(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, needed) in [
         ("README.md", &["cargo run -- test -w broadcast", "cargo test --workspace"][..]),
@@ -81,11 +81,11 @@ fn commands(tree: &Tree) -> Vec<Finding> {
     ] {
         let text = tree.text(path).unwrap_or_default();
         for words in needed.iter().filter(|words| !text.contains(**words)) {
-            findings.push(Finding::about(path, format!("does not contain `{words}`")));
+            findings.push(Finding::for_file(path, format!("does not contain `{words}`")));
         }
     }
     if !tree.is_executable(".ci/run") {
-        findings.push(Finding::about(".ci/run", "is not executable"));
+        findings.push(Finding::for_file(".ci/run", "is not executable"));
     }
     findings
 }
@@ -93,7 +93,7 @@ fn commands(tree: &Tree) -> Vec<Finding> {
 /// Relative links in Markdown files must point to existing paths.
 pub(crate) const LINKS: Rule = Rule {
     name: "links",
-    check: links,
+    check: check_links,
     bad: &[
         &[("docs/a.md", "See [the map](../MAP.md).")],
         &[("docs/a.md", "See [this](ARCHITECTURE.md#floors).")],
@@ -105,7 +105,7 @@ pub(crate) const LINKS: Rule = Rule {
     )]],
 };
 
-fn links(tree: &Tree) -> Vec<Finding> {
+fn check_links(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in tree.files().filter(|(path, _)| path.ends_with(".md")) {
         let mut in_code = false;
@@ -115,9 +115,9 @@ fn links(tree: &Tree) -> Vec<Finding> {
             for (at, _) in spoken.match_indices("](").filter(|_| !in_code) {
                 let link = spoken[at + 2..].split([')', ' ', '#']).next().unwrap_or_default();
                 let is_ours = !link.is_empty() && !link.contains(':');
-                if is_ours && !tree.has(&resolved(path, link)) {
+                if is_ours && !tree.contains(&resolve_link(path, link)) {
                     let text = format!("the link {link} is broken");
-                    findings.push(Finding::at(path, number + 1, text));
+                    findings.push(Finding::at_line(path, number + 1, text));
                 }
             }
         }
@@ -126,7 +126,7 @@ fn links(tree: &Tree) -> Vec<Finding> {
 }
 
 /// Resolves a link in `file` to a path relative to the repository root.
-fn resolved(file: &str, link: &str) -> String {
+fn resolve_link(file: &str, link: &str) -> String {
     let mut parts = file.split('/').collect::<Vec<_>>();
     parts.pop();
     for part in link.split('/') {
@@ -142,7 +142,7 @@ fn resolved(file: &str, link: &str) -> String {
 /// JSON examples must parse, either as a single value or as one value per line.
 pub(crate) const EXAMPLES: Rule = Rule {
     name: "examples",
-    check: examples,
+    check: check_json_examples,
     bad: &[
         &[("docs/a.md", "```json\n{\"e\":1,}\n```\n")],
         &[("docs/a.md", "```json\n{\"e\":1}\n{\"e\":…}\n```\n")],
@@ -153,7 +153,7 @@ pub(crate) const EXAMPLES: Rule = Rule {
     ],
 };
 
-fn examples(tree: &Tree) -> Vec<Finding> {
+fn check_json_examples(tree: &Tree) -> Vec<Finding> {
     let is_json = |text: &str| serde_json::from_str::<serde_json::Value>(text).is_ok();
     let mut findings = Vec::new();
     for (path, text) in tree.files().filter(|(path, _)| path.ends_with(".md")) {
@@ -162,7 +162,7 @@ fn examples(tree: &Tree) -> Vec<Finding> {
             let example = example.split("```").next().unwrap_or(example);
             if !is_json(example) && !example.lines().all(is_json) {
                 let line = text[..place].matches('\n').count() + 1;
-                findings.push(Finding::at(path, line, "the example is not valid JSON"));
+                findings.push(Finding::at_line(path, line, "the example is not valid JSON"));
             }
         }
     }
@@ -172,7 +172,7 @@ fn examples(tree: &Tree) -> Vec<Finding> {
 /// Decision records must be numbered consecutively from 001, with the number in the title.
 pub(crate) const DECISIONS: Rule = Rule {
     name: "decisions",
-    check: decisions,
+    check: check_decision_records,
     bad: &[
         &[("docs/decisions/003-later.md", "# 003: later\n")],
         &[("docs/decisions/002-next.md", "# Next\n")],
@@ -181,15 +181,16 @@ pub(crate) const DECISIONS: Rule = Rule {
     good: &[&[("docs/decisions/002-next.md", "# 002: next\n")]],
 };
 
-fn decisions(tree: &Tree) -> Vec<Finding> {
+fn check_decision_records(tree: &Tree) -> Vec<Finding> {
     let pages = tree.files().filter(|(path, _)| path.starts_with("docs/decisions/"));
     let mut findings = Vec::new();
     for (place, (path, text)) in pages.enumerate() {
         let number = format!("{:03}", place + 1);
         if !path.starts_with(&format!("docs/decisions/{number}-")) {
-            findings.push(Finding::about(path, format!("expected number {number}")));
+            findings.push(Finding::for_file(path, format!("expected number {number}")));
         } else if !text.starts_with(&format!("# {number}: ")) {
-            findings.push(Finding::about(path, format!("start with `# {number}: ` and a title")));
+            findings
+                .push(Finding::for_file(path, format!("start with `# {number}: ` and a title")));
         }
     }
     findings
@@ -198,7 +199,7 @@ fn decisions(tree: &Tree) -> Vec<Finding> {
 /// Files must not contain paths specific to the author's machine.
 pub(crate) const MACHINE_PATHS: Rule = Rule {
     name: "machine-paths",
-    check: machine_paths,
+    check: check_machine_paths,
     bad: &[
         &[("README.md", concat!("see /wo", "rk/here"))],
         &[("squall/src/a.rs", concat!("//! A\nconst A: &str = \"/tmp/wt", "-a\";\n"))],
@@ -207,7 +208,7 @@ pub(crate) const MACHINE_PATHS: Rule = Rule {
     good: &[&[("README.md", "See https://example.org/network/page and /tmp/store.")]],
 };
 
-fn machine_paths(tree: &Tree) -> Vec<Finding> {
+fn check_machine_paths(tree: &Tree) -> Vec<Finding> {
     let needles = [
         concat!("/wo", "rk/"),
         concat!("/tmp/wt", "-"),
@@ -219,7 +220,7 @@ fn machine_paths(tree: &Tree) -> Vec<Finding> {
         for (number, line) in text.lines().enumerate() {
             if let Some(needle) = needles.iter().find(|needle| line.contains(**needle)) {
                 let text = format!("{needle} is a machine-specific path");
-                findings.push(Finding::at(path, number + 1, text));
+                findings.push(Finding::at_line(path, number + 1, text));
             }
         }
     }
@@ -229,7 +230,7 @@ fn machine_paths(tree: &Tree) -> Vec<Finding> {
 /// Unfinished work must be recorded as an assertion of the current behavior, marked `fixme:`.
 pub(crate) const OPEN_ENDS: Rule = Rule {
     name: "open-ends",
-    check: open_ends,
+    check: check_todo_markers,
     bad: &[
         &[("squall/src/a.rs", concat!("//! A\n// TO", "DO: more\n"))],
         &[("docs/trace.md", concat!("# T\n\nFIX", "ME\n"))],
@@ -241,14 +242,14 @@ pub(crate) const OPEN_ENDS: Rule = Rule {
     )]],
 };
 
-fn open_ends(tree: &Tree) -> Vec<Finding> {
+fn check_todo_markers(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in tree.files() {
         for (number, line) in text.lines().enumerate() {
             for word in [concat!("TO", "DO"), concat!("FIX", "ME")] {
-                if places_in(line, word).next().is_some() {
+                if find_word(line, word).next().is_some() {
                     let text = format!("{word}: fix it, or assert current behavior with `fixme:`");
-                    findings.push(Finding::at(path, number + 1, text));
+                    findings.push(Finding::at_line(path, number + 1, text));
                 }
             }
         }

@@ -2,14 +2,14 @@
 
 use toml::{Table, Value};
 
-use super::{Rule, floors};
+use super::{Rule, layers};
 use crate::tree::{Finding, Tree};
 
 /// A workspace member.
 #[derive(Debug)]
 pub(super) struct Member {
     pub(super) name: String,
-    pub(super) folder: String,
+    pub(super) dir: String,
     pub(super) dependencies: Vec<Dependency>,
     table: Table,
 }
@@ -34,7 +34,7 @@ pub(super) enum Kind {
 impl Member {
     /// Returns the path of this member's manifest.
     pub(super) fn manifest_path(&self) -> String {
-        format!("{}/Cargo.toml", self.folder)
+        format!("{}/Cargo.toml", self.dir)
     }
 }
 
@@ -44,14 +44,14 @@ pub(super) fn members(tree: &Tree) -> Vec<Member> {
     let shared = table_at(&root, &["workspace", "dependencies"]);
     let mut members = Vec::new();
     for (path, text) in tree.files() {
-        let Some(folder) = path.strip_suffix("/Cargo.toml") else { continue };
+        let Some(dir) = path.strip_suffix("/Cargo.toml") else { continue };
         let table = parse(path, text);
         if table.contains_key("workspace") {
             continue;
         }
-        let name = text_at(&table, &["package", "name"]).unwrap_or(folder).into();
+        let name = str_at(&table, &["package", "name"]).unwrap_or(dir).into();
         let dependencies = dependencies(&table, shared);
-        members.push(Member { name, folder: folder.into(), dependencies, table });
+        members.push(Member { name, dir: dir.into(), dependencies, table });
     }
     members
 }
@@ -92,7 +92,7 @@ fn table_at<'t>(table: &'t Table, keys: &[&str]) -> Option<&'t Table> {
     value_at(table, keys)?.as_table()
 }
 
-fn text_at<'t>(table: &'t Table, keys: &[&str]) -> Option<&'t str> {
+fn str_at<'t>(table: &'t Table, keys: &[&str]) -> Option<&'t str> {
     value_at(table, keys)?.as_str()
 }
 
@@ -126,7 +126,7 @@ fn check_members(tree: &Tree) -> Vec<Finding> {
     for member in &members(tree) {
         let mut expect = |holds: bool, text: &str| {
             if !holds {
-                findings.push(Finding::about(&member.manifest_path(), text));
+                findings.push(Finding::for_file(&member.manifest_path(), text));
             }
         };
         let inherits = |keys: &[&str]| value_at(&member.table, keys) == Some(&Value::Boolean(true));
@@ -135,7 +135,7 @@ fn check_members(tree: &Tree) -> Vec<Finding> {
             let text = format!("set `{key}.workspace = true`");
             expect(inherits(&["package", key, "workspace"]), &text);
         }
-        let description = text_at(&member.table, &["package", "description"]);
+        let description = str_at(&member.table, &["package", "description"]);
         expect(description.is_some_and(|text| !text.trim().is_empty()), "add a `description`");
     }
     findings
@@ -149,7 +149,7 @@ const TYPES: &[&str] = &["std::collections::HashMap", "std::collections::HashSet
 /// file replaces the root configuration, so it must also repeat the size thresholds.
 pub(crate) const BANS: Rule = Rule {
     name: "bans",
-    check: bans,
+    check: check_clippy_bans,
     bad: &[
         &[("crates/squall-wire/Cargo.toml", "[package]\nname = \"squall-wire\"")],
         &[("crates/squall-node/clippy.toml", "disallowed-methods = []")],
@@ -158,16 +158,16 @@ pub(crate) const BANS: Rule = Rule {
     good: &[&[("squall/clippy.toml", "")]],
 };
 
-fn bans(tree: &Tree) -> Vec<Finding> {
+fn check_clippy_bans(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for member in &members(tree) {
-        if floors::floor(&member.name).is_none_or(|floor| floor > 3) {
+        if layers::crate_layer(&member.name).is_none_or(|floor| floor > 3) {
             continue;
         }
-        let path = format!("{}/clippy.toml", member.folder);
+        let path = format!("{}/clippy.toml", member.dir);
         let Some(text) = tree.text(&path) else {
             let text = "is missing: crates below floor 4 must ban clocks, threads and hash tables";
-            findings.push(Finding::about(&path, text));
+            findings.push(Finding::for_file(&path, text));
             continue;
         };
         let table = parse(&path, text);
@@ -183,7 +183,7 @@ fn bans(tree: &Tree) -> Vec<Finding> {
         {
             if !banned(key, path_banned) {
                 let text = format!("`{key}` must list {path_banned}, with a reason");
-                findings.push(Finding::about(&path, text));
+                findings.push(Finding::for_file(&path, text));
             }
         }
         for (key, most) in [
@@ -192,7 +192,7 @@ fn bans(tree: &Tree) -> Vec<Finding> {
             ("cognitive-complexity-threshold", 20),
         ] {
             if table.get(key).and_then(Value::as_integer).is_none_or(|value| value > most) {
-                findings.push(Finding::about(&path, format!("set `{key} = {most}`")));
+                findings.push(Finding::for_file(&path, format!("set `{key} = {most}`")));
             }
         }
     }

@@ -1,11 +1,11 @@
 //! The tidy rules. Each has a name, a check over the tree, and samples that test the check.
 
 mod documents;
-mod floors;
+mod layers;
 mod manifests;
-mod proofs;
 mod sample;
 mod sources;
+mod testing;
 
 use crate::tree::{Finding, Tree};
 
@@ -28,10 +28,10 @@ pub(crate) struct Rule {
 /// All rules. To add one, write its check function and samples, and list it here.
 pub(crate) const RULES: &[Rule] = &[
     // Dependencies between crates.
-    floors::ARROWS,
-    floors::HOMES,
-    floors::CORES,
-    floors::OUTSIDERS,
+    layers::ARROWS,
+    layers::HOMES,
+    layers::CORES,
+    layers::OUTSIDERS,
     // Manifest contents.
     manifests::MEMBERS,
     manifests::BANS,
@@ -44,11 +44,11 @@ pub(crate) const RULES: &[Rule] = &[
     sources::NO_STD,
     sources::LAYERS,
     // Test conventions.
-    proofs::INLINE_TESTS,
-    proofs::BINARIES,
-    proofs::IGNORE,
-    proofs::TIME,
-    proofs::PORTS,
+    testing::INLINE_TESTS,
+    testing::BINARIES,
+    testing::IGNORE,
+    testing::TIME,
+    testing::PORTS,
     // Documentation and other supporting files.
     documents::PRESENT,
     documents::LICENCES,

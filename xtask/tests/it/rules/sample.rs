@@ -67,11 +67,19 @@ impl Tree {
     pub(crate) fn tidy_sample() -> Self {
         let mut tree = Self::default();
         tree.write("Cargo.toml", ROOT);
-        member(&mut tree, "crates/squall-node", "");
-        member(&mut tree, "crates/squall-disk", "[dependencies]\nsquall-node.workspace = true\n");
-        member(&mut tree, "crates/squall-world", "[dependencies]\nsquall-node.workspace = true\n");
-        member(&mut tree, "squall", "[dependencies]\nsquall-world.path = \"../crates\"\n");
-        member(&mut tree, "xtask", "");
+        add_member(&mut tree, "crates/squall-node", "");
+        add_member(
+            &mut tree,
+            "crates/squall-disk",
+            "[dependencies]\nsquall-node.workspace = true\n",
+        );
+        add_member(
+            &mut tree,
+            "crates/squall-world",
+            "[dependencies]\nsquall-node.workspace = true\n",
+        );
+        add_member(&mut tree, "squall", "[dependencies]\nsquall-world.path = \"../crates\"\n");
+        add_member(&mut tree, "xtask", "");
         for core in ["squall-node", "squall-disk", "squall-world"] {
             tree.write(&format!("crates/{core}/clippy.toml"), BANS);
         }
@@ -81,7 +89,7 @@ impl Tree {
         tree.write(".ci/run", CI);
         tree.write(".ci/style.sh", CI);
         for document in super::documents::DOCUMENTS {
-            if !tree.has(document) {
+            if !tree.contains(document) {
                 tree.write(document, "# A title\n");
             }
         }
@@ -93,9 +101,9 @@ impl Tree {
     }
 }
 
-fn member(tree: &mut Tree, folder: &str, dependencies: &str) {
-    let name = folder.rsplit('/').next().unwrap_or(folder);
+fn add_member(tree: &mut Tree, dir: &str, dependencies: &str) {
+    let name = dir.rsplit('/').next().unwrap_or(dir);
     let manifest = MEMBER.replace("NAME", name) + dependencies;
-    tree.write(&format!("{folder}/Cargo.toml"), &manifest);
-    tree.write(&format!("{folder}/src/lib.rs"), "//! Prose.\n\n/// What it is.\npub struct A;\n");
+    tree.write(&format!("{dir}/Cargo.toml"), &manifest);
+    tree.write(&format!("{dir}/src/lib.rs"), "//! Prose.\n\n/// What it is.\npub struct A;\n");
 }

@@ -1,6 +1,6 @@
 //! Rules for source files.
 
-use super::{Rule, floors};
+use super::{Rule, layers};
 use crate::source::{LineKind, Source};
 use crate::tree::{Finding, Tree};
 
@@ -10,7 +10,7 @@ const LINE_CHARS_MAX: usize = 100;
 /// A file with too many lines of production code must be split.
 pub(crate) const FILE_LINES: Rule = Rule {
     name: "file-lines",
-    check: file_lines,
+    check: check_file_length,
     bad: &[&[("squall/src/long.rs", LONG)]],
     good: &[
         &[("squall/src/long/tests.rs", LONG)],
@@ -20,7 +20,7 @@ pub(crate) const FILE_LINES: Rule = Rule {
 };
 
 const LONG: &str = {
-    const fn lines() -> [u8; 5 + 2 * (PRODUCTION_LINES_MAX + 1)] {
+    const fn oversized_source() -> [u8; 5 + 2 * (PRODUCTION_LINES_MAX + 1)] {
         let mut text = [b'\n'; 5 + 2 * (PRODUCTION_LINES_MAX + 1)];
         (text[0], text[1], text[2], text[3]) = (b'/', b'/', b'!', b'A');
         let mut at = 5;
@@ -30,21 +30,21 @@ const LONG: &str = {
         }
         text
     }
-    const LINES: [u8; 5 + 2 * (PRODUCTION_LINES_MAX + 1)] = lines();
+    const LINES: [u8; 5 + 2 * (PRODUCTION_LINES_MAX + 1)] = oversized_source();
     match str::from_utf8(&LINES) {
         Ok(text) => text,
         Err(_) => panic!("the text is ASCII"),
     }
 };
 
-fn file_lines(tree: &Tree) -> Vec<Finding> {
+fn check_file_length(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for source in tree.sources() {
-        let lines = source.count(LineKind::Production);
+        let lines = source.count_lines(LineKind::Production);
         if lines > PRODUCTION_LINES_MAX {
             let text =
                 format!("{lines} production lines exceed the limit of {PRODUCTION_LINES_MAX}");
-            findings.push(Finding::about(&source.path, text));
+            findings.push(Finding::for_file(&source.path, text));
         }
     }
     findings
@@ -54,7 +54,7 @@ fn file_lines(tree: &Tree) -> Vec<Finding> {
 /// exempt, because they cannot be wrapped.
 pub(crate) const LINE_WIDTH: Rule = Rule {
     name: "line-width",
-    check: line_width,
+    check: check_line_width,
     bad: &[
         &[("squall/src/wide.rs", WIDE)],
         &[("squall/tests/it/wide.rs", WIDE)],
@@ -74,7 +74,7 @@ const TABLE: &str = "//! | this line is the row of a table in a comment | it is 
 const LINK: &str = "//! See https://example.org/a/place/whose/address/is/longer/than/a/line/may/be/\
                     and/cannot/be/broken/anywhere.";
 
-fn line_width(tree: &Tree) -> Vec<Finding> {
+fn check_line_width(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (path, text) in tree.files() {
         if ![".rs", ".py", ".sh", ".js", ".css", ".ci/run"].iter().any(|end| path.ends_with(end)) {
@@ -85,7 +85,7 @@ fn line_width(tree: &Tree) -> Vec<Finding> {
             let is_row = line.trim_start().trim_start_matches(['/', '!']).starts_with(" | ");
             if width > LINE_CHARS_MAX && !line.contains("://") && !is_row {
                 let text = format!("{width} characters exceed the limit of {LINE_CHARS_MAX}");
-                findings.push(Finding::at(path, number + 1, text));
+                findings.push(Finding::at_line(path, number + 1, text));
             }
         }
     }
@@ -95,7 +95,7 @@ fn line_width(tree: &Tree) -> Vec<Finding> {
 /// File, directory and module names must describe their contents.
 pub(crate) const NAMES: Rule = Rule {
     name: "names",
-    check: names,
+    check: check_module_names,
     bad: &[
         &[("squall/src/util.rs", "//! A\n")],
         &[("squall/src/helpers/mod.rs", "//! A\n")],
@@ -108,7 +108,7 @@ pub(crate) const NAMES: Rule = Rule {
 
 const SAYS_NOTHING: &[&str] = &["util", "helper", "common", "misc", "manager", "data"];
 
-fn names(tree: &Tree) -> Vec<Finding> {
+fn check_module_names(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     let says_nothing = |name: &str| {
         let last = name.rsplit('_').next().unwrap_or(name).to_lowercase();
@@ -120,17 +120,17 @@ fn names(tree: &Tree) -> Vec<Finding> {
             let name = part.split('.').next().unwrap_or(part);
             if says_nothing(name) {
                 let text = format!("{name:?} is too vague: name it after its contents");
-                findings.push(Finding::about(path, text));
+                findings.push(Finding::for_file(path, text));
             }
         }
     }
     for source in tree.sources() {
-        for place in source.places_of("mod ") {
+        for place in source.word_offsets("mod ") {
             let name = source.code[place + 4..].split(|c: char| c != '_' && !c.is_alphanumeric());
             let name = name.into_iter().next().unwrap_or_default();
             if says_nothing(name) {
                 let text = format!("{name:?} is too vague: name it after its contents");
-                findings.push(Finding::at(&source.path, source.line_of(place), text));
+                findings.push(Finding::at_line(&source.path, source.line_number(place), text));
             }
         }
     }
@@ -140,7 +140,7 @@ fn names(tree: &Tree) -> Vec<Finding> {
 /// A file must start with a doc comment that describes its purpose.
 pub(crate) const PROSE: Rule = Rule {
     name: "prose",
-    check: prose,
+    check: check_module_docs,
     bad: &[
         &[("squall/src/lib.rs", "pub mod a;\n")],
         &[("squall/src/lib.rs", "#![no_std]\n//! Prose.\n")],
@@ -150,12 +150,12 @@ pub(crate) const PROSE: Rule = Rule {
     good: &[&[("squall/src/a/tests.rs", "use super::*;\n")]],
 };
 
-fn prose(tree: &Tree) -> Vec<Finding> {
+fn check_module_docs(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for source in tree.sources() {
         let must = !source.is_test || source.path.ends_with("/main.rs");
         if must && !source.text.starts_with("//! ") {
-            findings.push(Finding::about(&source.path, "add a `//!` summary as the first line"));
+            findings.push(Finding::for_file(&source.path, "add a `//!` summary as the first line"));
         }
     }
     findings
@@ -184,18 +184,18 @@ fn check_unsafe(tree: &Tree) -> Vec<Finding> {
         if source.path == SECCOMP_FILTER {
             continue;
         }
-        for place in source.places_of("unsafe") {
+        for place in source.word_offsets("unsafe") {
             let text = "`unsafe` is allowed only in the seccomp filter of squall-machines";
-            findings.push(Finding::at(&source.path, source.line_of(place), text));
+            findings.push(Finding::at_line(&source.path, source.line_number(place), text));
         }
     }
     findings
 }
 
-/// Core crates must be `no_std`, so that they run anywhere, and use only integer arithmetic.
+/// Core crates must be `check_no_std`, so that they run anywhere, and use only integer arithmetic.
 pub(crate) const NO_STD: Rule = Rule {
     name: "no-std",
-    check: no_std,
+    check: check_no_std,
     bad: &[
         &[("crates/squall-node/src/lib.rs", "//! A\n")],
         &[("systems/gossip/core/src/lib.rs", "//! A\n")],
@@ -205,34 +205,34 @@ pub(crate) const NO_STD: Rule = Rule {
     good: &[&[("crates/squall-node/src/a/tests.rs", "use std::fmt;\n")]],
 };
 
-fn no_std(tree: &Tree) -> Vec<Finding> {
-    let is_core = |source: &Source| floors::is_core(crate_of(&source.path));
+fn check_no_std(tree: &Tree) -> Vec<Finding> {
+    let is_core = |source: &Source| layers::is_core(crate_name(&source.path));
     let mut findings = Vec::new();
     for source in tree.sources().iter().filter(|source| is_core(source)) {
         if source.path.ends_with("/src/lib.rs") && !source.code.contains("#![no_std]") {
-            findings.push(Finding::about(&source.path, "a core crate must be `#![no_std]`"));
+            findings.push(Finding::for_file(&source.path, "a core crate must be `#![no_std]`"));
         }
     }
-    findings.extend(production(
+    findings.extend(find_in_production_code(
         tree,
         is_core,
         &["std::", "extern crate std"],
         "a core crate may use only `core` and `alloc`",
     ));
     let text = "a core crate must use integers: floating-point results differ between machines";
-    findings.extend(production(tree, is_core, &["f32", "f64"], text));
+    findings.extend(find_in_production_code(tree, is_core, &["f32", "f64"], text));
     findings
 }
 
 /// Returns the name of the crate that contains `path`, or an empty string for a system.
-fn crate_of(path: &str) -> &str {
-    let listed = floors::DIRECTORIES.iter().find(|(_, directory)| path.starts_with(directory));
+fn crate_name(path: &str) -> &str {
+    let listed = layers::DIRECTORIES.iter().find(|(_, directory)| path.starts_with(directory));
     let library = path.strip_prefix("crates/").and_then(|rest| rest.split('/').next());
     listed.map(|(name, _)| *name).or(library).unwrap_or_default()
 }
 
 /// Reports each occurrence of `words` in the production code of the sources selected by `of`.
-fn production(
+fn find_in_production_code(
     tree: &Tree,
     of: impl Fn(&Source) -> bool,
     words: &[&str],
@@ -241,8 +241,10 @@ fn production(
     let mut findings = Vec::new();
     for source in tree.sources().iter().filter(|source| of(source)) {
         for word in words {
-            let places = source.production_places_of(word);
-            findings.extend(places.map(|at| Finding::at(&source.path, source.line_of(at), text)));
+            let places = source.production_word_offsets(word);
+            findings.extend(
+                places.map(|at| Finding::at_line(&source.path, source.line_number(at), text)),
+            );
         }
     }
     findings
@@ -254,7 +256,7 @@ const CHECK_LAYERS: [&str; 5] = ["base", "engines", "models", "foreign", "explai
 /// A layer of `squall-check` imports only from itself and the layers below it.
 pub(crate) const LAYERS: Rule = Rule {
     name: "check-layers",
-    check: layers,
+    check: check_module_layers,
     bad: &[
         &[("crates/squall-check/src/engines/a.rs", "//! A\nuse crate::models::queue;\n")],
         &[("crates/squall-check/src/base/a.rs", "//! A\nuse crate::queue;\n")],
@@ -262,16 +264,16 @@ pub(crate) const LAYERS: Rule = Rule {
     good: &[&[("crates/squall-check/src/models/a.rs", "//! A\nuse crate::engines::linear;\n")]],
 };
 
-fn layers(tree: &Tree) -> Vec<Finding> {
+fn check_module_layers(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for source in tree.sources() {
         let inside = source.path.strip_prefix("crates/squall-check/src/").unwrap_or_default();
         let layer_of = |path: &str| CHECK_LAYERS.iter().position(|layer| path.starts_with(layer));
         let Some(own) = layer_of(inside) else { continue };
-        for place in source.production_places_of("crate::") {
+        for place in source.production_word_offsets("crate::") {
             if layer_of(&source.code[place + "crate::".len()..]).is_none_or(|other| other > own) {
                 let text = format!("import through one of {:?}", &CHECK_LAYERS[..=own]);
-                findings.push(Finding::at(&source.path, source.line_of(place), text));
+                findings.push(Finding::at_line(&source.path, source.line_number(place), text));
             }
         }
     }

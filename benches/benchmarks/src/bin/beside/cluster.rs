@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use squall_raft_kv::client::Answer;
+use squall_raft_kv::client::RedisReply;
 
-use crate::servers::{Server, addresses, ask, redis_command, until};
+use crate::servers::{Server, free_addresses, redis_command, send_command, wait_until};
 
 /// A set of servers and the commands that restart them.
 pub(crate) struct Cluster {
@@ -15,19 +15,23 @@ pub(crate) struct Cluster {
     pub(crate) peers: Vec<SocketAddr>,
     commands: Vec<Command>,
     /// The expected numbers of primaries and replicas once the cluster is stable.
-    roles: [usize; 2],
+    expected_role_counts: [usize; 2],
 }
 
 impl Cluster {
-    fn start(mut commands: Vec<Command>, clients: &[SocketAddr], roles: [usize; 2]) -> Self {
+    fn start(
+        mut commands: Vec<Command>,
+        clients: &[SocketAddr],
+        expected_role_counts: [usize; 2],
+    ) -> Self {
         let start = |(command, address): (_, &SocketAddr)| Server::start(command, *address);
         let servers = commands.iter_mut().zip(clients).map(start).collect();
-        Self { servers, peers: Vec::new(), commands, roles }
+        Self { servers, peers: Vec::new(), commands, expected_role_counts }
     }
 
     /// Starts `count` store members, each leading its share of the keys.
-    pub(crate) fn store(squall: &Path, data: &Path, count: usize) -> Self {
-        let all = addresses(2 * count);
+    pub(crate) fn start_store(squall: &Path, data: &Path, count: usize) -> Self {
+        let all = free_addresses(2 * count);
         let (peers, clients) = all.split_at(count);
         let peers: Vec<_> =
             peers.iter().enumerate().map(|(at, it)| format!("n{at}={it}")).collect();
@@ -45,13 +49,13 @@ impl Cluster {
             command
         };
         let cluster = Self::start((0..count).map(member).collect(), clients, [count, 0]);
-        cluster.settle();
+        cluster.wait_until_stable();
         Self { peers: all[..count].to_vec(), ..cluster }
     }
 
     /// Starts three Redis primaries with one replica each.
-    pub(crate) fn redis(data: &Path) -> Self {
-        let all = addresses(12);
+    pub(crate) fn start_redis(data: &Path) -> Self {
+        let all = free_addresses(12);
         let (buses, clients) = all.split_at(6);
         let server = |at: usize| {
             let mut command = redis_command(data, clients[at]);
@@ -61,45 +65,46 @@ impl Cluster {
             command
         };
         let cluster = Self::start((0..6).map(server).collect(), clients, [3, 3]);
-        until(|| clients.iter().all(|it| ask(*it, &[b"PING"]).is_some()));
+        wait_until(|| clients.iter().all(|it| send_command(*it, &[b"PING"]).is_some()));
         let mut create = Command::new("redis-cli");
         create.args(["--cluster", "create"]).args(clients.iter().map(ToString::to_string));
         create.args(["--cluster-replicas", "1", "--cluster-yes"]).stdout(Stdio::null());
         assert!(create.status().expect("redis-cli is installed").success());
-        cluster.settle();
+        cluster.wait_until_stable();
         cluster
     }
 
     /// Restarts a killed server.
-    pub(crate) fn revive(&mut self, at: usize) {
+    pub(crate) fn restart(&mut self, at: usize) {
         self.servers[at] = Server::start(&mut self.commands[at], self.servers[at].address);
     }
 
     /// Waits until all servers agree that every slot is served and all replicas are connected.
-    pub(crate) fn settle(&self) {
+    pub(crate) fn wait_until_stable(&self) {
         let is_settled = |server: &Server| {
-            let nodes = text(server.address, &[b"CLUSTER", b"NODES"]);
+            let nodes = query_string(server.address, &[b"CLUSTER", b"NODES"]);
             let roles = [" connected ", "slave"].map(|it| nodes.matches(it).count());
-            roles == self.roles
+            roles == self.expected_role_counts
                 && !nodes.contains("fail")
-                && text(server.address, &[b"CLUSTER", b"INFO"]).contains("cluster_state:ok")
-                && !text(server.address, &[b"INFO"]).contains("master_link_status:down")
+                && query_string(server.address, &[b"CLUSTER", b"INFO"]).contains("cluster_state:ok")
+                && !query_string(server.address, &[b"INFO"]).contains("master_link_status:down")
         };
-        until(|| self.servers.iter().all(is_settled));
+        wait_until(|| self.servers.iter().all(is_settled));
     }
 }
 
 /// Sends a command and returns its string response, or an empty string for any other response.
-fn text(address: SocketAddr, parts: &[&[u8]]) -> String {
-    match ask(address, parts) {
-        Some(Answer::Value(Some(text))) => String::from_utf8_lossy(&text).into_owned(),
+fn query_string(address: SocketAddr, parts: &[&[u8]]) -> String {
+    match send_command(address, parts) {
+        Some(RedisReply::Value(Some(text))) => String::from_utf8_lossy(&text).into_owned(),
         _ => String::new(),
     }
 }
 
 /// Returns the address of the key's leader, according to the server at `asked`.
-pub(crate) fn owner(asked: SocketAddr, key: &str) -> Option<SocketAddr> {
-    let Answer::Number(slot) = ask(asked, &[b"CLUSTER", b"KEYSLOT", key.as_bytes()])? else {
+pub(crate) fn find_key_leader(asked: SocketAddr, key: &str) -> Option<SocketAddr> {
+    let RedisReply::Number(slot) = send_command(asked, &[b"CLUSTER", b"KEYSLOT", key.as_bytes()])?
+    else {
         return None;
     };
     let has_slot = |range: &str| {
@@ -107,7 +112,7 @@ pub(crate) fn owner(asked: SocketAddr, key: &str) -> Option<SocketAddr> {
         first.parse().is_ok_and(|it: i64| it <= slot)
             && last.parse().is_ok_and(|it: i64| slot <= it)
     };
-    let nodes = text(asked, &[b"CLUSTER", b"NODES"]);
+    let nodes = query_string(asked, &[b"CLUSTER", b"NODES"]);
     let line = nodes.lines().find(|line| line.split(' ').skip(8).any(has_slot))?;
     line.split([' ', '@']).nth(1)?.parse().ok()
 }

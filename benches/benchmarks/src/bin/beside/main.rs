@@ -8,9 +8,9 @@
 
 mod cluster;
 mod fail_over;
+mod large_dataset;
 #[path = "../../servers.rs"]
 mod servers;
-mod size;
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -19,13 +19,13 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use self::cluster::{Cluster, owner};
-use self::servers::{load, median, need_redis, redis};
+use self::cluster::{Cluster, find_key_leader};
+use self::servers::{measure_write_rate, median, require_redis, start_redis};
 
 const PAIRS: usize = 5;
 
 /// Returns the requests per second that `redis-benchmark` measures over `keys` keys.
-fn benchmark(address: SocketAddr, test: &str, pipeline: usize, keys: usize) -> f64 {
+fn run_redis_benchmark(address: SocketAddr, test: &str, pipeline: usize, keys: usize) -> f64 {
     let (port, count) = (address.port(), 40_000 * pipeline.min(8));
     let flags =
         format!("-p {port} -t {test} -P {pipeline} -n {count} -r {keys} -c 50 -d 100 --csv");
@@ -38,26 +38,32 @@ fn benchmark(address: SocketAddr, test: &str, pipeline: usize, keys: usize) -> f
 
 /// Takes `count` paired measurements and returns the medians for the store, for Redis and for their
 /// ratio.
-fn compared(count: usize, mut pair: impl FnMut() -> [f64; 2]) -> Value {
+fn compare_medians(count: usize, mut pair: impl FnMut() -> [f64; 2]) -> Value {
     let pairs: Vec<_> = (0..count).map(|_| pair()).collect();
     let of = |part: fn(&[f64; 2]) -> f64| median(pairs.iter().map(part).collect());
     json!({ "ours": of(|it| it[0]), "redis": of(|it| it[1]), "ratio": of(|it| it[0] / it[1]) })
 }
 
-fn speed(squall: &Path, data: &Path) -> Value {
+fn measure_throughput(squall: &Path, data: &Path) -> Value {
     let mut said = json!({});
-    let (ours, theirs) = (Cluster::store(squall, &data.join("one"), 1), redis(data, 1));
+    let (ours, theirs) = (Cluster::start_store(squall, &data.join("one"), 1), start_redis(data, 1));
     let both = [ours.servers[0].address, theirs[0].address];
     for (test, pipeline) in [("set", 16), ("get", 16), ("set", 1), ("get", 1)] {
-        said[format!("{test}_{pipeline}")] =
-            compared(PAIRS, || both.map(|it| benchmark(it, test, pipeline, 100_000)));
+        said[format!("{test}_{pipeline}")] = compare_medians(PAIRS, || {
+            both.map(|it| run_redis_benchmark(it, test, pipeline, 100_000))
+        });
     }
     drop((ours, theirs));
-    let (ours, theirs) = (Cluster::store(squall, &data.join("three"), 3), redis(data, 3));
-    let leader = |tag: &str| owner(ours.servers[0].address, tag).expect("every key has a leader");
+    let (ours, theirs) =
+        (Cluster::start_store(squall, &data.join("three"), 3), start_redis(data, 3));
+    let leader =
+        |tag: &str| find_key_leader(ours.servers[0].address, tag).expect("every key has a leader");
     let length = Duration::from_secs(2);
-    said["three"] = compared(PAIRS, || {
-        [load(leader, false, length), load(|_| theirs[0].address, true, length)]
+    said["three"] = compare_medians(PAIRS, || {
+        [
+            measure_write_rate(leader, false, length),
+            measure_write_rate(|_| theirs[0].address, true, length),
+        ]
     });
     said
 }
@@ -68,14 +74,18 @@ fn main() -> Result<(), String> {
         println!("usage: beside SQUALL speed|fail-over|KEYS");
         return Ok(());
     };
-    need_redis()?;
+    require_redis()?;
     let squall = Path::new(squall);
     let scratch = tempfile::tempdir().expect("a temporary directory");
     let data = scratch.path().join("files");
     let said = match what.as_str() {
-        "speed" => speed(squall, &data),
-        "fail-over" => fail_over::measure(squall, &data),
-        keys => size::measure(squall, &data, keys.parse().map_err(|why| format!("{keys}: {why}"))?),
+        "speed" => measure_throughput(squall, &data),
+        "fail-over" => fail_over::measure_failover(squall, &data),
+        keys => large_dataset::measure_large_dataset(
+            squall,
+            &data,
+            keys.parse().map_err(|why| format!("{keys}: {why}"))?,
+        ),
     };
     println!("{said}");
     Ok(())

@@ -6,16 +6,17 @@
 //! ```
 #![allow(clippy::print_stdout, reason = "the program prints its results")]
 
-mod mistakes;
+mod injected_bugs;
 
 use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use mistakes::Mistake;
+use injected_bugs::InjectedBug;
 use squall_workbench::{
-    Effort, Needed, NeededOperations, Row, Settings, Word, judge, needed, plan, run, sweep,
+    MinimizeOptions, MinimizedPlan, OperationCounts, RunVerdict, SeedResult, Settings, check_run,
+    minimize, plan, run, sweep,
 };
 
 /// The minimum number of bugs that random search must find. The rest need longer sweeps.
@@ -32,7 +33,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut args = std::env::args().skip(1);
     let seconds = args.next().map_or(Ok(60), |count| count.parse())?;
     let only = args.next();
-    let mut mistakes = mistakes::all()?;
+    let mut mistakes = injected_bugs::all_injected_bugs()?;
     mistakes.retain(|mistake| only.as_ref().is_none_or(|node| mistake.node == node));
     println!(
         "| node | disabled rule | found after | seed | faults | operations | runs | shrink time | \
@@ -40,17 +41,17 @@ fn main() -> Result<(), Box<dyn Error>> {
     );
     let mut smallest = Vec::new();
     for mistake in &mistakes {
-        let Mistake { node, rule, tests } = mistake;
+        let InjectedBug { node, rule, tests } = mistake;
         let begun = Instant::now();
-        let found = search(tests, Duration::from_secs(seconds))?;
+        let found = find_failing_seed(tests, Duration::from_secs(seconds))?;
         let after = begun.elapsed().as_secs_f64();
         let Some((settings, row)) = found else {
             println!("| {node} | {rule} | {after:.2} s | – | | | | | nothing |");
             continue;
         };
-        let (needed, took) = shrink(settings, row.seed)?;
-        let (faults, kept) = (needed.faults.len(), needed.kept().count());
-        let NeededOperations { all: before, needed: operations, .. } = needed.operations;
+        let (needed, took) = shrink_failing_plan(settings, row.seed)?;
+        let (faults, kept) = (needed.faults.len(), needed.remaining_faults().count());
+        let OperationCounts { all: before, needed: operations, .. } = needed.operations;
         let (seed, runs, why) = (row.seed, needed.runs, row.why.unwrap_or_default());
         let bound = if needed.is_minimal { "" } else { ", limit reached" };
         println!(
@@ -78,23 +79,23 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 /// Returns the first failing seed and its test, or `None` if the time runs out.
-fn search(
+fn find_failing_seed(
     tests: &[Settings],
-    patience: Duration,
-) -> Result<Option<(&Settings, Row)>, Box<dyn Error>> {
+    timeout: Duration,
+) -> Result<Option<(&Settings, SeedResult)>, Box<dyn Error>> {
     let begun = Instant::now();
     for turn in 0.. {
         let seeds = turn * SEEDS..(turn + 1) * SEEDS;
         for settings in tests {
             let (stop, mut broken) = (AtomicBool::new(false), None);
             sweep(settings, seeds.clone(), 1, &stop, |row| {
-                let is_broken = row.word == Word::Broken;
+                let is_broken = row.word == RunVerdict::Broken;
                 if is_broken && broken.is_none() {
                     broken = Some(row);
                 }
-                stop.fetch_or(is_broken || begun.elapsed() >= patience, Ordering::Relaxed);
+                stop.fetch_or(is_broken || begun.elapsed() >= timeout, Ordering::Relaxed);
             })?;
-            if broken.is_some() || begun.elapsed() >= patience {
+            if broken.is_some() || begun.elapsed() >= timeout {
                 return Ok(broken.map(|row| (settings, row)));
             }
         }
@@ -104,15 +105,18 @@ fn search(
 
 /// Shrinks a failing seed's plan and returns the result and the seconds taken. The shrunk plan must
 /// fail on every replay.
-fn shrink(settings: &Settings, seed: u64) -> Result<(Needed, f64), Box<dyn Error>> {
+fn shrink_failing_plan(
+    settings: &Settings,
+    seed: u64,
+) -> Result<(MinimizedPlan, f64), Box<dyn Error>> {
     let plan = Arc::new(plan(settings, seed));
-    let judged = judge(&plan, run(&plan, None)?);
+    let judged = check_run(&plan, run(&plan, None)?);
     let begun = Instant::now();
-    let needed = needed(&plan, &judged, Effort::BRIEF, &AtomicBool::new(false))?;
+    let needed = minimize(&plan, &judged, MinimizeOptions::BRIEF, &AtomicBool::new(false))?;
     let took = begun.elapsed().as_secs_f64();
     let smallest = Arc::new(needed.plan.clone());
     for _ in 0..REPEATS {
-        if judge(&smallest, run(&smallest, None)?).word != Word::Broken {
+        if check_run(&smallest, run(&smallest, None)?).word != RunVerdict::Broken {
             return Err(format!("seed {seed}: the shrunk plan no longer fails").into());
         }
     }

@@ -6,8 +6,8 @@ use squall_check::linear::{self, NilRead};
 use squall_check::{Outcome, isolation, kafka, set_full};
 use squall_history::{Event, History, Kind, Process, Value};
 
-use crate::histories::{Registers, log, registers, set};
-use crate::transactions::{Flaw, transactions};
+use crate::histories::{RegisterParams, log_history, register_history, set_history};
+use crate::transactions::{InjectedBug, transaction_history};
 
 struct Case {
     name: &'static str,
@@ -16,21 +16,27 @@ struct Case {
 }
 
 const MILLION: usize = 1_000_000;
-const UNIQUE: Registers = Registers { clients: 30, is_unique: true, ..Registers::ONE };
+const UNIQUE: RegisterParams =
+    RegisterParams { clients: 30, is_unique: true, ..RegisterParams::ONE };
 
-fn register(history: &History) -> Outcome {
+fn check_register(history: &History) -> Outcome {
     let usual = linear::Options::register();
     linear::check(history, &linear::Options { nil_read: NilRead::Initial, ..usual })
 }
 
-fn list_append(history: &History) -> Outcome {
+fn check_list_append(history: &History) -> Outcome {
     isolation::list_append(history, &isolation::Options::strict_serializable())
 }
 
 const CASES: &[Case] = &[
     Case {
         name: "registers-1000-keys",
-        history: || registers(MILLION, Registers { clients: 30, keys: 1_000, ..Registers::ONE }),
+        history: || {
+            register_history(
+                MILLION,
+                RegisterParams { clients: 30, keys: 1_000, ..RegisterParams::ONE },
+            )
+        },
         check: |history| {
             let usual = linear::Options::lin_kv();
             linear::check(history, &linear::Options { nil_read: NilRead::Initial, ..usual })
@@ -38,36 +44,43 @@ const CASES: &[Case] = &[
     },
     Case {
         name: "register-unique-values",
-        history: || registers(MILLION, UNIQUE),
-        check: register,
+        history: || register_history(MILLION, UNIQUE),
+        check: check_register,
     },
     Case {
         name: "register-unique-values-broken",
-        history: || registers(MILLION, Registers { is_wrong: true, ..UNIQUE }),
-        check: register,
+        history: || register_history(MILLION, RegisterParams { has_stale_read: true, ..UNIQUE }),
+        check: check_register,
     },
     Case {
         name: "register-cas-10-clients",
-        history: || registers(MILLION / 10, Registers::ONE),
-        check: register,
+        history: || register_history(MILLION / 10, RegisterParams::ONE),
+        check: check_register,
     },
     Case {
         name: "register-cas-30-clients",
-        history: || registers(MILLION / 10, Registers { clients: 30, ..Registers::ONE }),
-        check: register,
+        history: || {
+            register_history(MILLION / 10, RegisterParams { clients: 30, ..RegisterParams::ONE })
+        },
+        check: check_register,
     },
     Case {
         name: "register-cas-10-clients-broken",
-        history: || registers(MILLION / 10, Registers { is_wrong: true, ..Registers::ONE }),
-        check: register,
+        history: || {
+            register_history(
+                MILLION / 10,
+                RegisterParams { has_stale_read: true, ..RegisterParams::ONE },
+            )
+        },
+        check: check_register,
     },
     Case {
         name: "register-cas-30-clients-broken",
         // With this much concurrency, any of the five usual values could be legal, so the stale
         // read uses other values.
         history: || {
-            let shape = Registers { clients: 30, ..Registers::ONE };
-            let mut history = registers(MILLION / 10, shape);
+            let shape = RegisterParams { clients: 30, ..RegisterParams::ONE };
+            let mut history = register_history(MILLION / 10, shape);
             for (f, value) in [("write", 8), ("write", 9), ("read", 8)] {
                 let asked = if f == "read" { Value::Nil } else { Value::Int(value) };
                 for (kind, value) in [(Kind::Invoke, asked), (Kind::Ok, value.into())] {
@@ -76,36 +89,36 @@ const CASES: &[Case] = &[
             }
             history
         },
-        check: register,
+        check: check_register,
     },
     Case {
         name: "list-append",
-        history: || transactions(MILLION, 10, Flaw::None, false),
-        check: list_append,
+        history: || transaction_history(MILLION, 10, InjectedBug::None, false),
+        check: check_list_append,
     },
     Case {
         name: "rw-register-linearizable-keys",
-        history: || transactions(MILLION / 10, 10, Flaw::None, true),
+        history: || transaction_history(MILLION / 10, 10, InjectedBug::None, true),
         check: |history| {
-            let usual = isolation::Registers::usual();
+            let usual = isolation::Registers::standard();
             let known = isolation::Registers { linearizable_keys: true, ..usual };
             isolation::rw_register(history, &isolation::Options::strict_serializable(), &known)
         },
     },
     Case {
         name: "set-full",
-        history: || set(MILLION),
+        history: || set_history(MILLION),
         check: |history| set_full::check(history, &set_full::Options::broadcast()),
     },
     Case {
         name: "kafka",
-        history: || log(MILLION),
+        history: || log_history(MILLION),
         check: |history| kafka::check(history, &kafka::Options::default()),
     },
 ];
 
 /// Returns the process's resident memory in bytes: either current (`VmRSS:`) or peak (`VmHWM:`).
-pub(crate) fn resident(field: &str) -> u64 {
+pub(crate) fn resident_bytes(field: &str) -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix(field));
     let kib = line.and_then(|line| line.split_whitespace().next()).and_then(|kib| kib.parse().ok());
@@ -114,7 +127,7 @@ pub(crate) fn resident(field: &str) -> u64 {
 
 /// Checks a case three times and prints the best time, since the others include noise. The reported
 /// memory excludes the history itself.
-pub(crate) fn run(name: &str) {
+pub(crate) fn run_case(name: &str) {
     let Some(case) = CASES.iter().find(|case| case.name == name) else {
         CASES.iter().for_each(|case| println!("{}", case.name));
         return;
@@ -122,7 +135,7 @@ pub(crate) fn run(name: &str) {
     let history = (case.history)();
     let mut least = f64::INFINITY;
     let mut verdict = "";
-    let before = resident("VmRSS:");
+    let before = resident_bytes("VmRSS:");
     // Reset the peak memory counter, if the operating system supports that.
     std::fs::write("/proc/self/clear_refs", "5").ok();
     for _ in 0..3 {
@@ -130,23 +143,30 @@ pub(crate) fn run(name: &str) {
         verdict = (case.check)(&history).verdict.as_str();
         least = least.min(begin.elapsed().as_secs_f64() * 1_000.0);
     }
-    println!("{least:.2} {} {verdict}", resident("VmHWM:").saturating_sub(before) / 1_000_000);
+    println!(
+        "{least:.2} {} {verdict}",
+        resident_bytes("VmHWM:").saturating_sub(before) / 1_000_000
+    );
 }
 
 /// Transaction histories that this program can write to a file for `squall check`.
-const TRANSACTIONS: &[(&str, Flaw)] = &[
-    ("list-append", Flaw::None),
-    ("list-append-stale-once", Flaw::StaleOnce),
-    ("list-append-stale-often", Flaw::StaleOneIn(1_000)),
-    ("list-append-lost", Flaw::LostAppend),
-    ("list-append-stale-from-begin", Flaw::StaleFromBegin),
+const TRANSACTIONS: &[(&str, InjectedBug)] = &[
+    ("list-append", InjectedBug::None),
+    ("list-append-stale-once", InjectedBug::StaleOnce),
+    ("list-append-stale-often", InjectedBug::StaleOneIn(1_000)),
+    ("list-append-lost", InjectedBug::LostAppend),
+    ("list-append-stale-from-begin", InjectedBug::StaleFromBegin),
 ];
 
 /// Writes the history of a case to a file, as JSON lines.
-pub(crate) fn write(name: &str, path: &str, operations: Option<usize>) -> std::io::Result<()> {
+pub(crate) fn write_case_history(
+    name: &str,
+    path: &str,
+    operations: Option<usize>,
+) -> std::io::Result<()> {
     let flaw = TRANSACTIONS.iter().find(|(other, _)| *other == name).map(|(_, flaw)| *flaw);
     let history = match flaw {
-        Some(flaw) => transactions(operations.unwrap_or(MILLION), 10, flaw, false),
+        Some(flaw) => transaction_history(operations.unwrap_or(MILLION), 10, flaw, false),
         None => {
             let case = CASES.iter().find(|case| case.name == name);
             case.map(|case| (case.history)()).unwrap_or_default()

@@ -17,20 +17,20 @@ impl Rng {
 }
 
 /// A client's pending operation, and its response once it has taken effect.
-struct Pending {
+struct PendingOp {
     f: &'static str,
     key: usize,
     argument: Value,
-    answer: Option<Option<Value>>,
+    response: Option<Option<Value>>,
 }
 
 /// The parameters of a generated register history.
 #[derive(Clone, Copy)]
-pub(crate) struct Registers {
+pub(crate) struct RegisterParams {
     /// The number of concurrent clients.
     pub(crate) clients: usize,
     /// The number of operations per thousand whose outcome is unknown.
-    pub(crate) unknown: usize,
+    pub(crate) unknown_per_thousand: usize,
     /// The number of keys. With more than one, values are key-value pairs.
     pub(crate) keys: usize,
     /// Whether every write uses a unique value and compare-and-set is omitted. Otherwise, there are
@@ -38,26 +38,31 @@ pub(crate) struct Registers {
     pub(crate) is_unique: bool,
     /// Whether one read, halfway through the history, returns a value that was overwritten long
     /// ago.
-    pub(crate) is_wrong: bool,
+    pub(crate) has_stale_read: bool,
 }
 
-impl Registers {
-    pub(crate) const ONE: Self =
-        Self { clients: 10, unknown: 0, keys: 1, is_unique: false, is_wrong: false };
+impl RegisterParams {
+    pub(crate) const ONE: Self = Self {
+        clients: 10,
+        unknown_per_thousand: 0,
+        keys: 1,
+        is_unique: false,
+        has_stale_read: false,
+    };
 }
 
-pub(crate) fn registers(operations: usize, shape: Registers) -> History {
-    let Registers { clients, unknown, keys, is_unique, is_wrong } = shape;
+pub(crate) fn register_history(operations: usize, shape: RegisterParams) -> History {
+    let RegisterParams { clients, unknown_per_thousand, keys, is_unique, has_stale_read } = shape;
     let mut chance = Rng(1);
     let mut history = History::default();
     let mut states = vec![Value::Nil; keys];
-    let mut is_to_lie = is_wrong;
+    let mut is_to_lie = has_stale_read;
     let keyed = |key: usize, value: Value| match keys {
         1 => value,
         _ => Value::list([Value::uint(key as u64), value]),
     };
     let mut ids: Vec<i64> = (0..).take(clients).collect();
-    let mut pending: Vec<Option<Pending>> = (0..clients).map(|_| None).collect();
+    let mut pending: Vec<Option<PendingOp>> = (0..clients).map(|_| None).collect();
     let mut begun = 0;
     while begun < operations {
         let worker = chance.below(clients);
@@ -74,11 +79,11 @@ pub(crate) fn registers(operations: usize, shape: Registers) -> History {
                 _ => ("cas", Value::list([value(&mut chance), value(&mut chance)])),
             };
             history.push(Event::new(Kind::Invoke, process, f, keyed(key, argument.clone())));
-            pending[worker] = Some(Pending { f, key, argument, answer: None });
+            pending[worker] = Some(PendingOp { f, key, argument, response: None });
             begun += 1;
             continue;
         };
-        let Some(answer) = op.answer.take() else {
+        let Some(answer) = op.response.take() else {
             let mut answer = apply(&mut states[op.key], &op);
             if is_to_lie && op.f == "read" && begun > operations / 2 {
                 // Return the first value that was ever read.
@@ -87,12 +92,12 @@ pub(crate) fn registers(operations: usize, shape: Registers) -> History {
                 answer = first.map(|event| event.value.clone());
                 is_to_lie = false;
             }
-            op.answer = Some(answer);
+            op.response = Some(answer);
             pending[worker] = Some(op);
             continue;
         };
         let (kind, value) = match answer {
-            _ if chance.below(1000) < unknown => (Kind::Info, op.argument),
+            _ if chance.below(1000) < unknown_per_thousand => (Kind::Info, op.argument),
             Some(value) => (Kind::Ok, value),
             None => (Kind::Fail, op.argument),
         };
@@ -104,7 +109,7 @@ pub(crate) fn registers(operations: usize, shape: Registers) -> History {
     history
 }
 
-fn apply(state: &mut Value, op: &Pending) -> Option<Value> {
+fn apply(state: &mut Value, op: &PendingOp) -> Option<Value> {
     match (op.f, op.argument.as_pair()) {
         ("read", _) => Some(state.clone()),
         ("cas", Some((from, to))) if state == from => {
@@ -121,7 +126,7 @@ fn apply(state: &mut Value, op: &Pending) -> Option<Value> {
 
 /// Generates a set history with adds from ten clients and twenty full reads, the last five of which
 /// are final.
-pub(crate) fn set(operations: usize) -> History {
+pub(crate) fn set_history(operations: usize) -> History {
     let mut history = History::default();
     let between = operations.div_ceil(15);
     let mut elements: Vec<Value> = Vec::new();
@@ -150,7 +155,7 @@ pub(crate) fn set(operations: usize) -> History {
     history
 }
 
-pub(crate) fn ids(operations: usize) -> History {
+pub(crate) fn id_history(operations: usize) -> History {
     let mut history = History::default();
     for id in (0..).take(operations) {
         let process = Process::Client(id % 10);
@@ -163,7 +168,7 @@ pub(crate) fn ids(operations: usize) -> History {
 /// Generates a valid log history with ten keys and ten clients. Half of the operations send a
 /// message, and the rest poll up to 20 messages from one key. At the end, every client polls the
 /// remaining messages.
-pub(crate) fn log(operations: usize) -> History {
+pub(crate) fn log_history(operations: usize) -> History {
     let mut chance = Rng(4);
     let mut history = History::default();
     let mut ends = [0_i64; 10];

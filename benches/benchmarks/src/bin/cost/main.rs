@@ -23,27 +23,34 @@ use squall_check::{Outcome, isolation, kafka, linear, set_full, unique_ids};
 use squall_history::formats::edn;
 use squall_history::{History, jsonl};
 
-use crate::histories::{Registers, ids, log, registers, set};
-use crate::transactions::{Flaw, transactions};
+use crate::histories::{RegisterParams, id_history, log_history, register_history, set_history};
+use crate::transactions::{InjectedBug, transaction_history};
 
-fn measure(name: &str, operations: usize, history: &History, check: impl Fn(&History) -> Outcome) {
+fn time_checker(
+    name: &str,
+    operations: usize,
+    history: &History,
+    check: impl Fn(&History) -> Outcome,
+) {
     let begin = Instant::now();
     let outcome = check(history);
     let ms = begin.elapsed().as_secs_f64() * 1_000.0;
     println!("{name:24} {operations:>9} {ms:>9.2} ms  {}", outcome.verdict.as_str());
 }
 
+fn write(name: &str, path: &str, count: Option<usize>) {
+    cases::write_case_history(name, path, count).expect("the output file is writable");
+}
+
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).collect();
     match &words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["case", name] => return cases::run(name),
-        ["judge", path] => return file::judge(path),
-        ["write", name, path] => {
-            return cases::write(name, path, None).expect("the output file is writable");
-        }
+        ["case", name] => return cases::run_case(name),
+        ["judge", path] => return file::check_file(path),
+        ["write", name, path] => return write(name, path, None),
         ["write", name, path, count] => {
             let count = count.parse().expect("OPERATIONS must be a number");
-            return cases::write(name, path, Some(count)).expect("the output file is writable");
+            return write(name, path, Some(count));
         }
         _ => {}
     }
@@ -54,14 +61,14 @@ fn main() {
     let options =
         linear::Options { nil_read: linear::NilRead::Initial, ..linear::Options::register() };
     for &size in &sizes {
-        for (name, clients, unknown) in
+        for (name, clients, unknown_per_thousand) in
             [("register", 10, 0), ("register-1%-unknown", 10, 10), ("register-100-clients", 100, 0)]
         {
-            let shape = Registers { clients, unknown, ..Registers::ONE };
-            let history = registers(size, shape);
-            measure(name, size, &history, |history| linear::check(history, &options));
+            let shape = RegisterParams { clients, unknown_per_thousand, ..RegisterParams::ONE };
+            let history = register_history(size, shape);
+            time_checker(name, size, &history, |history| linear::check(history, &options));
         }
-        let history = registers(size, Registers::ONE);
+        let history = register_history(size, RegisterParams::ONE);
         for (name, text) in [("jsonl", jsonl::write(&history)), ("edn", edn::write(&history))] {
             let begin = Instant::now();
             let read = match name {
@@ -72,34 +79,34 @@ fn main() {
             let events = read.expect("a serialized history can be parsed").history.events.len();
             println!("read {name:19} {size:>9} {ms:>7} ms  {mb} MiB, {events} events");
         }
-        measure("set-full", size, &set(size), |history| {
+        time_checker("set-full", size, &set_history(size), |history| {
             set_full::check(history, &set_full::Options::broadcast())
         });
         for (name, flaw) in [
-            ("list-append", Flaw::None),
-            ("list-append-stale", Flaw::StaleOneIn(1_000)),
-            ("list-append-half-stale", Flaw::StaleOneIn(2)),
+            ("list-append", InjectedBug::None),
+            ("list-append-stale", InjectedBug::StaleOneIn(1_000)),
+            ("list-append-half-stale", InjectedBug::StaleOneIn(2)),
         ] {
-            measure(name, size, &transactions(size, 10, flaw, false), |history| {
+            time_checker(name, size, &transaction_history(size, 10, flaw, false), |history| {
                 isolation::list_append(history, &isolation::Options::strict_serializable())
             });
         }
         let options = isolation::Options::strict_serializable();
-        let usual = isolation::Registers::usual();
+        let usual = isolation::Registers::standard();
         let assuming = isolation::Registers { linearizable_keys: true, ..usual.clone() };
         for (name, flaw, registers) in [
-            ("rw-register", Flaw::None, &usual),
-            ("rw-register-linearizable", Flaw::None, &assuming),
-            ("rw-register-stale", Flaw::StaleOneIn(1_000), &usual),
+            ("rw-register", InjectedBug::None, &usual),
+            ("rw-register-linearizable", InjectedBug::None, &assuming),
+            ("rw-register-stale", InjectedBug::StaleOneIn(1_000), &usual),
         ] {
-            measure(name, size, &transactions(size, 10, flaw, true), |history| {
+            time_checker(name, size, &transaction_history(size, 10, flaw, true), |history| {
                 isolation::rw_register(history, &options, registers)
             });
         }
-        measure("kafka", size, &log(size), |history| {
+        time_checker("kafka", size, &log_history(size), |history| {
             kafka::check(history, &kafka::Options::default())
         });
-        measure("unique-ids", size, &ids(size), |history| {
+        time_checker("unique-ids", size, &id_history(size), |history| {
             unique_ids::check(history, &unique_ids::Options::default())
         });
     }

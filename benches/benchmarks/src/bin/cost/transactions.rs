@@ -11,7 +11,7 @@ const APPENDS_MAX: i64 = 16;
 
 /// A bug to inject into the store.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Flaw {
+pub(crate) enum InjectedBug {
     None,
     /// One in `n` transactions reads lists that lack their last element.
     StaleOneIn(usize),
@@ -29,13 +29,13 @@ type MicroOps = Vec<(usize, Option<i64>)>;
 /// A client's request, and its response once the transaction has taken effect.
 struct Transaction {
     mops: MicroOps,
-    answer: Option<Value>,
+    response: Option<Value>,
 }
 
 struct Store {
-    flaw: Flaw,
+    bug: InjectedBug,
     /// Whether a one-time bug has already occurred.
-    has_struck: bool,
+    has_bug_occurred: bool,
     is_register: bool,
     lists: Vec<Vec<Value>>,
     /// The number of appends requested for each key.
@@ -46,10 +46,10 @@ struct Store {
 impl Store {
     /// Generates a transaction's micro-operations. `share` is the fraction of the history generated
     /// so far.
-    fn request(&mut self, chance: &mut Rng, share: f64) -> MicroOps {
+    fn generate_request(&mut self, chance: &mut Rng, share: f64) -> MicroOps {
         let mut mops = Vec::new();
-        if self.flaw == Flaw::StaleFromBegin && share > 0.9 && !self.has_struck {
-            self.has_struck = true;
+        if self.bug == InjectedBug::StaleFromBegin && share > 0.9 && !self.has_bug_occurred {
+            self.has_bug_occurred = true;
             // The first key has been inactive for a long time by now.
             mops.push((0, None));
         }
@@ -69,25 +69,25 @@ impl Store {
     }
 
     /// Executes a transaction atomically and returns its response.
-    fn run(&mut self, mops: &MicroOps, chance: &mut Rng, share: f64) -> Value {
-        let is_next = share > 0.5 && !self.has_struck;
+    fn execute(&mut self, mops: &MicroOps, chance: &mut Rng, share: f64) -> Value {
+        let is_next = share > 0.5 && !self.has_bug_occurred;
         let reads = mops.iter().filter(|(_, append)| append.is_none());
         let has_read = reads.clone().any(|(key, _)| !self.lists[*key].is_empty());
-        let is_stale = match self.flaw {
-            Flaw::StaleOneIn(count) => chance.below(count) == 0,
-            Flaw::StaleOnce => is_next && has_read,
-            Flaw::None | Flaw::LostAppend | Flaw::StaleFromBegin => false,
+        let is_stale = match self.bug {
+            InjectedBug::StaleOneIn(count) => chance.below(count) == 0,
+            InjectedBug::StaleOnce => is_next && has_read,
+            InjectedBug::None | InjectedBug::LostAppend | InjectedBug::StaleFromBegin => false,
         };
-        let loses = self.flaw == Flaw::LostAppend && is_next && reads.count() < mops.len();
-        self.has_struck |= is_stale || loses;
+        let loses = self.bug == InjectedBug::LostAppend && is_next && reads.count() < mops.len();
+        self.has_bug_occurred |= is_stale || loses;
         let mut answer = Vec::new();
         for &(key, append) in mops {
             if let Some(value) = append.filter(|_| !loses) {
                 self.lists[key].push(value.into());
             }
             let list = &self.lists[key];
-            let seen = match self.flaw {
-                Flaw::StaleFromBegin if self.has_struck && key == 0 => 0,
+            let seen = match self.bug {
+                InjectedBug::StaleFromBegin if self.has_bug_occurred && key == 0 => 0,
                 _ => list.len().saturating_sub(usize::from(is_stale)),
             };
             // A register's value is modeled as the last element of its list.
@@ -95,12 +95,12 @@ impl Store {
                 last if self.is_register => last.cloned().unwrap_or_default(),
                 _ => Value::from(list[..seen].to_vec()),
             };
-            answer.push(self.told((key, append), found));
+            answer.push(self.encode_micro_op((key, append), found));
         }
         answer.into()
     }
 
-    fn told(&self, (key, append): (usize, Option<i64>), found: Value) -> Value {
+    fn encode_micro_op(&self, (key, append): (usize, Option<i64>), found: Value) -> Value {
         let write = if self.is_register { "w" } else { "append" };
         let (name, value) = append.map_or(("r", found), |value| (write, value.into()));
         Value::list([name.into(), Value::uint(key as u64), value])
@@ -109,17 +109,17 @@ impl Store {
 
 /// Generates transactions of four micro-operations on a store that is strictly serializable apart
 /// from `flaw`.
-pub(crate) fn transactions(
+pub(crate) fn transaction_history(
     operations: usize,
     clients: usize,
-    flaw: Flaw,
+    bug: InjectedBug,
     is_register: bool,
 ) -> History {
     let mut chance = Rng(1);
     let mut history = History::default();
     let mut store = Store {
-        flaw,
-        has_struck: false,
+        bug,
+        has_bug_occurred: false,
         is_register,
         lists: vec![Vec::new(); KEYS],
         appended: vec![0; KEYS],
@@ -132,18 +132,18 @@ pub(crate) fn transactions(
         let process = Process::Client(i64::try_from(worker).expect("the client count is small"));
         let share = begun as f64 / operations as f64;
         let Some(mut txn) = pending[worker].take() else {
-            let mops = store.request(&mut chance, share);
-            let asked = mops.iter().map(|&mop| store.told(mop, Value::Nil)).collect();
+            let mops = store.generate_request(&mut chance, share);
+            let asked = mops.iter().map(|&mop| store.encode_micro_op(mop, Value::Nil)).collect();
             history.push(Event::new(Kind::Invoke, process, "txn", asked));
-            pending[worker] = Some(Transaction { mops, answer: None });
+            pending[worker] = Some(Transaction { mops, response: None });
             begun += 1;
             continue;
         };
-        if let Some(answer) = txn.answer.take() {
+        if let Some(answer) = txn.response.take() {
             history.push(Event::new(Kind::Ok, process, "txn", answer));
             continue;
         }
-        txn.answer = Some(store.run(&txn.mops, &mut chance, share));
+        txn.response = Some(store.execute(&txn.mops, &mut chance, share));
         pending[worker] = Some(txn);
     }
     history

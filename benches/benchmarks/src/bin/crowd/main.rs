@@ -2,8 +2,8 @@
 //! [PART]]`, where `SQUALL` is the path of the binary.
 //!
 //! Prints one JSON object. Readers count messages by a marker character that appears nowhere else,
-//! because parsing each frame would mostly measure the parser. The parts are `rooms`, `crowd`,
-//! `idle` and `resume`.
+//! because parsing each frame would mostly measure the parser. The parts are `rooms`,
+//! `measure_large_room`, `measure_idle_memory` and `resume`.
 #![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
 #![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
@@ -17,7 +17,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use self::readers::{Load, Room};
-use self::servers::{Kind, Servers};
+use self::servers::{ServerKind, Servers};
 
 /// The number of measurements per server. The servers take turns.
 const ROUNDS: usize = 3;
@@ -32,24 +32,29 @@ fn median(mut all: Vec<f64>) -> f64 {
 
 /// Measures each server's deliveries per second and p99 latency in milliseconds, in a room of
 /// `members` clients.
-async fn room(squall: &str, data: &std::path::Path, members: usize, length: Duration) -> Value {
-    let kinds = [Kind::Squall, Kind::Irc, Kind::Nats];
+async fn measure_room(
+    squall: &str,
+    data: &std::path::Path,
+    members: usize,
+    length: Duration,
+) -> Value {
+    let kinds = [ServerKind::Squall, ServerKind::Irc, ServerKind::Nats];
     let mut rooms = Vec::new();
     for kind in kinds {
         let servers = Servers::start(kind, squall, 1, &data.join(format!("{kind:?}{members}")));
-        let room = Room::enter(kind, servers.addresses[0], members).await;
+        let room = Room::connect(kind, servers.addresses[0], members).await;
         rooms.push((servers, room));
     }
     let mut rates = vec![Vec::new(); kinds.len()];
     for _ in 0..ROUNDS {
         for (rates, (_, room)) in rates.iter_mut().zip(&mut rooms) {
-            rates.push(room.rate(Load::Window(200), length).await);
+            rates.push(room.measure_delivery_rate(Load::Window(200), length).await);
         }
     }
     let rates: Vec<f64> = rates.into_iter().map(median).collect();
     let mut delays = Vec::new();
     for (_, room) in &mut rooms {
-        room.rate(Load::Steady(STEADY), length).await;
+        room.measure_delivery_rate(Load::Steady(STEADY), length).await;
         delays.push(room.delay_p99_ms());
     }
     json!({
@@ -61,25 +66,25 @@ async fn room(squall: &str, data: &std::path::Path, members: usize, length: Dura
 /// Measures the p99 latency in a room of 10,000, in milliseconds. The servers run one at a time,
 /// because their clients together would exceed the open file limit. ngircd is left out: it
 /// announces every join to all members, so 10,000 joins take several minutes.
-async fn crowd(squall: &str, data: &std::path::Path, length: Duration) -> Value {
+async fn measure_large_room(squall: &str, data: &std::path::Path, length: Duration) -> Value {
     let mut delays = Vec::new();
-    for kind in [Kind::Squall, Kind::Nats] {
+    for kind in [ServerKind::Squall, ServerKind::Nats] {
         let servers = Servers::start(kind, squall, 1, &data.join(format!("{kind:?}crowd")));
-        let mut room = Room::enter(kind, servers.addresses[0], 10_000).await;
-        room.rate(Load::Steady(STEADY_IN_CROWD), length).await;
+        let mut room = Room::connect(kind, servers.addresses[0], 10_000).await;
+        room.measure_delivery_rate(Load::Steady(STEADY_IN_CROWD), length).await;
         delays.push(room.delay_p99_ms());
     }
     json!({ "p99_ms": delays })
 }
 
 /// Measures the bytes of memory per connection in an idle room.
-async fn idle(squall: &str, data: &std::path::Path, count: usize) -> Value {
-    let servers = Servers::start(Kind::Squall, squall, 1, &data.join(format!("idle{count}")));
-    let some = Room::enter(Kind::Squall, servers.addresses[0], 100).await;
-    let before = servers.memory(0);
-    let others = Room::enter(Kind::Squall, servers.addresses[0], count).await;
-    readers::settle().await;
-    let bytes = (servers.memory(0) - before) / count as f64;
+async fn measure_idle_memory(squall: &str, data: &std::path::Path, count: usize) -> Value {
+    let servers = Servers::start(ServerKind::Squall, squall, 1, &data.join(format!("idle{count}")));
+    let some = Room::connect(ServerKind::Squall, servers.addresses[0], 100).await;
+    let before = servers.resident_bytes(0);
+    let others = Room::connect(ServerKind::Squall, servers.addresses[0], count).await;
+    readers::wait_for_servers().await;
+    let bytes = (servers.resident_bytes(0) - before) / count as f64;
     drop((some, others));
     json!(bytes.round())
 }
@@ -98,17 +103,17 @@ async fn main() {
     let mut said = json!({});
     for (name, count) in [("hundred", 100), ("thousand", 1_000)] {
         if is_asked("rooms") {
-            said[name] = room(squall, &data, count, length).await;
+            said[name] = measure_room(squall, &data, count, length).await;
         }
         if is_asked("idle") {
-            said["idle"][name] = idle(squall, &data, 10 * count).await;
+            said["idle"][name] = measure_idle_memory(squall, &data, 10 * count).await;
         }
         if is_asked("resume") {
-            said["resume"][name] = resume::run(squall, &data, 10 * count).await;
+            said["resume"][name] = resume::measure_resume(squall, &data, 10 * count).await;
         }
     }
     if is_asked("crowd") {
-        said["crowd"] = crowd(squall, &data, length).await;
+        said["crowd"] = measure_large_room(squall, &data, length).await;
     }
     println!("{said}");
 }

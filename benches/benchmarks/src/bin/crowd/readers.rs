@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::{Error, Message, WebSocket, client};
 
-use super::servers::Kind;
+use super::servers::ServerKind;
 
 /// A marker byte that appears only in chat messages.
 const MARK: u8 = b'^';
@@ -32,63 +32,67 @@ pub(crate) enum Load {
 
 /// Statistics collected by a room's readers.
 #[derive(Default)]
-struct Seen {
+struct ReaderStats {
     /// The number of messages received by all readers.
-    all: AtomicUsize,
+    received: AtomicUsize,
     /// The number of messages received by the first readers, which pace the sender.
-    first: AtomicUsize,
+    received_by_first: AtomicUsize,
     /// The send time of each message and the latency of each delivery, if latency is being
     /// measured.
     delays: Mutex<Option<(Vec<Instant>, Vec<Duration>)>>,
 }
 
 pub(crate) struct Room {
-    kind: Kind,
-    speaker: Speaker,
+    kind: ServerKind,
+    sender: MessageSender,
     members: usize,
-    said: usize,
-    seen: Arc<Seen>,
+    sent: usize,
+    stats: Arc<ReaderStats>,
     delays: Vec<Duration>,
     _readers: JoinSet<()>,
 }
 
 /// The sending half of a connection. A separate task reads from it.
-enum Speaker {
+enum MessageSender {
     Web(Box<WebSocket<TcpStream>>),
     Lines(TcpStream),
 }
 
 /// Gives the servers time to finish any pending work.
-pub(crate) async fn settle() {
+pub(crate) async fn wait_for_servers() {
     sleep(Duration::from_secs(2)).await;
 }
 
 /// Joins the room and returns the client's socket and its sending half.
-fn enter(kind: Kind, address: SocketAddr, number: usize) -> io::Result<(TcpStream, Speaker)> {
+fn join_room(
+    kind: ServerKind,
+    address: SocketAddr,
+    number: usize,
+) -> io::Result<(TcpStream, MessageSender)> {
     let stream = TcpStream::connect(address)?;
     stream.set_nodelay(true)?;
     stream.set_read_timeout(Some(TIMEOUT))?;
     let other = stream.try_clone()?;
-    if kind == Kind::Squall {
+    if kind == ServerKind::Squall {
         let (mut socket, _) =
             client(format!("ws://{address}/ws"), stream).expect("the WebSocket handshake succeeds");
         let join = r#"{"type":"join","room":"r"}"#;
         socket.send(Message::text(join)).expect("the server is running");
         while !socket.read().expect("a frame").to_text().expect("text").contains("history") {}
-        return Ok((other, Speaker::Web(Box::new(socket))));
+        return Ok((other, MessageSender::Web(Box::new(socket))));
     }
     let (begin, end) = match kind {
-        Kind::Irc => (format!("NICK u{number}\r\nUSER u 0 * :u\r\nJOIN #r\r\n"), " 366 "),
+        ServerKind::Irc => (format!("NICK u{number}\r\nUSER u 0 * :u\r\nJOIN #r\r\n"), " 366 "),
         _ => ("CONNECT {\"verbose\":false}\r\nSUB r 1\r\nPING\r\n".to_owned(), "PONG"),
     };
     (&stream).write_all(begin.as_bytes())?;
     let mut lines = BufReader::new(&stream).lines();
     while !lines.next().expect("the server responds")?.contains(end) {}
     drop(lines);
-    Ok((other, Speaker::Lines(stream)))
+    Ok((other, MessageSender::Lines(stream)))
 }
 
-fn kept(error: Error) -> Result<(), Error> {
+fn ignore_would_block(error: Error) -> Result<(), Error> {
     match error {
         Error::Io(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(()),
         other => Err(other),
@@ -96,7 +100,7 @@ fn kept(error: Error) -> Result<(), Error> {
 }
 
 /// Retries `write` for as long as it would block.
-async fn insist(mut write: impl FnMut() -> io::Result<()>) {
+async fn retry_while_blocked(mut write: impl FnMut() -> io::Result<()>) {
     while let Err(error) = write() {
         assert_eq!(
             error.kind(),
@@ -107,8 +111,8 @@ async fn insist(mut write: impl FnMut() -> io::Result<()>) {
     }
 }
 
-impl Speaker {
-    async fn say(&mut self, kind: Kind, count: usize) {
+impl MessageSender {
+    async fn send_messages(&mut self, kind: ServerKind, count: usize) {
         match self {
             Self::Web(socket) => {
                 for _ in 0..count {
@@ -117,10 +121,10 @@ impl Speaker {
                     // Data that cannot be sent immediately is buffered until the next flush.
                     socket
                         .write(Message::text(text))
-                        .or_else(kept)
+                        .or_else(ignore_would_block)
                         .expect("the write buffer has room");
                 }
-                insist(|| match socket.flush() {
+                retry_while_blocked(|| match socket.flush() {
                     Err(Error::Io(error)) => Err(error),
                     other => other.map_err(io::Error::other),
                 })
@@ -128,7 +132,7 @@ impl Speaker {
             }
             Self::Lines(stream) => {
                 let text = match kind {
-                    Kind::Irc => format!("PRIVMSG #r :{TEXT}\r\n"),
+                    ServerKind::Irc => format!("PRIVMSG #r :{TEXT}\r\n"),
                     _ => format!("PUB r {}\r\n{TEXT}\r\n", TEXT.len()),
                 };
                 let text = text.repeat(count);
@@ -139,13 +143,13 @@ impl Speaker {
                     }
                     Ok(())
                 };
-                insist(write).await;
+                retry_while_blocked(write).await;
             }
         }
     }
 }
 
-async fn read(stream: TcpStream, is_first: bool, seen: Arc<Seen>) {
+async fn run_reader(stream: TcpStream, is_first: bool, seen: Arc<ReaderStats>) {
     stream.set_nonblocking(true).expect("a socket");
     let mut stream = tokio::net::TcpStream::from_std(stream).expect("a socket");
     let (mut bytes, mut count) = (vec![0; READ_BYTES], 0);
@@ -154,9 +158,9 @@ async fn read(stream: TcpStream, is_first: bool, seen: Arc<Seen>) {
             return;
         }
         let new = bytes[..length].iter().filter(|byte| **byte == MARK).count();
-        seen.all.fetch_add(new, Ordering::Relaxed);
+        seen.received.fetch_add(new, Ordering::Relaxed);
         if is_first {
-            seen.first.fetch_add(new, Ordering::Relaxed);
+            seen.received_by_first.fetch_add(new, Ordering::Relaxed);
         }
         if let Some((said, delays)) = &mut *seen.delays.lock().expect("no reader panics") {
             delays.extend(said.iter().skip(count).take(new).map(Instant::elapsed));
@@ -167,67 +171,67 @@ async fn read(stream: TcpStream, is_first: bool, seen: Arc<Seen>) {
 
 impl Room {
     /// Connects `members` clients, one of which is the sender.
-    pub(crate) async fn enter(kind: Kind, address: SocketAddr, members: usize) -> Self {
-        let (seen, mut readers) = (Arc::<Seen>::default(), JoinSet::new());
-        let mut speaker = None;
+    pub(crate) async fn connect(kind: ServerKind, address: SocketAddr, members: usize) -> Self {
+        let (stats, mut readers) = (Arc::<ReaderStats>::default(), JoinSet::new());
+        let mut sender = None;
         for number in 0..members {
             let (stream, own) =
-                enter(kind, address, number).expect("the server accepts the client");
+                join_room(kind, address, number).expect("the server accepts the client");
             // An IRC server does not echo messages to their sender.
-            if number > 0 || kind != Kind::Irc {
-                readers.spawn(read(stream, number < 2, Arc::clone(&seen)));
+            if number > 0 || kind != ServerKind::Irc {
+                readers.spawn(run_reader(stream, number < 2, Arc::clone(&stats)));
             }
-            speaker = speaker.or(Some(own));
+            sender = sender.or(Some(own));
             tokio::task::yield_now().await;
         }
-        settle().await;
-        let speaker = speaker.expect("the room is not empty");
-        Self { kind, speaker, members, said: 0, seen, delays: Vec::new(), _readers: readers }
+        wait_for_servers().await;
+        let sender = sender.expect("the room is not empty");
+        Self { kind, sender, members, sent: 0, stats, delays: Vec::new(), _readers: readers }
     }
 
     /// Returns the deliveries per second.
-    pub(crate) async fn rate(&mut self, load: Load, length: Duration) -> f64 {
-        let readers = self.members - usize::from(self.kind == Kind::Irc);
+    pub(crate) async fn measure_delivery_rate(&mut self, load: Load, length: Duration) -> f64 {
+        let readers = self.members - usize::from(self.kind == ServerKind::Irc);
         // Progress is tracked by two readers, or by one on an IRC server.
-        let firsts = if self.kind == Kind::Irc { 1 } else { 2 };
+        let firsts = if self.kind == ServerKind::Irc { 1 } else { 2 };
         if let Load::Steady(_) = load {
-            *self.seen.delays.lock().expect("no reader panics") = Some(Default::default());
+            *self.stats.delays.lock().expect("no reader panics") = Some(Default::default());
         }
-        let (begin, before) = (Instant::now(), self.seen.all.load(Ordering::Relaxed));
+        let (begin, before) = (Instant::now(), self.stats.received.load(Ordering::Relaxed));
         while begin.elapsed() < length {
             match load {
                 Load::Window(most) => {
-                    let known = self.seen.first.load(Ordering::Relaxed) / firsts;
-                    let free = (most + known).saturating_sub(self.said);
+                    let known = self.stats.received_by_first.load(Ordering::Relaxed) / firsts;
+                    let free = (most + known).saturating_sub(self.sent);
                     if free >= most / 4 {
-                        self.speaker.say(self.kind, free).await;
-                        self.said += free;
+                        self.sender.send_messages(self.kind, free).await;
+                        self.sent += free;
                     }
                     sleep(Duration::from_micros(100)).await;
                 }
                 Load::Steady(rate) => {
                     if let Some((said, _)) =
-                        &mut *self.seen.delays.lock().expect("no reader panics")
+                        &mut *self.stats.delays.lock().expect("no reader panics")
                     {
                         said.push(Instant::now());
                     }
-                    self.speaker.say(self.kind, 1).await;
-                    self.said += 1;
+                    self.sender.send_messages(self.kind, 1).await;
+                    self.sent += 1;
                     sleep(Duration::from_secs(1) / rate).await;
                 }
             }
         }
-        let count = self.seen.all.load(Ordering::Relaxed) - before;
+        let count = self.stats.received.load(Ordering::Relaxed) - before;
         let rate = count as f64 / begin.elapsed().as_secs_f64();
         let all = async {
-            while self.seen.all.load(Ordering::Relaxed) < self.said * readers {
+            while self.stats.received.load(Ordering::Relaxed) < self.sent * readers {
                 sleep(Duration::from_millis(1)).await;
             }
         };
         timeout(TIMEOUT, all).await.expect("every message reaches every reader");
-        let count = self.seen.all.load(Ordering::Relaxed);
-        assert_eq!(count, self.said * readers, "every message reaches every reader exactly once");
-        if let Some((_, delays)) = self.seen.delays.lock().expect("no reader panics").take() {
+        let count = self.stats.received.load(Ordering::Relaxed);
+        assert_eq!(count, self.sent * readers, "every message reaches every reader exactly once");
+        if let Some((_, delays)) = self.stats.delays.lock().expect("no reader panics").take() {
             self.delays = delays;
         }
         rate

@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::Message;
 
-use super::servers::{Kind, Servers};
+use super::servers::{ServerKind, Servers};
 
 const MEMBERS: usize = 3;
 /// The number of messages sent before the member is killed, and in total.
@@ -28,17 +28,17 @@ struct Report {
     slowest: Duration,
     resumed: usize,
     gaps: usize,
-    repeats: usize,
+    duplicates: usize,
 }
 
-struct Watch {
+struct SharedState {
     servers: Vec<String>,
-    killed: Mutex<Option<Instant>>,
+    killed_at: Mutex<Option<Instant>>,
     report: Mutex<Report>,
 }
 
 /// Reads until the last message arrives, reconnecting to the next server after a failure.
-async fn listen(watch: Arc<Watch>, number: usize) {
+async fn run_client(watch: Arc<SharedState>, number: usize) {
     let (mut last, mut at, mut is_new, mut is_lost) = (0, number, true, false);
     while last < SAID[1] {
         let server = &watch.servers[at % watch.servers.len()];
@@ -61,12 +61,12 @@ async fn listen(watch: Arc<Watch>, number: usize) {
             }
             let Some(sequence) = frame["data"]["sequence"].as_i64() else { continue };
             if std::mem::take(&mut is_lost) {
-                let killed = watch.killed.lock().expect("no client panics");
+                let killed = watch.killed_at.lock().expect("no client panics");
                 report.slowest = report.slowest.max(killed.map_or(TIMEOUT, |it| it.elapsed()));
                 report.resumed += 1;
             }
             report.gaps += usize::from(sequence > last + 1);
-            report.repeats += usize::from(sequence <= last);
+            report.duplicates += usize::from(sequence <= last);
             last = last.max(sequence);
             if last == SAID[1] {
                 return;
@@ -76,15 +76,16 @@ async fn listen(watch: Arc<Watch>, number: usize) {
     }
 }
 
-pub(crate) async fn run(squall: &str, data: &Path, clients: usize) -> Value {
+pub(crate) async fn measure_resume(squall: &str, data: &Path, clients: usize) -> Value {
     let data = data.join(format!("resume{clients}"));
-    let mut servers = Servers::start(Kind::Squall, squall, MEMBERS, &data);
+    let mut servers = Servers::start(ServerKind::Squall, squall, MEMBERS, &data);
     let places = servers.addresses.iter().map(|address| format!("ws://{address}/ws")).collect();
-    let watch = Watch { servers: places, killed: Mutex::default(), report: Mutex::default() };
+    let watch =
+        SharedState { servers: places, killed_at: Mutex::default(), report: Mutex::default() };
     let watch = Arc::new(watch);
     let mut all = JoinSet::new();
     for number in 0..clients {
-        all.spawn(listen(Arc::clone(&watch), number));
+        all.spawn(run_client(Arc::clone(&watch), number));
         if number % 100 == 0 {
             sleep(REST).await;
         }
@@ -124,7 +125,7 @@ pub(crate) async fn run(squall: &str, data: &Path, clients: usize) -> Value {
         }
     });
     sleep(PAUSE * u32::try_from(SAID[0]).expect("the count fits in a u32")).await;
-    *watch.killed.lock().expect("no client panics") = Some(Instant::now());
+    *watch.killed_at.lock().expect("no client panics") = Some(Instant::now());
     servers.kill(1);
     let is_done = timeout(TIMEOUT, async {
         while all.join_next().await.is_some() {}
@@ -134,6 +135,6 @@ pub(crate) async fn run(squall: &str, data: &Path, clients: usize) -> Value {
     let report = watch.report.lock().expect("no client panics");
     json!({
         "seconds": report.slowest.as_secs_f64(), "resumed": report.resumed, "gaps": report.gaps,
-        "repeats": report.repeats, "all_have_all": is_done,
+        "repeats": report.duplicates, "all_have_all": is_done,
     })
 }

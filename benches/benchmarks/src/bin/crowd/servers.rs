@@ -11,7 +11,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The server implementation to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ServerKind {
     Squall,
     Irc,
     Nats,
@@ -30,7 +30,7 @@ impl Drop for Servers {
 }
 
 /// Returns `count` unused local addresses.
-fn addresses(count: usize) -> Vec<SocketAddr> {
+fn free_addresses(count: usize) -> Vec<SocketAddr> {
     let open = || TcpListener::bind("127.0.0.1:0").expect("a free port");
     let held: Vec<_> = (0..count).map(|_| open()).collect();
     held.iter().map(|it| it.local_addr().expect("the listener is bound")).collect()
@@ -38,30 +38,30 @@ fn addresses(count: usize) -> Vec<SocketAddr> {
 
 impl Servers {
     /// Starts `count` servers with their files in `data`, and waits until they accept connections.
-    pub(crate) fn start(kind: Kind, squall: &str, count: usize, data: &Path) -> Self {
+    pub(crate) fn start(kind: ServerKind, squall: &str, count: usize, data: &Path) -> Self {
         fs::create_dir_all(data).expect("the directory can be created");
-        let (peers, addresses) = (addresses(count), addresses(count));
+        let (peers, addresses) = (free_addresses(count), free_addresses(count));
         let names = peers.iter().enumerate().map(|(at, peer)| format!("n{at}={peer}"));
         let names = names.collect::<Vec<_>>().join(",");
         let command = |(at, address): (usize, &SocketAddr)| {
             let mut command = Command::new(match kind {
-                Kind::Squall => squall,
-                Kind::Irc => "ngircd",
-                Kind::Nats => "nats-server",
+                ServerKind::Squall => squall,
+                ServerKind::Irc => "ngircd",
+                ServerKind::Nats => "nats-server",
             });
             let port = address.port().to_string();
             match kind {
-                Kind::Squall => {
+                ServerKind::Squall => {
                     command.args(["run", "chat", "--members", &names, "--listen"]);
                     command.args([&address.to_string(), "--me", &format!("n{at}"), "--data"]);
                     command.arg(data)
                 }
-                Kind::Irc => {
+                ServerKind::Irc => {
                     let file = data.join("ngircd.conf");
-                    fs::write(&file, irc_settings(&port)).expect("the file can be opened");
+                    fs::write(&file, ngircd_config(&port)).expect("the file can be opened");
                     command.args(["-n", "-f"]).arg(file)
                 }
-                Kind::Nats => command.args(["-a", "127.0.0.1", "-p", &port]),
+                ServerKind::Nats => command.args(["-a", "127.0.0.1", "-p", &port]),
             };
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
             command.spawn().expect("the server is installed")
@@ -85,7 +85,7 @@ impl Servers {
     }
 
     /// Returns a server's resident memory in bytes.
-    pub(crate) fn memory(&self, at: usize) -> f64 {
+    pub(crate) fn resident_bytes(&self, at: usize) -> f64 {
         let status = format!("/proc/{}/status", self.children[at].id());
         let status = fs::read_to_string(status).unwrap_or_default();
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
@@ -95,7 +95,7 @@ impl Servers {
 }
 
 /// Returns an ngircd configuration without throttling or name lookups.
-fn irc_settings(port: &str) -> String {
+fn ngircd_config(port: &str) -> String {
     format!(
         "[Global]\nName = irc.example.net\nInfo = measured\nListen = 127.0.0.1\nPorts = {port}\n\
          [Limits]\nMaxConnections = 0\nMaxConnectionsIP = 0\nMaxJoins = 0\nMaxPenaltyTime = 0\n\

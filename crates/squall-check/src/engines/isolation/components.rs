@@ -1,12 +1,12 @@
 //! Strongly connected components (Tarjan 1972), without recursion.
 
-use crate::base::intern::{NONE, number};
+use crate::base::intern::{NONE, to_u32};
 
 /// Returns the component number of every vertex. A component has a higher number than any component
 /// reachable from it.
 ///
 /// `next` returns the next successor of a vertex; its second argument is a cursor that starts at 0.
-pub(super) fn components(
+pub(super) fn strongly_connected_components(
     vertices_count: usize,
     mut next: impl FnMut(u32, &mut u32) -> Option<u32>,
 ) -> Vec<u32> {
@@ -17,7 +17,7 @@ pub(super) fn components(
     let mut components_count = 0;
     let mut open: Vec<u32> = Vec::new();
     let mut path: Vec<(u32, u32)> = Vec::new();
-    for root in 0..number(vertices_count) {
+    for root in 0..to_u32(vertices_count) {
         if index[root as usize] != NONE {
             continue;
         }
@@ -59,12 +59,12 @@ pub(super) fn components(
 
 #[cfg(test)]
 mod tests {
-    use super::components;
+    use super::strongly_connected_components;
 
     #[test]
     fn two_circles_and_a_bridge() {
         let arcs: [&[u32]; 6] = [&[1], &[2, 3], &[0], &[4], &[3, 5], &[]];
-        let component = components(6, |vertex, cursor| {
+        let component = strongly_connected_components(6, |vertex, cursor| {
             let next = arcs[vertex as usize].get(*cursor as usize).copied();
             *cursor += 1;
             next

@@ -22,9 +22,9 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use super::components::components;
-use super::graph::{Arc, CLEAN, Graph, PROCESS, REALTIME, RW, TAINT, WR, WW};
-use super::transactions::{NONE, number};
+use super::components::strongly_connected_components;
+use super::graph::{CLEAN, Graph, GraphArc, PROCESS, REALTIME, RW, TAINT, WR, WW};
+use super::transactions::{NONE, to_u32};
 use crate::base::anomaly::{
     Class, EdgeKind, G_NONADJACENT_ITEM, G_NONADJACENT_ITEM_PROCESS, G_NONADJACENT_ITEM_REALTIME,
     G_SINGLE_ITEM, G_SINGLE_ITEM_PROCESS, G_SINGLE_ITEM_REALTIME, G0, G0_PROCESS, G0_REALTIME, G1C,
@@ -34,42 +34,47 @@ use crate::base::sort;
 use crate::engines::consistency;
 
 /// The search parameters for one class of cycle.
-struct Search {
+struct CycleQuery {
     /// Indexed by form: plain, process, realtime.
     classes: [&'static Class; 3],
     /// The edge kind that a cycle must contain.
-    anchor: u8,
+    required_kind: u8,
     /// The edge kinds allowed in the rest of the cycle.
-    path: u8,
+    allowed_kinds: u8,
     /// Whether adjacent rw edges are forbidden.
     is_layered: bool,
 }
 
 /// The searches, in order of decreasing severity.
-const SEARCHES: [Search; 5] = [
-    Search { classes: [&G0, &G0_PROCESS, &G0_REALTIME], anchor: WW, path: WW, is_layered: false },
-    Search {
+const SEARCHES: [CycleQuery; 5] = [
+    CycleQuery {
+        classes: [&G0, &G0_PROCESS, &G0_REALTIME],
+        required_kind: WW,
+        allowed_kinds: WW,
+        is_layered: false,
+    },
+    CycleQuery {
         classes: [&G1C, &G1C_PROCESS, &G1C_REALTIME],
-        anchor: WR,
-        path: WW | WR,
+        required_kind: WR,
+        allowed_kinds: WW | WR,
         is_layered: false,
     },
-    Search {
+    CycleQuery {
         classes: [&G_SINGLE_ITEM, &G_SINGLE_ITEM_PROCESS, &G_SINGLE_ITEM_REALTIME],
-        anchor: RW,
-        path: WW | WR,
+        required_kind: RW,
+        allowed_kinds: WW | WR,
         is_layered: false,
     },
-    Search {
+    CycleQuery {
         classes: [&G_NONADJACENT_ITEM, &G_NONADJACENT_ITEM_PROCESS, &G_NONADJACENT_ITEM_REALTIME],
-        anchor: RW,
-        path: WW | WR | RW,
+        required_kind: RW,
+        allowed_kinds: WW | WR | RW,
         is_layered: true,
     },
-    Search {
+    CycleQuery {
         classes: [&G2_ITEM, &G2_ITEM_PROCESS, &G2_ITEM_REALTIME],
-        anchor: RW,
-        path: WW | WR | RW,
+        required_kind: RW,
+        allowed_kinds: WW | WR | RW,
         is_layered: false,
     },
 ];
@@ -80,13 +85,13 @@ const DEPENDENCIES: u8 = WW | WR | RW;
 const FORMS: [u8; 3] = [0, PROCESS, REALTIME];
 
 /// Returns the `-realtime` form of a class.
-pub(super) fn in_real_time(class: &'static Class) -> &'static Class {
+pub(super) fn realtime_variant(class: &'static Class) -> &'static Class {
     let search = SEARCHES.iter().find(|search| search.classes.contains(&class));
     search.map_or(class, |search| search.classes[2])
 }
 
 /// Returns the `-process` form of a class.
-pub(super) fn in_sessions(class: &'static Class) -> &'static Class {
+pub(super) fn process_variant(class: &'static Class) -> &'static Class {
     let search = SEARCHES.iter().find(|search| search.classes[0] == class);
     search.map_or(class, |search| search.classes[1])
 }
@@ -108,21 +113,24 @@ impl Cycle {
     /// Returns a cycle of just two of the transactions, if time order alone contradicts one of the
     /// edges. `time` returns the kind of edge, if any, that orders its first argument before its
     /// second.
-    pub(super) fn shortcut(&self, time: impl Fn(u32, u32) -> Option<EdgeKind>) -> Option<Self> {
+    pub(super) fn shorten_by_time_order(
+        &self,
+        time: impl Fn(u32, u32) -> Option<EdgeKind>,
+    ) -> Option<Self> {
         let next = self.steps.iter().cycle().skip(1);
         self.steps.iter().zip(next).find_map(|(&(from, kind), &(to, _))| {
             if matches!(kind, EdgeKind::Process | EdgeKind::Realtime) {
                 return None;
             }
             let steps = vec![(from, kind), (to, time(to, from)?)];
-            Some(Self { class: class_of(&steps), steps: rotated(steps), ..*self })
+            Some(Self { class: classify_cycle(&steps), steps: rotate_to_rw_edge(steps), ..*self })
         })
     }
 }
 
 /// The result of a cycle search.
 #[derive(Default)]
-pub(crate) struct Cycles {
+pub(crate) struct CycleSearchResult {
     /// The shortest cycle of each class in each component.
     pub list: Vec<Cycle>,
     /// Whether a search ran out of budget, so that cycles may have been missed.
@@ -130,18 +138,20 @@ pub(crate) struct Cycles {
 }
 
 /// Searches every component for cycles. The first `txns_count` vertices are transactions.
-pub(crate) fn find(graph: &Graph, txns_count: usize, steps_max: u64) -> Cycles {
-    let component = components(graph.vertices_count(), |vertex, cursor| {
-        let arc = graph.arcs_of(vertex).get(*cursor as usize)?;
+pub(crate) fn find_cycles(graph: &Graph, txns_count: usize, steps_max: u64) -> CycleSearchResult {
+    let component = strongly_connected_components(graph.vertex_count(), |vertex, cursor| {
+        let arc = graph.outgoing_arcs(vertex).get(*cursor as usize)?;
         *cursor += 1;
         Some(arc.to)
     });
-    let mut cycles = Cycles::default();
-    let mut local = vec![NONE; graph.vertices_count()];
-    for members in groups(&component, txns_count) {
+    let mut cycles = CycleSearchResult::default();
+    let mut local = vec![NONE; graph.vertex_count()];
+    for members in nontrivial_components(&component, txns_count) {
         let mut found = BTreeSet::new();
         for is_tainted in [false, true] {
-            let Some(part) = Part::of(graph, &members, &mut local, txns_count, is_tainted) else {
+            let Some(part) =
+                Component::extract(graph, &members, &mut local, txns_count, is_tainted)
+            else {
                 continue;
             };
             part.search(steps_max, is_tainted, &mut found, &mut cycles);
@@ -152,7 +162,7 @@ pub(crate) fn find(graph: &Graph, txns_count: usize, steps_max: u64) -> Cycles {
 
 /// Returns the components that contain at least two of the first `txns_count` vertices, sorted by
 /// size and then by first member.
-pub(super) fn groups(component: &[u32], txns_count: usize) -> Vec<Vec<u32>> {
+pub(super) fn nontrivial_components(component: &[u32], txns_count: usize) -> Vec<Vec<u32>> {
     let mut sizes = vec![0_u32; component.len()];
     for &number in &component[..txns_count] {
         sizes[number as usize] += 1;
@@ -165,7 +175,7 @@ pub(super) fn groups(component: &[u32], txns_count: usize) -> Vec<Vec<u32>> {
         }
         let place = &mut places[number_of as usize];
         if *place == NONE {
-            *place = number(groups.len());
+            *place = to_u32(groups.len());
             groups.push(Vec::new());
         }
         groups[*place as usize].push(vertex);
@@ -175,7 +185,7 @@ pub(super) fn groups(component: &[u32], txns_count: usize) -> Vec<Vec<u32>> {
 }
 
 /// A component of the graph, with locally numbered vertices.
-struct Part {
+struct Component {
     /// Maps local vertex numbers to those in the full graph.
     members: Vec<u32>,
     graph: Graph,
@@ -188,9 +198,9 @@ struct Part {
     barriers: Vec<[u32; 2]>,
 }
 
-impl Part {
+impl Component {
     /// Extracts a component. Returns `None` if `with_tainted` is set but it has no tainted edges.
-    fn of(
+    fn extract(
         graph: &Graph,
         members: &[u32],
         local: &mut [u32],
@@ -200,7 +210,7 @@ impl Part {
         for (own, &member) in (0..).zip(members) {
             local[member as usize] = own;
         }
-        let own_graph = Self::graph(graph, members, local, with_tainted);
+        let own_graph = Self::induced_subgraph(graph, members, local, with_tainted);
         for &member in members {
             local[member as usize] = NONE;
         }
@@ -208,45 +218,52 @@ impl Part {
         let mut part = Self {
             members: members.to_vec(),
             graph: own_graph?,
-            txns_count: number(own_txns),
+            txns_count: to_u32(own_txns),
             kinds: 0,
             barriers: Vec::new(),
         };
-        part.note_kinds();
+        part.compute_kinds_and_barriers();
         Some(part)
     }
 
-    /// Builds the subgraph induced by `members`, with local numbering. See [`Part::of`].
-    fn graph(graph: &Graph, members: &[u32], local: &[u32], with_tainted: bool) -> Option<Graph> {
+    /// Builds the subgraph induced by `members`, with local numbering. See [`Component::of`].
+    fn induced_subgraph(
+        graph: &Graph,
+        members: &[u32],
+        local: &[u32],
+        with_tainted: bool,
+    ) -> Option<Graph> {
         let arcs = || {
             let arcs = (0..).zip(members).flat_map(|(own, &member)| {
-                let arcs = graph.arcs_of(member).iter();
-                arcs.map(move |arc| (own, Arc { to: local[arc.to as usize], kinds: arc.kinds }))
+                let arcs = graph.outgoing_arcs(member).iter();
+                arcs.map(move |arc| {
+                    (own, GraphArc { to: local[arc.to as usize], kinds: arc.kinds })
+                })
             });
             arcs.filter(|(_, arc)| arc.to != NONE)
         };
         if with_tainted && !arcs().any(|(_, arc)| arc.kinds >> TAINT != 0) {
             return None;
         }
-        Graph::of(members.len(), usize::MAX, |emit| {
-            for (from, Arc { to, kinds }) in arcs() {
+        Graph::from_arcs(members.len(), usize::MAX, |emit| {
+            for (from, GraphArc { to, kinds }) in arcs() {
                 let kinds = kinds & CLEAN | if with_tainted { kinds >> TAINT } else { 0 };
                 if kinds != 0 {
-                    emit(from, Arc { to, kinds });
+                    emit(from, GraphArc { to, kinds });
                 }
             }
         })
     }
 
     /// Computes `kinds` and `barriers` from the edges.
-    fn note_kinds(&mut self) {
+    fn compute_kinds_and_barriers(&mut self) {
         let is_txn = |vertex: u32| vertex < self.txns_count;
         let has_barriers = self.members.len() > self.txns_count as usize;
         if has_barriers {
             self.barriers = vec![[NONE; 2]; self.txns_count as usize];
         }
-        for from in 0..number(self.members.len()) {
-            for arc in self.graph.arcs_of(from) {
+        for from in 0..to_u32(self.members.len()) {
+            for arc in self.graph.outgoing_arcs(from) {
                 self.kinds |= arc.kinds;
                 match (is_txn(from), is_txn(arc.to)) {
                     (true, false) => self.barriers[from as usize][0] = arc.to,
@@ -262,9 +279,9 @@ impl Part {
         steps_max: u64,
         is_tainted: bool,
         found: &mut BTreeSet<&'static str>,
-        cycles: &mut Cycles,
+        cycles: &mut CycleSearchResult,
     ) {
-        let mut paths = Paths::of(self, steps_max);
+        let mut paths = PathFinder::new(self, steps_max);
         for (form, extra) in FORMS.into_iter().enumerate() {
             let is_done = SEARCHES.iter().all(|search| found.contains(search.classes[form].name));
             // A form that adds no edges has the same cycles as the previous form.
@@ -272,7 +289,7 @@ impl Part {
                 continue;
             }
             // Every cycle of this form lies within one of these components.
-            let component_of = self.ranks(DEPENDENCIES | extra, false);
+            let component_of = self.component_ranks(DEPENDENCIES | extra, false);
             if component_of.iter().max().is_none_or(|&last| last as usize + 1 == component_of.len())
             {
                 continue;
@@ -281,15 +298,16 @@ impl Part {
                 if found.contains(search.classes[form].name) {
                     continue;
                 }
-                let Some(path) = self.shortest(search, extra, &component_of, &mut paths) else {
+                let Some(path) = self.find_shortest_cycle(search, extra, &component_of, &mut paths)
+                else {
                     continue;
                 };
                 let steps: Vec<(u32, EdgeKind)> =
                     path.iter().map(|&(own, kind)| (self.members[own as usize], kind)).collect();
-                let class = class_of(&steps);
+                let class = classify_cycle(&steps);
                 if !found.contains(class.name) {
-                    cycles.list.push(Cycle { class, steps: rotated(steps), is_tainted });
-                    found.extend(consistency::implied([class.name]));
+                    cycles.list.push(Cycle { class, steps: rotate_to_rw_edge(steps), is_tainted });
+                    found.extend(consistency::implied_anomalies([class.name]));
                 }
             }
         }
@@ -297,14 +315,14 @@ impl Part {
     }
 
     /// Returns the first two-transaction cycle of a class, which can be found without a search.
-    fn pair(&self, search: &Search, extra: u8) -> Option<Vec<(u32, EdgeKind)>> {
-        let allowed = (search.path | extra) & if search.is_layered { !RW } else { CLEAN };
+    fn find_two_cycle(&self, search: &CycleQuery, extra: u8) -> Option<Vec<(u32, EdgeKind)>> {
+        let allowed = (search.allowed_kinds | extra) & if search.is_layered { !RW } else { CLEAN };
         let back = |from: u32, to: u32| {
-            let arcs = self.graph.arcs_of(to);
+            let arcs = self.graph.outgoing_arcs(to);
             let direct = arcs.binary_search_by_key(&from, |arc| arc.to);
             let kinds = direct.map_or(0, |place| arcs[place].kinds & allowed);
             if kinds != 0 {
-                return Some(kind_of(kinds));
+                return Some(primary_edge_kind(kinds));
             }
             let [end, begin] =
                 [self.barriers.get(to as usize)?[0], self.barriers[from as usize][1]];
@@ -312,50 +330,56 @@ impl Part {
             (has_ended && allowed & REALTIME != 0).then_some(EdgeKind::Realtime)
         };
         (0..self.txns_count).find_map(|from| {
-            let mut anchors =
-                self.graph.arcs_of(from).iter().filter(|arc| arc.kinds & search.anchor != 0);
+            let mut anchors = self
+                .graph
+                .outgoing_arcs(from)
+                .iter()
+                .filter(|arc| arc.kinds & search.required_kind != 0);
             anchors.find_map(|arc| {
-                Some(vec![(from, kind_of(search.anchor)), (arc.to, back(from, arc.to)?)])
+                Some(vec![
+                    (from, primary_edge_kind(search.required_kind)),
+                    (arc.to, back(from, arc.to)?),
+                ])
             })
         })
     }
 
     /// Returns the shortest cycle of a class, in local numbering. `component_of` maps each vertex
     /// to its component in this form's graph.
-    fn shortest(
+    fn find_shortest_cycle(
         &self,
-        search: &Search,
+        search: &CycleQuery,
         extra: u8,
         component_of: &[u32],
-        paths: &mut Paths<'_>,
+        paths: &mut PathFinder<'_>,
     ) -> Option<Vec<(u32, EdgeKind)>> {
-        if let Some(pair) = self.pair(search, extra) {
+        if let Some(pair) = self.find_two_cycle(search, extra) {
             return Some(pair);
         }
-        let allowed = search.path | extra;
+        let allowed = search.allowed_kinds | extra;
         let own_rank;
         let rank = if allowed == DEPENDENCIES | extra && !search.is_layered {
             component_of
         } else {
-            own_rank = self.ranks(allowed, search.is_layered);
+            own_rank = self.component_ranks(allowed, search.is_layered);
             &own_rank
         };
         let mut best: Option<Vec<(u32, EdgeKind)>> = None;
         // If the return path may use the anchor's edge kind, the components prove that a cycle
         // exists, so the search for the first one ignores the budget.
-        let mut is_sure = allowed & search.anchor != 0;
+        let mut is_sure = allowed & search.required_kind != 0;
         for from in 0..self.txns_count {
-            let is_anchor = |arc: &&Arc| {
+            let is_anchor = |arc: &&GraphArc| {
                 let is_in_circle = component_of[from as usize] == component_of[arc.to as usize];
-                arc.kinds & search.anchor != 0 && is_in_circle
+                arc.kinds & search.required_kind != 0 && is_in_circle
             };
-            for arc in self.graph.arcs_of(from).iter().filter(is_anchor) {
+            for arc in self.graph.outgoing_arcs(from).iter().filter(is_anchor) {
                 let bound = match &best {
                     None => u32::MAX,
                     Some(best) if best.len() <= 2 || paths.is_exhausted => {
                         return Some(best.clone());
                     }
-                    Some(best) => number(best.len()) - 2,
+                    Some(best) => to_u32(best.len()) - 2,
                 };
                 if paths.is_exhausted && !is_sure {
                     return best;
@@ -372,9 +396,9 @@ impl Part {
                     is_layered: search.is_layered,
                     bound,
                 };
-                let Some(back) = paths.back(begin, end, &way) else { continue };
+                let Some(back) = paths.shortest_path(begin, end, &way) else { continue };
                 is_sure = false;
-                let mut cycle = vec![(from, kind_of(search.anchor))];
+                let mut cycle = vec![(from, primary_edge_kind(search.required_kind))];
                 cycle.extend(back);
                 if is_simple(&cycle) {
                     best = Some(cycle);
@@ -385,17 +409,17 @@ impl Part {
     }
 
     /// Returns the component number of each state, considering only the `allowed` edge kinds.
-    fn ranks(&self, allowed: u8, is_layered: bool) -> Vec<u32> {
+    fn component_ranks(&self, allowed: u8, is_layered: bool) -> Vec<u32> {
         if !is_layered {
-            return components(self.members.len(), |vertex, cursor| {
-                let arcs = &self.graph.arcs_of(vertex)[*cursor as usize..];
+            return strongly_connected_components(self.members.len(), |vertex, cursor| {
+                let arcs = &self.graph.outgoing_arcs(vertex)[*cursor as usize..];
                 let place = arcs.iter().position(|arc| arc.kinds & allowed != 0)?;
-                *cursor += number(place) + 1;
+                *cursor += to_u32(place) + 1;
                 Some(arcs[place].to)
             });
         }
-        components(2 * self.members.len(), |state, cursor| {
-            let arcs = self.graph.arcs_of(state / 2);
+        strongly_connected_components(2 * self.members.len(), |state, cursor| {
+            let arcs = self.graph.outgoing_arcs(state / 2);
             loop {
                 let arc = arcs.get((*cursor / 2) as usize)?;
                 let is_second = *cursor % 2 == 1;
@@ -425,33 +449,33 @@ struct PathConstraints<'r> {
 
 /// Breadth-first search. Edges that leave a barrier cost nothing, so a path through consecutive
 /// barriers counts as one step.
-struct Paths<'p> {
-    part: &'p Part,
+struct PathFinder<'p> {
+    component: &'p Component,
     steps_left: u64,
     is_exhausted: bool,
-    /// For each state, its distance from the start. `before` holds its predecessor and the kinds of
-    /// the arc between them.
+    /// For each state, its distance from the start. `predecessors` holds its predecessor and the
+    /// kinds of the arc between them.
     distance: Vec<u32>,
-    before: Vec<(u32, u8)>,
+    predecessors: Vec<(u32, u8)>,
     touched: Vec<u32>,
 }
 
-impl<'p> Paths<'p> {
-    fn of(part: &'p Part, steps_max: u64) -> Self {
-        let states_count = 2 * part.members.len();
+impl<'p> PathFinder<'p> {
+    fn new(component: &'p Component, steps_max: u64) -> Self {
+        let states_count = 2 * component.members.len();
         Self {
-            part,
+            component,
             steps_left: steps_max,
             is_exhausted: false,
             distance: vec![NONE; states_count],
-            before: vec![(NONE, 0); states_count],
+            predecessors: vec![(NONE, 0); states_count],
             touched: Vec::new(),
         }
     }
 
     /// Returns the transactions on the shortest path, excluding `end`, each with the kind of its
     /// outgoing edge.
-    fn back(
+    fn shortest_path(
         &mut self,
         begin: u32,
         end: u32,
@@ -472,7 +496,7 @@ impl<'p> Paths<'p> {
                 return Some(self.labeled_path(begin, end, way));
             }
             let vertex = if way.is_layered { state / 2 } else { state };
-            let arcs = self.part.graph.arcs_of(vertex);
+            let arcs = self.component.graph.outgoing_arcs(vertex);
             self.steps_left = self.steps_left.saturating_sub(arcs.len() as u64 + 1);
             self.is_exhausted |= self.steps_left == 0;
             for arc in arcs {
@@ -480,17 +504,17 @@ impl<'p> Paths<'p> {
                 let plain = if way.is_layered { kinds & !RW } else { kinds };
                 let to = if way.is_layered { 2 * arc.to } else { arc.to };
                 if plain != 0 {
-                    self.step(state, to, plain, (floor, way), &mut queue);
+                    self.visit_edge(state, to, plain, (floor, way), &mut queue);
                 }
                 if way.is_layered && state % 2 == 0 && kinds & RW != 0 {
-                    self.step(state, to + 1, RW, (floor, way), &mut queue);
+                    self.visit_edge(state, to + 1, RW, (floor, way), &mut queue);
                 }
             }
         }
         None
     }
 
-    fn step(
+    fn visit_edge(
         &mut self,
         from: u32,
         to: u32,
@@ -500,7 +524,7 @@ impl<'p> Paths<'p> {
     ) {
         let vertex = if way.is_layered { from / 2 } else { from };
         // Only the step to the first of several consecutive barriers is counted.
-        let is_free = vertex >= self.part.txns_count;
+        let is_free = vertex >= self.component.txns_count;
         let distance = self.distance[from as usize] + u32::from(!is_free);
         let known = self.distance[to as usize];
         if distance >= known || distance > way.bound || way.rank[to as usize] < floor {
@@ -514,7 +538,7 @@ impl<'p> Paths<'p> {
             self.touched.push(to);
         }
         self.distance[to as usize] = distance;
-        self.before[to as usize] = (from, kinds);
+        self.predecessors[to as usize] = (from, kinds);
         if is_free {
             queue.push_front(to);
         } else {
@@ -531,10 +555,10 @@ impl<'p> Paths<'p> {
         let mut steps = Vec::new();
         let mut state = end;
         while state != begin {
-            let (from, kinds) = self.before[state as usize];
+            let (from, kinds) = self.predecessors[state as usize];
             let vertex = if way.is_layered { from / 2 } else { from };
-            if vertex < self.part.txns_count {
-                steps.push((vertex, kind_of(kinds)));
+            if vertex < self.component.txns_count {
+                steps.push((vertex, primary_edge_kind(kinds)));
             }
             state = from;
         }
@@ -544,7 +568,7 @@ impl<'p> Paths<'p> {
 }
 
 /// Returns the most informative edge kind in a bit set.
-fn kind_of(kinds: u8) -> EdgeKind {
+fn primary_edge_kind(kinds: u8) -> EdgeKind {
     match kinds {
         kinds if kinds & WW != 0 => EdgeKind::Ww,
         kinds if kinds & WR != 0 => EdgeKind::Wr,
@@ -561,7 +585,7 @@ fn is_simple(cycle: &[(u32, EdgeKind)]) -> bool {
 }
 
 /// Classifies a cycle by its edges.
-fn class_of(steps: &[(u32, EdgeKind)]) -> &'static Class {
+fn classify_cycle(steps: &[(u32, EdgeKind)]) -> &'static Class {
     let has = |kind: EdgeKind| steps.iter().any(|step| step.1 == kind);
     let form = match (has(EdgeKind::Realtime), has(EdgeKind::Process)) {
         (true, _) => 2,
@@ -584,7 +608,7 @@ fn class_of(steps: &[(u32, EdgeKind)]) -> &'static Class {
 
 /// Rotates a cycle so that it ends with an rw edge. Ties are broken by starting at the earliest
 /// transaction.
-fn rotated(steps: Vec<(u32, EdgeKind)>) -> Vec<(u32, EdgeKind)> {
+fn rotate_to_rw_edge(steps: Vec<(u32, EdgeKind)>) -> Vec<(u32, EdgeKind)> {
     let count = steps.len();
     let closes_with_rw = |first: usize| steps[(first + count - 1) % count].1 == EdgeKind::Rw;
     let first = (0..count).min_by_key(|&first| (!closes_with_rw(first), steps[first].0));

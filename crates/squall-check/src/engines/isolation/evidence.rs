@@ -2,7 +2,7 @@
 
 use squall_history::Value;
 
-use super::graph::{Arc, TAINT};
+use super::graph::{GraphArc, TAINT};
 use super::transactions::Transactions;
 use crate::base::anomaly::{Class, EdgeKind};
 
@@ -12,13 +12,13 @@ pub(super) trait Evidence<'h> {
     fn txns(&self) -> &Transactions<'h>;
 
     /// Returns this family's vocabulary for reports.
-    fn words(&self) -> &'static Vocabulary;
+    fn vocabulary(&self) -> &'static Vocabulary;
 
     /// Returns a cheap lower bound on the number of edges, before duplicates are merged.
-    fn edges_count_min(&self) -> u64;
+    fn min_edge_count(&self) -> u64;
 
     /// Emits every edge, with the key that it comes from.
-    fn each(&self, emit: &mut dyn FnMut(CandidateEdge));
+    fn for_each_edge(&self, emit: &mut dyn FnMut(CandidateEdge));
 
     /// Returns whether the version order of a key is unreliable.
     fn is_tainted(&self, key: u32) -> bool;
@@ -28,61 +28,61 @@ pub(super) trait Evidence<'h> {
     fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Option<Proof>;
 
     /// Explains a proof in one sentence.
-    fn why(&self, names: (&str, &str), kind: EdgeKind, proof: &Proof) -> String;
+    fn explain_proof(&self, names: (&str, &str), kind: EdgeKind, proof: &Proof) -> String;
 
     /// Returns whether an element's position in its key's version order is known.
-    fn is_placed(&self, element: u32) -> bool;
+    fn has_known_position(&self, element: u32) -> bool;
 
     /// Returns the number of blind writes, for which the overwritten version is unknown.
-    fn blind_count(&self) -> u64 {
+    fn blind_write_count(&self) -> u64 {
         0
     }
 
     /// Returns whether a valid serial order of all transactions is known, even if the dependencies
     /// alone do not determine one.
-    fn is_explained(&self) -> bool {
+    fn has_serial_order(&self) -> bool {
         false
     }
 
     /// Returns the class to report for a cycle, given the class that its edges indicate.
-    fn class(&self, class: &'static Class) -> &'static Class {
+    fn reported_class(&self, class: &'static Class) -> &'static Class {
         class
     }
 
     /// Returns the class to use in place of `class` when determining which models are ruled out.
-    fn refuting(&self, class: &'static str) -> &'static str {
+    fn refuting_class(&self, class: &'static str) -> &'static str {
         class
     }
 
     /// Returns additional fields for the result.
-    fn more(&self) -> Vec<(&'static str, Value)> {
+    fn extra_fields(&self) -> Vec<(&'static str, Value)> {
         Vec::new()
     }
 
     /// Emits the edges as graph arcs.
-    fn emit(&self, emit: &mut dyn FnMut(u32, Arc)) {
-        self.each(&mut |CandidateEdge { from, to, kind, key }| {
+    fn emit_arcs(&self, emit: &mut dyn FnMut(u32, GraphArc)) {
+        self.for_each_edge(&mut |CandidateEdge { from, to, kind, key }| {
             if let (Some(from), Some(to)) = (from, to)
                 && from != to
             {
                 let shift = if self.is_tainted(key) { TAINT } else { 0 };
-                emit(from, Arc { to, kinds: kind << shift });
+                emit(from, GraphArc { to, kinds: kind << shift });
             }
         });
     }
 
     /// Returns the value of an element, or the key's initial value if `element` is `None`.
-    fn text(&self, key: Option<u32>, element: Option<u32>) -> Value {
+    fn element_value(&self, key: Option<u32>, element: Option<u32>) -> Value {
         match (element, key) {
             (Some(element), _) => self.txns().elements[element as usize].value.clone(),
-            (None, Some(key)) => self.txns().initial(key),
+            (None, Some(key)) => self.txns().initial_value(key),
             (None, None) => Value::Nil,
         }
     }
 
     /// Returns the index, within its transaction, of the micro-operation that wrote an element.
-    fn step_of_write(&self, element: u32) -> u32 {
-        self.txns().step_of(self.txns().elements[element as usize].writer_mop)
+    fn write_step(&self, element: u32) -> u32 {
+        self.txns().step_index(self.txns().elements[element as usize].writer_mop)
     }
 }
 

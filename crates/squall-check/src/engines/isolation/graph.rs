@@ -9,7 +9,7 @@
 use squall_history::Operation;
 
 use super::evidence::Evidence;
-use super::transactions::{Fate, number};
+use super::transactions::{TxnOutcome, to_u32};
 use crate::base::anomaly::EdgeKind;
 
 /// Edge kinds, as bit flags. For a key whose order is unreliable, they are shifted by [`TAINT`].
@@ -29,7 +29,7 @@ pub(crate) const CLEAN: u8 = (1 << TAINT) - 1;
 
 /// The time order that the graph includes in addition to data dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Clock {
+pub(crate) enum TimeOrder {
     None,
     /// The order of transactions within each process.
     Process,
@@ -39,7 +39,7 @@ pub(crate) enum Clock {
 
 /// An entry in an adjacency list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Arc {
+pub(crate) struct GraphArc {
     pub to: u32,
     pub kinds: u8,
 }
@@ -58,26 +58,26 @@ pub(crate) struct EdgeCounts {
 #[derive(Default)]
 pub(crate) struct Graph {
     starts: Vec<u32>,
-    arcs: Vec<Arc>,
+    arcs: Vec<GraphArc>,
     pub counts: EdgeCounts,
 }
 
 impl Graph {
-    pub(crate) fn vertices_count(&self) -> usize {
+    pub(crate) fn vertex_count(&self) -> usize {
         self.starts.len() - 1
     }
 
-    pub(crate) fn arcs_of(&self, vertex: u32) -> &[Arc] {
+    pub(crate) fn outgoing_arcs(&self, vertex: u32) -> &[GraphArc] {
         let vertex = vertex as usize;
         &self.arcs[self.starts[vertex] as usize..self.starts[vertex + 1] as usize]
     }
 
     /// Builds a graph from the arcs that `each` emits. It is called twice and must emit the same
     /// arcs both times. Returns `None` if there are more than `arcs_max`.
-    pub(crate) fn of(
+    pub(crate) fn from_arcs(
         vertices_count: usize,
         arcs_max: usize,
-        each: impl Fn(&mut dyn FnMut(u32, Arc)),
+        each: impl Fn(&mut dyn FnMut(u32, GraphArc)),
     ) -> Option<Self> {
         let mut degrees = vec![0_u32; vertices_count + 1];
         let mut total = 0_usize;
@@ -93,7 +93,7 @@ impl Graph {
         }
         let mut graph = Self {
             starts: degrees.clone(),
-            arcs: vec![Arc::default(); total],
+            arcs: vec![GraphArc::default(); total],
             counts: EdgeCounts::default(),
         };
         each(&mut |from, arc| {
@@ -101,14 +101,14 @@ impl Graph {
             graph.arcs[*place as usize] = arc;
             *place += 1;
         });
-        graph.merge();
+        graph.merge_parallel_arcs();
         Some(graph)
     }
 
     /// Sorts each adjacency list and merges parallel arcs, combining their kinds.
-    fn merge(&mut self) {
+    fn merge_parallel_arcs(&mut self) {
         let mut kept = 0;
-        for vertex in 0..self.vertices_count() {
+        for vertex in 0..self.vertex_count() {
             let all = self.starts[vertex] as usize..self.starts[vertex + 1] as usize;
             self.arcs[all.clone()].sort_unstable();
             let begin = kept;
@@ -121,10 +121,10 @@ impl Graph {
                     kept += 1;
                 }
             }
-            self.starts[vertex] = number(begin);
+            self.starts[vertex] = to_u32(begin);
         }
         if let Some(last) = self.starts.last_mut() {
-            *last = number(kept);
+            *last = to_u32(kept);
         }
         self.arcs.truncate(kept);
     }
@@ -132,19 +132,19 @@ impl Graph {
 
 /// Builds the dependency graph of a history. Its vertices are the transactions, followed by the
 /// barriers. Returns `None` if it has more than `arcs_max` edges.
-pub(super) fn dependencies<'h>(
+pub(super) fn build_dependency_graph<'h>(
     evidence: &impl Evidence<'h>,
-    clock: Clock,
+    clock: TimeOrder,
     arcs_max: usize,
 ) -> Option<Graph> {
-    if evidence.edges_count_min() > arcs_max as u64 {
+    if evidence.min_edge_count() > arcs_max as u64 {
         return None;
     }
     let txns = evidence.txns();
-    let times = Times::of(&txns.ops, &txns.fates, clock);
+    let times = TimeEdges::new(&txns.ops, &txns.fates, clock);
     let vertices_count = txns.count() + times.barriers_count as usize;
-    let mut graph = Graph::of(vertices_count, arcs_max, |emit| {
-        evidence.emit(emit);
+    let mut graph = Graph::from_arcs(vertices_count, arcs_max, |emit| {
+        evidence.emit_arcs(emit);
         times.emit(emit);
     })?;
     let counts = &mut graph.counts;
@@ -163,67 +163,73 @@ pub(super) fn dependencies<'h>(
     Some(graph)
 }
 
-/// The process or realtime edges for a [`Clock`].
-pub(crate) struct Times {
-    order: Order,
+/// The process or realtime edges for a [`TimeOrder`].
+pub(crate) struct TimeEdges {
+    order: TimeEdgeSource,
     txns_count: u32,
     pub barriers_count: u32,
 }
 
 /// The data from which time-order edges are generated.
-enum Order {
+enum TimeEdgeSource {
     None,
-    /// See [`processes`].
+    /// See [`process_order_edges`].
     Processes(Vec<(u32, u32)>),
     /// There are three edges per transaction, so they are generated on demand rather than stored.
-    Realtime(Vec<Moment>),
+    Realtime(Vec<TimelineEvent>),
 }
 
-impl Times {
+impl TimeEdges {
     /// Computes the time order of `ops`, given their outcomes. The operations are the first
     /// vertices of the graph.
-    pub(crate) fn of(ops: &[Operation<'_>], fates: &[Fate], clock: Clock) -> Self {
+    pub(crate) fn new(ops: &[Operation<'_>], fates: &[TxnOutcome], clock: TimeOrder) -> Self {
         debug_assert!(ops.is_sorted_by_key(|op| op.start));
         let order = match clock {
-            Clock::None => Order::None,
-            Clock::Process => Order::Processes(processes(ops, fates)),
-            Clock::Realtime => Order::Realtime(moments(ops, fates)),
+            TimeOrder::None => TimeEdgeSource::None,
+            TimeOrder::Process => TimeEdgeSource::Processes(process_order_edges(ops, fates)),
+            TimeOrder::Realtime => TimeEdgeSource::Realtime(timeline_events(ops, fates)),
         };
-        let mut times = Self { order, txns_count: number(ops.len()), barriers_count: 0 };
-        if let Order::Realtime(moments) = &times.order {
-            times.barriers_count = times.realtime(moments, &mut |_, _| {});
+        let mut times = Self { order, txns_count: to_u32(ops.len()), barriers_count: 0 };
+        if let TimeEdgeSource::Realtime(moments) = &times.order {
+            times.barriers_count = times.emit_realtime_edges(moments, &mut |_, _| {});
         }
         times
     }
 
     /// Emits all edges.
-    pub(crate) fn emit(&self, emit: &mut dyn FnMut(u32, Arc)) {
+    pub(crate) fn emit(&self, emit: &mut dyn FnMut(u32, GraphArc)) {
         match &self.order {
-            Order::None => {}
-            Order::Processes(pairs) => {
-                pairs.iter().for_each(|&(from, to)| emit(from, Arc { to, kinds: PROCESS }));
+            TimeEdgeSource::None => {}
+            TimeEdgeSource::Processes(pairs) => {
+                pairs.iter().for_each(|&(from, to)| emit(from, GraphArc { to, kinds: PROCESS }));
             }
-            Order::Realtime(moments) => {
-                self.realtime(moments, &mut |from, to| emit(from, Arc { to, kinds: REALTIME }));
+            TimeEdgeSource::Realtime(moments) => {
+                self.emit_realtime_edges(moments, &mut |from, to| {
+                    emit(from, GraphArc { to, kinds: REALTIME });
+                });
             }
         }
     }
 
     /// Emits the realtime edges and returns the number of barriers.
-    fn realtime(&self, moments: &[Moment], emit: &mut dyn FnMut(u32, u32)) -> u32 {
+    fn emit_realtime_edges(
+        &self,
+        moments: &[TimelineEvent],
+        emit: &mut dyn FnMut(u32, u32),
+    ) -> u32 {
         let mut barriers_count = 0;
         let mut barrier = None;
         let mut is_closed = true;
         for moment in moments {
             match *moment {
-                Moment::Idle => {}
-                Moment::Begin(txn) => {
+                TimelineEvent::Idle => {}
+                TimelineEvent::Begin(txn) => {
                     is_closed = true;
                     if let Some(from) = barrier {
                         emit(from, txn);
                     }
                 }
-                Moment::End(txn) => {
+                TimelineEvent::End(txn) => {
                     if is_closed {
                         let next = self.txns_count + barriers_count;
                         barriers_count += 1;
@@ -245,9 +251,9 @@ impl Times {
 /// Pairs each committed transaction with its successors in the same process that did not fail, up
 /// to the next committed one. As with real time, a transaction with an unknown outcome has no
 /// successors, because it may take effect later.
-fn processes(ops: &[Operation<'_>], fates: &[Fate]) -> Vec<(u32, u32)> {
-    let is_possible = |txn: &u32| fates[*txn as usize] != Fate::Failed;
-    let mut order: Vec<u32> = (0..number(ops.len())).filter(is_possible).collect();
+fn process_order_edges(ops: &[Operation<'_>], fates: &[TxnOutcome]) -> Vec<(u32, u32)> {
+    let is_possible = |txn: &u32| fates[*txn as usize] != TxnOutcome::Failed;
+    let mut order: Vec<u32> = (0..to_u32(ops.len())).filter(is_possible).collect();
     let process = |txn: u32| &ops[txn as usize].invocation.process;
     order.sort_by(|&a, &b| process(a).cmp(process(b)).then(a.cmp(&b)));
     let mut pairs = Vec::with_capacity(order.len());
@@ -255,7 +261,7 @@ fn processes(ops: &[Operation<'_>], fates: &[Fate]) -> Vec<(u32, u32)> {
         let mut before = None;
         for &txn in group {
             pairs.extend(before.map(|before| (before, txn)));
-            if fates[txn as usize] == Fate::Ok {
+            if fates[txn as usize] == TxnOutcome::Ok {
                 before = Some(txn);
             }
         }
@@ -264,26 +270,26 @@ fn processes(ops: &[Operation<'_>], fates: &[Fate]) -> Vec<(u32, u32)> {
 }
 
 /// Returns the kind of time-order edge from `first` to `second`, if there is one.
-pub(super) fn time(
+pub(super) fn time_edge_kind(
     ops: &[Operation<'_>],
-    fates: &[Fate],
-    clock: Clock,
+    fates: &[TxnOutcome],
+    clock: TimeOrder,
     [first, second]: [u32; 2],
 ) -> Option<EdgeKind> {
     let [a, b] = [first, second].map(|op| &ops[op as usize]);
-    let is_sure = fates[first as usize] == Fate::Ok;
+    let is_sure = fates[first as usize] == TxnOutcome::Ok;
     let has_ended = a.end.is_some_and(|end| end < b.start);
     let is_one_process = a.invocation.process == b.invocation.process && a.start < b.start;
     match clock {
-        Clock::Process if is_sure && is_one_process => Some(EdgeKind::Process),
-        Clock::Realtime if is_sure && has_ended => Some(EdgeKind::Realtime),
-        Clock::None | Clock::Process | Clock::Realtime => None,
+        TimeOrder::Process if is_sure && is_one_process => Some(EdgeKind::Process),
+        TimeOrder::Realtime if is_sure && has_ended => Some(EdgeKind::Realtime),
+        TimeOrder::None | TimeOrder::Process | TimeOrder::Realtime => None,
     }
 }
 
 /// The event at one position in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Moment {
+pub(crate) enum TimelineEvent {
     /// An event that does not affect the order.
     Idle,
     /// The invocation of an operation that may have taken effect.
@@ -293,16 +299,16 @@ pub(crate) enum Moment {
 }
 
 /// Returns the event at each position in the history.
-pub(crate) fn moments(ops: &[Operation<'_>], fates: &[Fate]) -> Vec<Moment> {
+pub(crate) fn timeline_events(ops: &[Operation<'_>], fates: &[TxnOutcome]) -> Vec<TimelineEvent> {
     let ends = ops.iter().filter_map(|op| op.end).max();
     let starts = ops.iter().map(|op| op.start).max();
-    let mut moments = vec![Moment::Idle; ends.max(starts).map_or(0, |last| last + 1)];
+    let mut moments = vec![TimelineEvent::Idle; ends.max(starts).map_or(0, |last| last + 1)];
     for ((txn, op), fate) in (0..).zip(ops).zip(fates) {
-        if *fate != Fate::Failed {
-            moments[op.start] = Moment::Begin(txn);
+        if *fate != TxnOutcome::Failed {
+            moments[op.start] = TimelineEvent::Begin(txn);
         }
-        if let (Fate::Ok, Some(end)) = (fate, op.end) {
-            moments[end] = Moment::End(txn);
+        if let (TxnOutcome::Ok, Some(end)) = (fate, op.end) {
+            moments[end] = TimelineEvent::End(txn);
         }
     }
     moments

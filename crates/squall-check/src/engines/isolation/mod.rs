@@ -12,8 +12,8 @@
 //! returned. A list also reveals the order of its writes; for a register, that order is only partly
 //! known (`versions.rs`). No search is needed in this case: dependencies are inferred from the
 //! reads, and a dependency cycle refutes a model. The checker searches for a serial order
-//! (`repeated.rs`) only if a value was written twice, or if the reads of a small history leave the
-//! write order undetermined.
+//! (`serial_search.rs`) only if a value was written twice, or if the reads of a small history leave
+//! the write order undetermined.
 //!
 //! | edge | from → to |
 //! |---|---|
@@ -57,7 +57,7 @@
 
 mod transactions;
 
-mod alone;
+mod direct_anomalies;
 
 mod evidence;
 
@@ -75,7 +75,7 @@ mod report;
 
 mod outcome;
 
-mod repeated;
+mod serial_search;
 
 use std::collections::BTreeSet;
 
@@ -85,12 +85,12 @@ use crate::base::anomaly::{Anomalies, OpRef};
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::consistency::{self, Model};
 use evidence::Evidence;
-use graph::Clock;
+use graph::TimeOrder;
 use list_append::ListAppend;
-use outcome::{Judgement, undecided};
+use outcome::{Requirements, unknown_outcome};
 use rw_register::{KeyOrder, RwRegister};
-use transactions::{DuplicateWrite, Family, Transactions};
-pub(crate) use transactions::{Fate, NONE, number};
+use transactions::{DataModel, DuplicateWrite, Transactions};
+pub(crate) use transactions::{NONE, TxnOutcome, to_u32};
 
 /// See [`Options::steps_max`].
 const STEPS_DEFAULT: u64 = 50_000_000;
@@ -136,14 +136,14 @@ impl Options {
 
     /// Returns the transaction order that the models require. A model without rules of its own is
     /// decided through stronger models, so it requires the strongest order available.
-    fn clock(&self, prohibited: &BTreeSet<&str>) -> Clock {
+    fn required_time_order(&self, prohibited: &BTreeSet<&str>) -> TimeOrder {
         let has = |form: &str| prohibited.iter().any(|name| name.ends_with(form));
         let is_open = self.models.iter().any(|model| !consistency::has_rules(*model));
         match has("-realtime") || is_open {
-            true if self.has_real_time => Clock::Realtime,
-            true => Clock::Process,
-            false if has("-process") => Clock::Process,
-            false => Clock::None,
+            true if self.has_real_time => TimeOrder::Realtime,
+            true => TimeOrder::Process,
+            false if has("-process") => TimeOrder::Process,
+            false => TimeOrder::None,
         }
     }
 }
@@ -184,7 +184,7 @@ pub struct Registers {
 impl Registers {
     /// Returns the defaults: writes follow reads, with no further assumptions.
     #[must_use]
-    pub fn usual() -> Self {
+    pub fn standard() -> Self {
         Self {
             wfr_keys: true,
             sequential_keys: false,
@@ -195,7 +195,7 @@ impl Registers {
         }
     }
 
-    fn initial_of(&self, key: &Value) -> Option<&Value> {
+    fn initial_value(&self, key: &Value) -> Option<&Value> {
         self.initial.iter().find(|(name, _)| name == key).map(|(_, value)| value)
     }
 }
@@ -203,15 +203,15 @@ impl Registers {
 /// Checks transactions that read and append to lists.
 #[must_use]
 pub fn list_append(history: &History, options: &Options) -> Outcome {
-    judge(history, options, Family::ListAppend, |txns, judgement| {
+    check_transactions(history, options, DataModel::ListAppend, |txns, judgement| {
         if let Some(twice) = &txns.twice {
-            let found = repeated::by_search(history, txns, judgement, None);
-            return found.unwrap_or_else(|| undecided(values_not_unique(txns, twice)));
+            let found = serial_search::check_by_search(history, txns, judgement, None);
+            return found.unwrap_or_else(|| unknown_outcome(duplicate_write_reason(txns, twice)));
         }
-        let lists = ListAppend::of(txns);
+        let lists = ListAppend::new(txns);
         let mut found = Anomalies::default();
         lists.find_direct_anomalies(&mut found);
-        judgement.of(&lists, found, None)
+        judgement.evaluate(&lists, found, None)
     })
 }
 
@@ -233,25 +233,25 @@ pub fn list_append(history: &History, options: &Options) -> Outcome {
 /// ```
 #[must_use]
 pub fn rw_register(history: &History, options: &Options, registers: &Registers) -> Outcome {
-    judge(history, options, Family::RwRegister(registers), |txns, judgement| {
-        let evidence = |order| RwRegister::of(txns, judgement.options, registers, order);
+    check_transactions(history, options, DataModel::RwRegister(registers), |txns, judgement| {
+        let evidence = |order| RwRegister::new(txns, judgement.options, registers, order);
         let judged_by = |known: &RwRegister<'_, '_>| {
             let mut found = Anomalies::default();
             known.find_direct_anomalies(&mut found);
-            let doubt = txns.twice.as_ref().map(|twice| values_not_unique(txns, twice));
-            judgement.of(known, found, doubt)
+            let doubt = txns.twice.as_ref().map(|twice| duplicate_write_reason(txns, twice));
+            judgement.evaluate(known, found, doubt)
         };
         let known = evidence(KeyOrder::Asked);
         let outcome = judged_by(&known);
         if outcome.verdict == Verdict::Unknown && txns.twice.is_some() {
-            let found = repeated::by_search(history, txns, judgement, Some(registers));
+            let found = serial_search::check_by_search(history, txns, judgement, Some(registers));
             return found.unwrap_or(outcome);
         }
         if outcome.verdict != Verdict::Held {
             return outcome;
         }
         let implies = |name: &str| {
-            let weaker = Model::named(name).expect("the name is in `MODELS`");
+            let weaker = Model::from_name(name).expect("the name is in `MODELS`");
             judgement.options.models.iter().any(|model| model.implies(weaker))
         };
         // Snapshots in real-time order make each key linearizable; snapshots in session order make
@@ -269,40 +269,40 @@ pub fn rw_register(history: &History, options: &Options, registers: &Registers) 
             let stricter = judged_by(&strict);
             if stricter.verdict == Verdict::Unknown { (known, outcome) } else { (strict, stricter) }
         };
-        if outcome.verdict != Verdict::Held || known.blind_count() == 0 {
+        if outcome.verdict != Verdict::Held || known.blind_write_count() == 0 {
             return outcome;
         }
-        match repeated::open_order(history, txns, judgement, registers) {
+        match serial_search::check_ambiguous_order(history, txns, judgement, registers) {
             None => outcome,
-            Some(Ok(())) => judged_by(&known.explained()),
+            Some(Ok(())) => judged_by(&known.with_serial_order()),
             Some(Err(other)) => other,
         }
     })
 }
 
-fn judge<'h>(
+fn check_transactions<'h>(
     history: &'h History,
     options: &Options,
-    family: Family<'h>,
-    decide: impl FnOnce(&Transactions<'h>, &Judgement<'_>) -> Outcome,
+    family: DataModel<'h>,
+    decide: impl FnOnce(&Transactions<'h>, &Requirements<'_>) -> Outcome,
 ) -> Outcome {
     let is_timed = has_invocations(history);
     let options = &Options { has_real_time: options.has_real_time && is_timed, ..options.clone() };
     let Operations { list, mut problems, .. } =
-        if is_timed { history.operations() } else { answers(history) };
-    let mut txns = Transactions::of(list, family);
+        if is_timed { history.operations() } else { completion_only_operations(history) };
+    let mut txns = Transactions::new(list, family);
     problems.append(&mut txns.problems);
-    let prohibited = consistency::prohibited(&options.models);
-    let clock = options.clock(&prohibited);
-    let judgement = Judgement { options, prohibited, clock };
-    let outcome = if txns.fates.contains(&Fate::Ok) {
+    let prohibited = consistency::prohibited_anomalies(&options.models);
+    let clock = options.required_time_order(&prohibited);
+    let judgement = Requirements { options, prohibited, clock };
+    let outcome = if txns.fates.contains(&TxnOutcome::Ok) {
         decide(&txns, &judgement)
     } else {
         let how = Remedy::FewerFaults;
         let reason = Reason::new(ReasonCode::Empty, "no transaction succeeded", how);
-        outcome::not_exercised(reason, Vec::new())
+        outcome::not_exercised_outcome(reason, Vec::new())
     };
-    outcome.capped_by(problems)
+    outcome.with_problems(problems)
 }
 
 /// Returns whether the history records when operations began. Elle's examples contain only
@@ -313,7 +313,7 @@ pub(crate) fn has_invocations(history: &History) -> bool {
 }
 
 /// Returns the operations of a history that contains only completions.
-fn answers(history: &History) -> Operations<'_> {
+fn completion_only_operations(history: &History) -> Operations<'_> {
     let clients = history.events.iter().enumerate().filter(|(_, event)| event.process.is_client());
     let operation = |(place, event)| Operation {
         invocation: event,
@@ -324,9 +324,9 @@ fn answers(history: &History) -> Operations<'_> {
     Operations { list: clients.map(operation).collect(), ..Operations::default() }
 }
 
-fn values_not_unique(txns: &Transactions<'_>, twice: &DuplicateWrite) -> Reason {
+fn duplicate_write_reason(txns: &Transactions<'_>, twice: &DuplicateWrite) -> Reason {
     let element = &txns.elements[twice.element as usize];
-    let index = |txn: u32| OpRef::of(&txns.ops[txn as usize]).index;
+    let index = |txn: u32| OpRef::from_operation(&txns.ops[txn as usize]).index;
     let (value, key) = (element.value.to_edn(), txns.key_name(element.key).to_edn());
     let second = index(twice.second);
     let (text, first) = match twice.first {

@@ -7,7 +7,7 @@ use squall_history::Value;
 use super::Options;
 use super::cycles::{self, Cycle};
 use super::evidence::Evidence;
-use super::graph::{self, Clock, Graph};
+use super::graph::{self, Graph, TimeOrder};
 use super::report::{Coverage, Reporter};
 use crate::base::anomaly::{Anomalies, Anomaly};
 use crate::base::sort;
@@ -18,54 +18,55 @@ use crate::engines::consistency::{self, Model};
 const ALWAYS_REPORTED: &[&str] = &["thin-air-read", "request-mismatch"];
 
 /// The requirements that a history is checked against.
-pub(super) struct Judgement<'o> {
+pub(super) struct Requirements<'o> {
     pub options: &'o Options,
     /// Names of the anomalies that the models prohibit.
     pub prohibited: BTreeSet<&'static str>,
-    pub clock: Clock,
+    pub clock: TimeOrder,
 }
 
-impl Judgement<'_> {
+impl Requirements<'_> {
     /// Computes the outcome of the check. `alone` holds the anomalies found without the graph, and
     /// `doubt` is a reason, if any, why the verdict cannot be *held*.
-    pub(super) fn of<'h>(
+    pub(super) fn evaluate<'h>(
         &self,
         evidence: &impl Evidence<'h>,
         alone: Anomalies,
         doubt: Option<Reason>,
     ) -> Outcome {
-        let mut found = Found { anomalies: alone.into_vec(), ..Found::default() };
-        found.certain = found.anomalies.iter().map(|anomaly| anomaly.class.name).collect();
-        let graph = graph::dependencies(evidence, self.clock, self.options.edges_max);
+        let mut found = Findings { anomalies: alone.into_vec(), ..Findings::default() };
+        found.certain_classes = found.anomalies.iter().map(|anomaly| anomaly.class.name).collect();
+        let graph = graph::build_dependency_graph(evidence, self.clock, self.options.edges_max);
         if let Some(graph) = &graph {
-            found.search(evidence, graph, self.clock, self.options.steps_max);
+            found.search_cycles(evidence, graph, self.clock, self.options.steps_max);
         }
-        found.refuting = found.certain.iter().map(|name| evidence.refuting(name)).collect();
+        found.refuting_classes =
+            found.certain_classes.iter().map(|name| evidence.refuting_class(name)).collect();
         let Some(graph) = graph else { return self.outcome_without_graph(found) };
         let counts = graph.counts;
         found.has_edges = counts.ww + counts.wr + counts.rw > 0;
-        let coverage = Coverage::of(evidence, &graph);
-        self.outcome(found, coverage, doubt, evidence.more())
+        let coverage = Coverage::compute(evidence, &graph);
+        self.build_outcome(found, coverage, doubt, evidence.extra_fields())
     }
 
-    fn outcome(
+    fn build_outcome(
         &self,
-        mut found: Found,
+        mut found: Findings,
         coverage: Coverage,
         doubt: Option<Reason>,
         more: Vec<(&'static str, Value)>,
     ) -> Outcome {
         found.anomalies.retain(|anomaly| self.is_reported(anomaly.class.name));
-        let (verdict, reason) = self.verdict(&found, doubt);
+        let (verdict, reason) = self.decide_verdict(&found, doubt);
         if !found.has_edges
             && verdict == Verdict::NotExercised
             && let Some(reason) = reason
         {
-            return not_exercised(reason, vec![("coverage", coverage.into_value())]);
+            return not_exercised_outcome(reason, vec![("coverage", coverage.into_value())]);
         }
-        let mut pairs = found.pairs(self.options);
+        let mut pairs = found.result_fields(self.options);
         pairs.extend(more);
-        if let Some(note) = coverage.note().filter(|_| verdict == Verdict::Held) {
+        if let Some(note) = coverage.caveat().filter(|_| verdict == Verdict::Held) {
             pairs.push(("note", note.into()));
         }
         pairs.push(("coverage", coverage.into_value()));
@@ -77,12 +78,12 @@ impl Judgement<'_> {
 
     /// Computes the outcome when the graph would be too large. Anomalies found without the graph
     /// still make the verdict *broken*.
-    fn outcome_without_graph(&self, mut found: Found) -> Outcome {
+    fn outcome_without_graph(&self, mut found: Findings) -> Outcome {
         found.anomalies.retain(|anomaly| self.is_reported(anomaly.class.name));
         if found.anomalies.is_empty() {
-            return undecided(too_many_edges(self.options));
+            return unknown_outcome(too_many_edges_reason(self.options));
         }
-        let mut outcome = Outcome::new(Verdict::Broken, found.pairs(self.options));
+        let mut outcome = Outcome::new(Verdict::Broken, found.result_fields(self.options));
         outcome.anomalies = found.anomalies;
         outcome
     }
@@ -91,8 +92,8 @@ impl Judgement<'_> {
         self.prohibited.contains(name) || ALWAYS_REPORTED.contains(&name)
     }
 
-    fn verdict(&self, found: &Found, doubt: Option<Reason>) -> (Verdict, Option<Reason>) {
-        if found.certain.iter().any(|name| self.is_reported(name)) {
+    fn decide_verdict(&self, found: &Findings, doubt: Option<Reason>) -> (Verdict, Option<Reason>) {
+        if found.certain_classes.iter().any(|name| self.is_reported(name)) {
             return (Verdict::Broken, None);
         }
         if self.options.models.is_empty() {
@@ -102,28 +103,28 @@ impl Judgement<'_> {
             return (Verdict::NotExercised, Some(reason));
         }
         if found.is_exhausted {
-            return (Verdict::Unknown, Some(exhausted(self.options)));
+            return (Verdict::Unknown, Some(budget_exhausted_reason(self.options)));
         }
         if !found.anomalies.is_empty() {
-            return (Verdict::Unknown, Some(tainted()));
+            return (Verdict::Unknown, Some(tainted_keys_reason()));
         }
         if doubt.is_some() {
             return (Verdict::Unknown, doubt);
         }
         if !found.has_edges {
-            return (Verdict::NotExercised, Some(independent()));
+            return (Verdict::NotExercised, Some(no_dependencies_reason()));
         }
         let has_real_time = self.options.has_real_time;
         let mut models = self.options.models.iter().copied();
         if let Some(model) = models.find(|model| !has_real_time && model.needs_real_time()) {
-            return (Verdict::NotExercised, Some(no_real_time(model)));
+            return (Verdict::NotExercised, Some(no_real_time_reason(model)));
         }
         let is_open = |model: &Model| {
-            let refuting = found.refuting.iter().copied();
-            !consistency::is_backed(*model, refuting, has_real_time)
+            let refuting = found.refuting_classes.iter().copied();
+            !consistency::has_evidence_for(*model, refuting, has_real_time)
         };
         if let Some(model) = self.options.models.iter().copied().find(is_open) {
-            return (Verdict::Unknown, Some(no_witness(model, &found.refuting)));
+            return (Verdict::Unknown, Some(no_witness_reason(model, &found.refuting_classes)));
         }
         (Verdict::Held, None)
     }
@@ -131,35 +132,36 @@ impl Judgement<'_> {
 
 /// All detected anomalies, whether or not the models prohibit them.
 #[derive(Default)]
-struct Found {
+struct Findings {
     anomalies: Vec<Anomaly>,
     /// Names of the classes that were found with certainty.
-    certain: BTreeSet<&'static str>,
-    /// The classes in `certain`, mapped to the names that determine which models they rule out.
-    refuting: BTreeSet<&'static str>,
+    certain_classes: BTreeSet<&'static str>,
+    /// The classes in `certain_classes`, mapped to the names that determine which models they rule
+    /// out.
+    refuting_classes: BTreeSet<&'static str>,
     is_exhausted: bool,
     has_edges: bool,
 }
 
-impl Found {
+impl Findings {
     /// Adds the cycles, untainted ones first and then by length. If time order reduces a long cycle
     /// to a short one, the short one is reported first because it is easier to follow.
-    fn search<'h>(
+    fn search_cycles<'h>(
         &mut self,
         evidence: &impl Evidence<'h>,
         graph: &Graph,
-        clock: Clock,
+        clock: TimeOrder,
         steps_max: u64,
     ) {
         let txns = evidence.txns();
-        let mut cycles = cycles::find(graph, txns.count(), steps_max);
+        let mut cycles = cycles::find_cycles(graph, txns.count(), steps_max);
         self.is_exhausted = cycles.is_exhausted;
-        let time = |a: u32, b: u32| graph::time(&txns.ops, &txns.fates, clock, [a, b]);
+        let time = |a: u32, b: u32| graph::time_edge_kind(&txns.ops, &txns.fates, clock, [a, b]);
         let mut long = BTreeSet::new();
         let mut shortcuts = Vec::new();
         for cycle in cycles.list.iter().filter(|cycle| cycle.steps.len() > Cycle::SHORT_MAX) {
-            if let Some(shortcut) = cycle.shortcut(time) {
-                long.insert(evidence.class(cycle.class).name);
+            if let Some(shortcut) = cycle.shorten_by_time_order(time) {
+                long.insert(evidence.reported_class(cycle.class).name);
                 shortcuts.push(shortcut);
             }
         }
@@ -171,10 +173,10 @@ impl Found {
         let reporter = Reporter { evidence };
         let mut all = Anomalies::default();
         for cycle in &cycles.list {
-            let class = evidence.class(cycle.class);
-            all.add(class, || Anomaly { class, ..reporter.cycle(cycle) });
+            let class = evidence.reported_class(cycle.class);
+            all.add(class, || Anomaly { class, ..reporter.report_cycle(cycle) });
             if !cycle.is_tainted {
-                self.certain.insert(class.name);
+                self.certain_classes.insert(class.name);
             }
         }
         self.anomalies.extend(all.into_vec());
@@ -184,7 +186,7 @@ impl Found {
         });
     }
 
-    fn pairs(&self, options: &Options) -> Vec<(&'static str, Value)> {
+    fn result_fields(&self, options: &Options) -> Vec<(&'static str, Value)> {
         let names = |models: &[Model]| -> Vec<Value> {
             models.iter().map(|model| Value::keyword(model.friendly())).collect()
         };
@@ -201,9 +203,9 @@ impl Found {
             let cases = by_type.into_iter().map(|(name, cases)| (name, Value::from(cases)));
             pairs.push(("anomalies", Value::record(cases)));
         }
-        if !self.refuting.is_empty() {
-            let ruled_out = consistency::ruled_out(self.refuting.iter().copied());
-            let (left, others) = consistency::not_ruled_out(self.refuting.iter().copied());
+        if !self.refuting_classes.is_empty() {
+            let ruled_out = consistency::ruled_out(self.refuting_classes.iter().copied());
+            let (left, others) = consistency::not_ruled_out(self.refuting_classes.iter().copied());
             pairs.push(("not", Value::set(names(&ruled_out.weakest))));
             pairs.push(("also-not", Value::set(names(&ruled_out.others))));
             pairs.push(("not-ruled-out", Value::from(names(&left))));
@@ -214,21 +216,21 @@ impl Found {
 }
 
 /// Returns the outcome for transactions that have a valid serial order.
-pub(super) fn serializable(options: &Options) -> Outcome {
-    Outcome::new(Verdict::Held, Found::default().pairs(options))
+pub(super) fn serializable_outcome(options: &Options) -> Outcome {
+    Outcome::new(Verdict::Held, Findings::default().result_fields(options))
 }
 
 /// Returns the outcome for transactions that have no valid serial order.
-pub(super) fn without_order(options: &Options, anomalies: Vec<Anomaly>) -> Outcome {
+pub(super) fn unserializable_outcome(options: &Options, anomalies: Vec<Anomaly>) -> Outcome {
     // Only strict serializability prohibits this anomaly.
-    let refuting = BTreeSet::from(["PL-SS-cycle-exists"]);
-    let found = Found { anomalies, refuting, ..Found::default() };
-    let mut outcome = Outcome::new(Verdict::Broken, found.pairs(options));
+    let refuting_classes = BTreeSet::from(["PL-SS-cycle-exists"]);
+    let found = Findings { anomalies, refuting_classes, ..Findings::default() };
+    let mut outcome = Outcome::new(Verdict::Broken, found.result_fields(options));
     outcome.anomalies = found.anomalies;
     outcome
 }
 
-pub(super) fn not_exercised(reason: Reason, more: Vec<(&'static str, Value)>) -> Outcome {
+pub(super) fn not_exercised_outcome(reason: Reason, more: Vec<(&'static str, Value)>) -> Outcome {
     let empty = "empty-transaction-graph";
     let pairs = [
         ("anomaly-types", Value::list([Value::keyword(empty)])),
@@ -239,19 +241,19 @@ pub(super) fn not_exercised(reason: Reason, more: Vec<(&'static str, Value)>) ->
     outcome
 }
 
-pub(super) fn undecided(reason: Reason) -> Outcome {
+pub(super) fn unknown_outcome(reason: Reason) -> Outcome {
     let mut outcome = Outcome::new(Verdict::Unknown, [("reason", reason.to_value())]);
     outcome.reason = Some(reason);
     outcome
 }
 
 /// Returns the reason used when no transaction read another's write.
-pub(super) fn independent() -> Reason {
+pub(super) fn no_dependencies_reason() -> Reason {
     let text = "no transaction depends on another";
     Reason::new(ReasonCode::Empty, text, Remedy::FewerKeys)
 }
 
-fn too_many_edges(options: &Options) -> Reason {
+fn too_many_edges_reason(options: &Options) -> Reason {
     let text = "the dependency graph exceeds the edge limit";
     let how = "check a shorter run, use more keys, or raise the edge limit";
     let mut reason = Reason::new(ReasonCode::BudgetMemory, text, how);
@@ -259,7 +261,7 @@ fn too_many_edges(options: &Options) -> Reason {
     reason
 }
 
-fn exhausted(options: &Options) -> Reason {
+fn budget_exhausted_reason(options: &Options) -> Reason {
     let text = "the history has cycles, but the step budget ran out before the checker could \
          determine whether these models allow them";
     let how = "check a shorter run, or raise the step budget";
@@ -268,22 +270,22 @@ fn exhausted(options: &Options) -> Reason {
     reason
 }
 
-fn tainted() -> Reason {
+fn tainted_keys_reason() -> Reason {
     let text = "the history has cycles, but only on keys whose reads contradict each other or \
          contain duplicate elements";
     let how = "check the history against read-committed to see the other anomalies";
     Reason::new(ReasonCode::Undecided, text, how)
 }
 
-fn no_real_time(model: Model) -> Reason {
+fn no_real_time_reason(model: Model) -> Reason {
     let text = format!(
         "{} requires real-time order, but this history format records only the order within each \
          session",
         model.friendly()
     );
     let weaker = ["strong-session-serializable", "strong-session-snapshot-isolation"];
-    let weaker = weaker.iter().filter_map(|name| Model::named(name));
-    let decided = Model::all().filter(|other| other.is_decided() && !other.needs_real_time());
+    let weaker = weaker.iter().filter_map(|name| Model::from_name(name));
+    let decided = Model::all().filter(|other| other.is_decidable() && !other.needs_real_time());
     let weaker = weaker.chain(decided);
     let advice = weaker.into_iter().find(|other| model.implies(*other));
     let how = match advice {
@@ -296,9 +298,11 @@ fn no_real_time(model: Model) -> Reason {
 }
 
 /// Explains why a model that is not ruled out still cannot be shown to hold.
-fn no_witness(model: Model, found: &BTreeSet<&'static str>) -> Reason {
+fn no_witness_reason(model: Model, found: &BTreeSet<&'static str>) -> Reason {
     let name = model.friendly();
-    let Some((what, found)) = consistency::doubt(model, found.iter().copied()) else {
+    let Some((what, found)) =
+        consistency::possible_unchecked_phenomenon(model, found.iter().copied())
+    else {
         let text = format!(
             "the checker detects no anomalies that violate {name} directly, and the stronger \
              models that would imply it are ruled out"
@@ -311,7 +315,7 @@ fn no_witness(model: Model, found: &BTreeSet<&'static str>) -> Reason {
         "{name} forbids {what}, which the checker does not detect directly, and the {found} that \
          it found may be one of them"
     );
-    let (stronger, weaker) = consistency::neighbours(model);
+    let (stronger, weaker) = consistency::nearest_decidable_models(model);
     let advice = [(stronger, "stronger"), (weaker, "weaker")]
         .into_iter()
         .filter_map(|(other, is)| Some(format!("against {}, which is {is}", other?.friendly())));

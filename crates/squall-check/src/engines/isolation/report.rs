@@ -2,11 +2,11 @@
 
 use squall_history::Value;
 
-use super::alone::op_of;
 use super::cycles::Cycle;
+use super::direct_anomalies::op_ref;
 use super::evidence::{Evidence, Proof, Vocabulary};
 use super::graph::{Graph, PROCESS, REALTIME};
-use super::transactions::{Fate, number};
+use super::transactions::{TxnOutcome, to_u32};
 use crate::base::anomaly::{Anomaly, Edge, EdgeKind, OPS_MAX};
 
 /// Maximum number of transactions that a title lists individually.
@@ -19,17 +19,17 @@ pub(super) struct Reporter<'a, E> {
 
 impl<'h, E: Evidence<'h>> Reporter<'_, E> {
     /// Builds the anomaly for a cycle. Its details use Elle's format: `:type`, `:cycle`, `:steps`.
-    pub(super) fn cycle(&self, cycle: &Cycle) -> Anomaly {
+    pub(super) fn report_cycle(&self, cycle: &Cycle) -> Anomaly {
         let ops =
-            cycle.steps.iter().take(OPS_MAX).map(|&(txn, _)| op_of(self.evidence.txns(), txn));
+            cycle.steps.iter().take(OPS_MAX).map(|&(txn, _)| op_ref(self.evidence.txns(), txn));
         let mut edges = Vec::new();
         let mut steps = Vec::new();
         let next = cycle.steps.iter().cycle().skip(1);
         for ((from, &(a, kind)), &(b, _)) in cycle.steps.iter().enumerate().zip(next) {
             let to = (from + 1) % cycle.steps.len();
-            let proof = self.proof(a, b, kind, cycle.is_tainted);
-            edges.push(self.edge((from, to), b, kind, &proof));
-            steps.push(self.step(kind, &proof));
+            let proof = self.find_proof(a, b, kind, cycle.is_tainted);
+            edges.push(self.describe_edge((from, to), b, kind, &proof));
+            steps.push(self.step_to_value(kind, &proof));
         }
         let first = cycle.steps.iter().chain(cycle.steps.first());
         let event = |&(txn, _): &(u32, EdgeKind)| {
@@ -43,7 +43,7 @@ impl<'h, E: Evidence<'h>> Reporter<'_, E> {
         if cycle.is_tainted {
             details.push(("tainted", Value::Bool(true)));
         }
-        let title = title(cycle, &edges, self.evidence.words());
+        let title = cycle_title(cycle, &edges, self.evidence.vocabulary());
         edges.truncate(OPS_MAX);
         Anomaly::new(cycle.class, title, ops.collect())
             .with_edges(edges)
@@ -51,17 +51,25 @@ impl<'h, E: Evidence<'h>> Reporter<'_, E> {
     }
 
     /// Returns a proof that `a` must come before `b`, preferring an untainted key.
-    fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Proof {
+    fn find_proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Proof {
         let keys_tried = if is_tainted { [false, true].as_slice() } else { &[false] };
         let proof = |&tainted: &bool| self.evidence.proof(a, b, kind, tainted);
         keys_tried.iter().find_map(proof).unwrap_or_default()
     }
 
-    fn edge(&self, (from, to): (usize, usize), b: u32, kind: EdgeKind, proof: &Proof) -> Edge {
+    fn describe_edge(
+        &self,
+        (from, to): (usize, usize),
+        b: u32,
+        kind: EdgeKind,
+        proof: &Proof,
+    ) -> Edge {
         let names = (format!("T{}", from + 1), format!("T{}", to + 1));
         let names = (names.0.as_str(), names.1.as_str());
         let why = match kind {
-            EdgeKind::Ww | EdgeKind::Wr | EdgeKind::Rw => self.evidence.why(names, kind, proof),
+            EdgeKind::Ww | EdgeKind::Wr | EdgeKind::Rw => {
+                self.evidence.explain_proof(names, kind, proof)
+            }
             EdgeKind::Process => {
                 let process = &self.evidence.txns().ops[b as usize].invocation.process;
                 let process = process.to_value().to_edn();
@@ -75,16 +83,16 @@ impl<'h, E: Evidence<'h>> Reporter<'_, E> {
             to,
             kind,
             key: proof.key.map(|key| self.evidence.txns().key_name(key).clone()),
-            value: value.map(|element| self.evidence.text(proof.key, Some(element))),
+            value: value.map(|element| self.evidence.element_value(proof.key, Some(element))),
             from_mop: proof.from_mop,
             to_mop: proof.to_mop,
             why,
         }
     }
 
-    fn step(&self, kind: EdgeKind, proof: &Proof) -> Value {
+    fn step_to_value(&self, kind: EdgeKind, proof: &Proof) -> Value {
         let value = |element: Option<u32>| {
-            element.map(|element| self.evidence.text(proof.key, Some(element)))
+            element.map(|element| self.evidence.element_value(proof.key, Some(element)))
         };
         let number = |mop: Option<u32>| mop.map(|mop| Value::uint(mop.into()));
         let known = [
@@ -101,9 +109,9 @@ impl<'h, E: Evidence<'h>> Reporter<'_, E> {
 
 /// Summarizes a cycle in one sentence. All edges but the last form a path from the first
 /// transaction to the last, so the first must precede the last.
-fn title(cycle: &Cycle, edges: &[Edge], words: &Vocabulary) -> String {
+fn cycle_title(cycle: &Cycle, edges: &[Edge], words: &Vocabulary) -> String {
     let Vocabulary { wrote, write, a_write, .. } = words;
-    let names = names(cycle.steps.len());
+    let names = format_txn_labels(cycle.steps.len());
     let count = |kind: EdgeKind| edges.iter().filter(|edge| edge.kind == kind).count();
     let clock = |edge: &Edge| {
         let (a, b) = (edge.from + 1, edge.to + 1);
@@ -156,7 +164,7 @@ fn title(cycle: &Cycle, edges: &[Edge], words: &Vocabulary) -> String {
     }
 }
 
-fn names(count: usize) -> String {
+fn format_txn_labels(count: usize) -> String {
     if count > NAMED_MAX {
         return format!("T1 to T{count}");
     }
@@ -172,12 +180,12 @@ pub(super) struct Coverage {
     reads_with_writer_count: u64,
     committed_count: u64,
     in_graph_count: u64,
-    blind_count: u64,
-    /// See [`Evidence::is_explained`].
-    is_explained: bool,
-    /// Number of reads at the writer's own node; `far_count` counts those at other nodes.
-    near_count: u64,
-    far_count: u64,
+    blind_write_count: u64,
+    /// See [`Evidence::has_serial_order`].
+    has_serial_order: bool,
+    /// Number of reads at the writer's own node; `remote_read_count` counts those at other nodes.
+    local_read_count: u64,
+    remote_read_count: u64,
     /// Whether clients sent requests to more than one node.
     has_nodes: bool,
     edges: Value,
@@ -188,7 +196,7 @@ pub(super) struct Coverage {
 const NEAR_MIN: u64 = 20;
 
 impl Coverage {
-    pub(super) fn of<'h>(evidence: &impl Evidence<'h>, graph: &Graph) -> Self {
+    pub(super) fn compute<'h>(evidence: &impl Evidence<'h>, graph: &Graph) -> Self {
         let txns = evidence.txns();
         let mut coverage = Self {
             writes_count: 0,
@@ -197,48 +205,48 @@ impl Coverage {
             reads_with_writer_count: 0,
             committed_count: 0,
             in_graph_count: 0,
-            blind_count: evidence.blind_count(),
-            is_explained: evidence.is_explained(),
-            near_count: 0,
-            far_count: 0,
+            blind_write_count: evidence.blind_write_count(),
+            has_serial_order: evidence.has_serial_order(),
+            local_read_count: 0,
+            remote_read_count: 0,
             has_nodes: false,
             edges: Value::Nil,
         };
-        for element in 0..number(txns.elements.len()) {
+        for element in 0..to_u32(txns.elements.len()) {
             if txns.possible_writer(element).is_some() {
                 coverage.writes_count += 1;
-                coverage.writes_placed_count += u64::from(evidence.is_placed(element));
+                coverage.writes_placed_count += u64::from(evidence.has_known_position(element));
             }
         }
         let node = |txn: u32| txns.ops[txn as usize].invocation.node.as_deref();
-        for reader in 0..number(txns.fates.len()) {
-            for read in &txns.mops[txns.mops_of(reader)] {
-                let Some(Some(last)) = txns.version(*read) else { continue };
+        for reader in 0..to_u32(txns.fates.len()) {
+            for read in &txns.mops[txns.mop_range(reader)] {
+                let Some(Some(last)) = txns.observed_version(*read) else { continue };
                 coverage.reads_count += 1;
                 let Some(writer) = txns.possible_writer(last) else { continue };
                 coverage.reads_with_writer_count += 1;
                 if let (Some(here), Some(there)) = (node(reader), node(writer)) {
-                    coverage.near_count += u64::from(here == there);
-                    coverage.far_count += u64::from(here != there);
+                    coverage.local_read_count += u64::from(here == there);
+                    coverage.remote_read_count += u64::from(here != there);
                 }
             }
         }
         coverage.has_nodes = {
-            let mut nodes = (0..number(txns.fates.len())).filter_map(node);
+            let mut nodes = (0..to_u32(txns.fates.len())).filter_map(node);
             nodes.next().is_some_and(|first| nodes.any(|other| other != first))
         };
-        let mut is_in_graph = vec![false; graph.vertices_count()];
+        let mut is_in_graph = vec![false; graph.vertex_count()];
         for (txn, _) in (0..).zip(&txns.fates) {
             for arc in
-                graph.arcs_of(txn).iter().filter(|arc| arc.kinds & !(PROCESS | REALTIME) != 0)
+                graph.outgoing_arcs(txn).iter().filter(|arc| arc.kinds & !(PROCESS | REALTIME) != 0)
             {
                 is_in_graph[txn as usize] = true;
                 is_in_graph[arc.to as usize] = true;
             }
         }
         for (fate, is_in_graph) in txns.fates.iter().zip(is_in_graph) {
-            coverage.committed_count += u64::from(*fate == Fate::Ok);
-            coverage.in_graph_count += u64::from(*fate == Fate::Ok && is_in_graph);
+            coverage.committed_count += u64::from(*fate == TxnOutcome::Ok);
+            coverage.in_graph_count += u64::from(*fate == TxnOutcome::Ok && is_in_graph);
         }
         let counts = graph.counts;
         coverage.edges = Value::record([
@@ -252,13 +260,13 @@ impl Coverage {
     }
 
     /// Returns a caveat, if any, for a result without anomalies.
-    pub(super) fn note(&self) -> Option<String> {
-        if self.has_nodes && self.near_count >= NEAR_MIN && self.far_count == 0 {
+    pub(super) fn caveat(&self) -> Option<String> {
+        if self.has_nodes && self.local_read_count >= NEAR_MIN && self.remote_read_count == 0 {
             let note =
                 "no read returned a value written on another node: the replicas never converged";
             return Some(note.to_owned());
         }
-        if self.is_explained {
+        if self.has_serial_order {
             return None;
         }
         if self.writes_placed_count * 2 < self.writes_count {
@@ -266,7 +274,7 @@ impl Coverage {
                  undetected";
             return Some(note.to_owned());
         }
-        let (writes, they, them) = match self.blind_count {
+        let (writes, they, them) = match self.blind_write_count {
             0 => return None,
             1 => ("one write".to_owned(), "it", "it"),
             count => (format!("{count} writes"), "they", "them"),

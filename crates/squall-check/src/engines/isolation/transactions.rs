@@ -7,17 +7,17 @@
 use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
 use super::Registers;
-use super::list_append::lists::Lists;
-use crate::base::intern::{FixedMap, Interner, SmallInts};
-pub(crate) use crate::base::intern::{NONE, number};
-use crate::base::micro_operation::{Function, MicroOperation};
+use super::list_append::lists::ListReads;
+use crate::base::intern::{DeterministicMap, Interner, SmallIntTable};
+pub(crate) use crate::base::intern::{NONE, to_u32};
+use crate::base::micro_operation::{MicroOpKind, MicroOperation};
 
 /// The initial version of a register, which has no writer.
 pub(super) const INITIAL: u32 = u32::MAX - 1;
 
 /// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum TxnOutcome {
     /// The transaction took effect, and its read results are valid.
     Ok,
     /// The transaction may have taken effect; its read results are unknown.
@@ -28,7 +28,7 @@ pub(crate) enum Fate {
 
 /// The data model that transactions operate on.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Family<'h> {
+pub(super) enum DataModel<'h> {
     /// Lists, with appends and reads.
     ListAppend,
     /// Registers, with writes and reads.
@@ -76,13 +76,13 @@ pub(super) struct Element<'h> {
 
 /// Per-key state.
 #[derive(Default)]
-struct Key<'h> {
+struct KeyState<'h> {
     /// The register's initial value, unless it is nil.
     initial: Option<&'h Value>,
     /// Whether any transaction wrote the initial value.
     is_initial_written: bool,
     /// Lookup table for elements whose values are small integers.
-    small: SmallInts,
+    small: SmallIntTable,
     /// The last transaction that wrote to the key, and the element it wrote.
     written: Option<(u32, u32)>,
 }
@@ -97,16 +97,16 @@ pub(super) struct DuplicateWrite {
 
 /// All transactions of a history. `ops` and `fates` are indexed by transaction number.
 pub(super) struct Transactions<'h> {
-    family: Family<'h>,
+    family: DataModel<'h>,
     /// In order of invocation.
     pub ops: Vec<Operation<'h>>,
-    pub fates: Vec<Fate>,
+    pub fates: Vec<TxnOutcome>,
     /// Offset of each transaction's first micro-operation, followed by the total count.
     first_mop: Vec<u32>,
     pub mops: Vec<MicroOp>,
     pub elements: Vec<Element<'h>>,
-    keys: Vec<Key<'h>>,
-    pub lists: Lists<'h>,
+    keys: Vec<KeyState<'h>>,
+    pub lists: ListReads<'h>,
     /// Transactions whose completion does not match their invocation.
     pub mismatches: Vec<u32>,
     /// The first duplicate write.
@@ -115,14 +115,14 @@ pub(super) struct Transactions<'h> {
     pub is_unreadable: bool,
     pub problems: Vec<Problem>,
     names: Interner<'h>,
-    by_value: FixedMap<(u32, &'h Value), u32>,
+    by_value: DeterministicMap<(u32, &'h Value), u32>,
     /// Scratch buffer for the shapes of the transaction being added.
-    shapes: Vec<Shape<'h>>,
+    shapes: Vec<MicroOpShape<'h>>,
 }
 
 /// The syntactic form of a micro-operation in the history.
 #[derive(Clone, Copy)]
-enum Shape<'h> {
+enum MicroOpShape<'h> {
     Write {
         key: &'h Value,
         value: &'h Value,
@@ -142,9 +142,9 @@ enum Shape<'h> {
     Strange,
 }
 
-impl<'h> Shape<'h> {
+impl<'h> MicroOpShape<'h> {
     /// Returns whether `other` is a valid completion of this micro-operation.
-    fn asks_for(&self, other: &Self) -> bool {
+    fn is_completed_by(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Write { key, value }, Self::Write { key: other_key, value: other_value }) => {
                 key == other_key && value == other_value
@@ -160,29 +160,30 @@ impl<'h> Shape<'h> {
     }
 }
 
-impl<'h> Family<'h> {
-    fn shape(self, mop: &'h Value) -> Shape<'h> {
-        let Some(mop) = MicroOperation::of(mop) else { return Shape::Strange };
+impl<'h> DataModel<'h> {
+    fn parse_shape(self, mop: &'h Value) -> MicroOpShape<'h> {
+        let Some(mop) = MicroOperation::parse(mop) else { return MicroOpShape::Strange };
         let MicroOperation { function, key, value, is_open } = mop;
         if is_open {
-            return Shape::OpenRead { key };
+            return MicroOpShape::OpenRead { key };
         }
         match (self, function, value) {
-            (Self::ListAppend, Function::Append, value)
-            | (Self::RwRegister(_), Function::Write, value) => Shape::Write { key, value },
-            (Self::RwRegister(_), Function::Read, result)
-            | (Self::ListAppend, Function::Read, result @ (Value::Nil | Value::List(_))) => {
-                Shape::Read { key, result }
+            (Self::ListAppend, MicroOpKind::Append, value)
+            | (Self::RwRegister(_), MicroOpKind::Write, value) => {
+                MicroOpShape::Write { key, value }
             }
-            (Self::ListAppend, Function::Read, _) => Shape::BadRead { key },
-            (Self::ListAppend, Function::Write, _) | (Self::RwRegister(_), Function::Append, _) => {
-                Shape::Strange
+            (Self::RwRegister(_), MicroOpKind::Read, result)
+            | (Self::ListAppend, MicroOpKind::Read, result @ (Value::Nil | Value::List(_))) => {
+                MicroOpShape::Read { key, result }
             }
+            (Self::ListAppend, MicroOpKind::Read, _) => MicroOpShape::BadRead { key },
+            (Self::ListAppend, MicroOpKind::Write, _)
+            | (Self::RwRegister(_), MicroOpKind::Append, _) => MicroOpShape::Strange,
         }
     }
 
     /// Describes the expected syntax of this family's transactions.
-    fn grammar(self) -> &'static str {
+    fn syntax_hint(self) -> &'static str {
         match self {
             Self::ListAppend => {
                 "a transaction is a list of [\"r\", key, nil or list] and [\"append\", key, value]"
@@ -197,7 +198,7 @@ impl<'h> Family<'h> {
 impl<'h> Transactions<'h> {
     /// Treats every operation as a transaction, regardless of its function name. Malformed
     /// transactions are recorded in `problems`.
-    pub(super) fn of(operations: Vec<Operation<'h>>, family: Family<'h>) -> Self {
+    pub(super) fn new(operations: Vec<Operation<'h>>, family: DataModel<'h>) -> Self {
         let mut all = Self {
             family,
             fates: Vec::with_capacity(operations.len()),
@@ -206,17 +207,17 @@ impl<'h> Transactions<'h> {
             mops: Vec::new(),
             elements: Vec::new(),
             keys: Vec::new(),
-            lists: Lists::default(),
+            lists: ListReads::default(),
             mismatches: Vec::new(),
             twice: None,
             is_unreadable: false,
             problems: Vec::new(),
             names: Interner::default(),
-            by_value: FixedMap::default(),
+            by_value: DeterministicMap::default(),
             shapes: Vec::new(),
         };
-        for txn in 0..number(all.ops.len()) {
-            all.add(txn);
+        for txn in 0..to_u32(all.ops.len()) {
+            all.add_txn(txn);
         }
         all
     }
@@ -225,24 +226,24 @@ impl<'h> Transactions<'h> {
         self.ops.len()
     }
 
-    pub(super) fn keys_count(&self) -> usize {
+    pub(super) fn key_count(&self) -> usize {
         self.keys.len()
     }
 
     /// Returns the range of micro-operations that belong to a transaction.
-    pub(super) fn mops_of(&self, txn: u32) -> std::ops::Range<usize> {
+    pub(super) fn mop_range(&self, txn: u32) -> std::ops::Range<usize> {
         self.first_mop[txn as usize] as usize..self.first_mop[txn as usize + 1] as usize
     }
 
     /// Returns the transaction that a micro-operation belongs to.
-    pub(super) fn txn_of(&self, mop: u32) -> u32 {
+    pub(super) fn txn_index(&self, mop: u32) -> u32 {
         let after = self.first_mop.partition_point(|&first| first <= mop);
-        number(after - 1)
+        to_u32(after - 1)
     }
 
     /// Returns the index of a micro-operation within its transaction.
-    pub(super) fn step_of(&self, mop: u32) -> u32 {
-        mop - self.first_mop[self.txn_of(mop) as usize]
+    pub(super) fn step_index(&self, mop: u32) -> u32 {
+        mop - self.first_mop[self.txn_index(mop) as usize]
     }
 
     pub(super) fn key_name(&self, key: u32) -> &'h Value {
@@ -250,7 +251,7 @@ impl<'h> Transactions<'h> {
     }
 
     /// Returns the elements observed by a list read.
-    pub(super) fn contents(&self, mop: MicroOp) -> &[u32] {
+    pub(super) fn list_contents(&self, mop: MicroOp) -> &[u32] {
         match mop.access {
             Access::List { len, odd } => self.lists.contents(mop.key, len, odd),
             Access::Write(_) | Access::Version(_) | Access::Unread => &[],
@@ -264,9 +265,9 @@ impl<'h> Transactions<'h> {
 
     /// Returns the version that a read observed: the last element written, or `Some(None)` for the
     /// initial version. Returns `None` if `mop` is not a read or the version is ambiguous.
-    pub(super) fn version(&self, mop: MicroOp) -> Option<Option<u32>> {
+    pub(super) fn observed_version(&self, mop: MicroOp) -> Option<Option<u32>> {
         match mop.access {
-            Access::List { .. } => Some(self.contents(mop).last().copied()),
+            Access::List { .. } => Some(self.list_contents(mop).last().copied()),
             Access::Version(INITIAL) => {
                 (!self.keys[mop.key as usize].is_initial_written).then_some(None)
             }
@@ -280,12 +281,12 @@ impl<'h> Transactions<'h> {
     /// Returns the writer of an element, if it is unambiguous and did not fail.
     pub(super) fn possible_writer(&self, element: u32) -> Option<u32> {
         let Element { writer, is_twice, .. } = self.elements[element as usize];
-        let is_possible = writer != NONE && self.fates[writer as usize] != Fate::Failed;
+        let is_possible = writer != NONE && self.fates[writer as usize] != TxnOutcome::Failed;
         (is_possible && !is_twice).then_some(writer)
     }
 
     pub(super) fn has_failed(&self, txn: u32) -> bool {
-        txn != NONE && self.fates[txn as usize] == Fate::Failed
+        txn != NONE && self.fates[txn as usize] == TxnOutcome::Failed
     }
 
     /// Returns whether any transaction wrote the key's initial value, which makes reads of that
@@ -295,35 +296,35 @@ impl<'h> Transactions<'h> {
     }
 
     /// Returns the initial value of a register.
-    pub(super) fn initial(&self, key: u32) -> Value {
+    pub(super) fn initial_value(&self, key: u32) -> Value {
         self.keys[key as usize].initial.cloned().unwrap_or_default()
     }
 
-    fn add(&mut self, txn: u32) {
+    fn add_txn(&mut self, txn: u32) {
         let operation = self.ops[txn as usize];
         let family = self.family;
         let asked = operation.invocation.value.as_list();
         let answered = operation.completion.and_then(|completion| completion.value.as_list());
         let (mut fate, mops) = match (operation.outcome(), answered) {
-            (Kind::Ok, Some(answered)) => (Fate::Ok, Some(answered)),
-            (Kind::Fail, _) => (Fate::Failed, asked.or(answered)),
-            (Kind::Ok | Kind::Info | Kind::Invoke, _) => (Fate::Unknown, asked.or(answered)),
+            (Kind::Ok, Some(answered)) => (TxnOutcome::Ok, Some(answered)),
+            (Kind::Fail, _) => (TxnOutcome::Failed, asked.or(answered)),
+            (Kind::Ok | Kind::Info | Kind::Invoke, _) => (TxnOutcome::Unknown, asked.or(answered)),
         };
         let mut shapes = std::mem::take(&mut self.shapes);
         shapes.clear();
-        shapes.extend(mops.unwrap_or_default().iter().map(|mop| family.shape(mop)));
-        let has = |is_it: fn(&Shape<'_>) -> bool| shapes.iter().any(is_it);
-        let is_strange = mops.is_none() || has(|shape| matches!(shape, Shape::Strange));
+        shapes.extend(mops.unwrap_or_default().iter().map(|mop| family.parse_shape(mop)));
+        let has = |is_it: fn(&MicroOpShape<'_>) -> bool| shapes.iter().any(is_it);
+        let is_strange = mops.is_none() || has(|shape| matches!(shape, MicroOpShape::Strange));
         self.is_unreadable |= is_strange;
-        let has_bad_read = has(|shape| matches!(shape, Shape::BadRead { .. }));
-        let has_no_result = operation.outcome() == Kind::Ok && fate != Fate::Ok;
+        let has_bad_read = has(|shape| matches!(shape, MicroOpShape::BadRead { .. }));
+        let has_no_result = operation.outcome() == Kind::Ok && fate != TxnOutcome::Ok;
         if is_strange || has_bad_read || has_no_result {
             if self.problems.len() < PROBLEMS_MAX {
-                self.problems.push(operation.misfit(family.grammar()));
+                self.problems.push(operation.shape_problem(family.syntax_hint()));
             }
-            fate = if fate == Fate::Failed { fate } else { Fate::Unknown };
+            fate = if fate == TxnOutcome::Failed { fate } else { TxnOutcome::Unknown };
         }
-        if let (Fate::Ok, Some(asked), Some(answered)) = (fate, asked, answered) {
+        if let (TxnOutcome::Ok, Some(asked), Some(answered)) = (fate, asked, answered) {
             let mut pairs = asked.iter().zip(answered).zip(&shapes);
             // Writes appear in both the invocation and the completion, usually as one shared list.
             let agrees = |((asked, answered), shape): ((&'h Value, &Value), _)| {
@@ -331,7 +332,7 @@ impl<'h> Transactions<'h> {
                     (Some(asked), Some(answered)) => std::ptr::eq(asked, answered),
                     _ => false,
                 };
-                is_same || family.shape(asked).asks_for(shape)
+                is_same || family.parse_shape(asked).is_completed_by(shape)
             };
             if asked.len() != answered.len() || !pairs.all(agrees) {
                 self.mismatches.push(txn);
@@ -339,55 +340,55 @@ impl<'h> Transactions<'h> {
         }
         self.fates.push(fate);
         for shape in shapes.iter().copied() {
-            let mop = number(self.mops.len());
+            let mop = to_u32(self.mops.len());
             let (key, access) = match shape {
-                Shape::Write { key, value } => {
-                    let key = self.key(key);
-                    (key, self.write(key, value, txn, mop))
+                MicroOpShape::Write { key, value } => {
+                    let key = self.intern_key(key);
+                    (key, self.record_write(key, value, txn, mop))
                 }
-                Shape::Read { key, result } if fate == Fate::Ok => {
-                    let key = self.key(key);
-                    (key, self.read(key, result, mop))
+                MicroOpShape::Read { key, result } if fate == TxnOutcome::Ok => {
+                    let key = self.intern_key(key);
+                    (key, self.record_read(key, result, mop))
                 }
-                Shape::Read { key, .. } | Shape::OpenRead { key } | Shape::BadRead { key } => {
-                    (self.key(key), Access::Unread)
-                }
-                Shape::Strange => continue,
+                MicroOpShape::Read { key, .. }
+                | MicroOpShape::OpenRead { key }
+                | MicroOpShape::BadRead { key } => (self.intern_key(key), Access::Unread),
+                MicroOpShape::Strange => continue,
             };
             self.mops.push(MicroOp { key, access });
         }
-        self.first_mop.push(number(self.mops.len()));
+        self.first_mop.push(to_u32(self.mops.len()));
         self.shapes = shapes;
     }
 
-    fn key(&mut self, name: &'h Value) -> u32 {
-        let key = self.names.id(name);
+    fn intern_key(&mut self, name: &'h Value) -> u32 {
+        let key = self.names.intern(name);
         if key as usize == self.keys.len() {
-            let mut fresh = Key::default();
+            let mut fresh = KeyState::default();
             match self.family {
-                Family::ListAppend => self.lists.add_key(),
-                Family::RwRegister(registers) => fresh.initial = registers.initial_of(name),
+                DataModel::ListAppend => self.lists.add_key(),
+                DataModel::RwRegister(registers) => fresh.initial = registers.initial_value(name),
             }
             self.keys.push(fresh);
         }
         key
     }
 
-    fn write(&mut self, key: u32, value: &'h Value, txn: u32, mop: u32) -> Access {
-        let element = self.element(key, value);
+    fn record_write(&mut self, key: u32, value: &'h Value, txn: u32, mop: u32) -> Access {
+        let element = self.intern_element(key, value);
         let fate = self.fates[txn as usize];
         let known = &self.elements[element as usize];
         let is_initial =
-            matches!(self.family, Family::RwRegister(_)) && self.is_initial(key, value);
+            matches!(self.family, DataModel::RwRegister(_)) && self.is_initial(key, value);
         let is_written = known.writer != NONE && !self.has_failed(known.writer);
-        if fate != Fate::Failed && (is_initial || is_written) {
+        if fate != TxnOutcome::Failed && (is_initial || is_written) {
             let first = if is_written { known.writer } else { NONE };
             self.twice.get_or_insert(DuplicateWrite { element, first, second: txn });
             self.elements[element as usize].is_twice = true;
             self.keys[key as usize].is_initial_written |= is_initial;
         }
         let known = &self.elements[element as usize];
-        if known.writer == NONE || (fate != Fate::Failed && self.has_failed(known.writer)) {
+        if known.writer == NONE || (fate != TxnOutcome::Failed && self.has_failed(known.writer)) {
             let element = &mut self.elements[element as usize];
             (element.writer, element.writer_mop, element.is_final) = (txn, mop, true);
         }
@@ -401,11 +402,13 @@ impl<'h> Transactions<'h> {
         Access::Write(element)
     }
 
-    fn read(&mut self, key: u32, result: &'h Value, mop: u32) -> Access {
+    fn record_read(&mut self, key: u32, result: &'h Value, mop: u32) -> Access {
         match self.family {
-            Family::ListAppend => self.read_list(key, result.as_list().unwrap_or_default(), mop),
-            Family::RwRegister(_) if self.is_initial(key, result) => Access::Version(INITIAL),
-            Family::RwRegister(_) => Access::Version(self.observed_element(key, result, mop)),
+            DataModel::ListAppend => {
+                self.record_list_read(key, result.as_list().unwrap_or_default(), mop)
+            }
+            DataModel::RwRegister(_) if self.is_initial(key, result) => Access::Version(INITIAL),
+            DataModel::RwRegister(_) => Access::Version(self.observed_element(key, result, mop)),
         }
     }
 
@@ -416,20 +419,20 @@ impl<'h> Transactions<'h> {
 
     /// Returns the element for a value observed in a read, and records its first reader.
     pub(super) fn observed_element(&mut self, key: u32, value: &'h Value, mop: u32) -> u32 {
-        let element = self.element(key, value);
+        let element = self.intern_element(key, value);
         let reader = &mut self.elements[element as usize].reader_mop;
         *reader = (*reader).min(mop);
         element
     }
 
     /// Looks up the numbers of a key and one of its values, if they were ever written or read.
-    pub(super) fn known(&self, key: &Value, value: &Value) -> Option<(u32, Option<u32>)> {
-        let key = self.names.known(key)?;
+    pub(super) fn lookup_ids(&self, key: &Value, value: &Value) -> Option<(u32, Option<u32>)> {
+        let key = self.names.get(key)?;
         let small = self.keys[key as usize].small.get(value);
         Some((key, small.or_else(|| self.by_value.get(&(key, value)).copied())))
     }
 
-    fn element(&mut self, key: u32, value: &'h Value) -> u32 {
+    fn intern_element(&mut self, key: u32, value: &'h Value) -> u32 {
         let small = &mut self.keys[key as usize].small;
         if let Some(element) = small.get(value) {
             return element;
@@ -439,7 +442,7 @@ impl<'h> Transactions<'h> {
         {
             return element;
         }
-        let element = number(self.elements.len());
+        let element = to_u32(self.elements.len());
         if !small.insert(value, element) {
             self.by_value.insert((key, value), element);
         }

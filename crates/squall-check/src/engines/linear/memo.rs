@@ -1,9 +1,9 @@
 //! The set of visited configurations, stored as small, exact keys.
 
-use crate::base::intern::FixedMap;
+use crate::base::intern::DeterministicMap;
 
 /// Size of one table slot, in bytes.
-const SLOT_BYTES: usize = size_of::<Key>();
+const SLOT_BYTES: usize = size_of::<ConfigKey>();
 /// Lower and upper bounds on the initial number of slots.
 const SLOTS_FIRST: [usize; 2] = [1 << 6, 1 << 12];
 /// Overhead of an interned list in bytes, for the map entry and the box.
@@ -17,7 +17,7 @@ const INTERNED_BYTES: usize = 48;
 /// client slot determine the set. A hash alone could conflate two configurations and make a valid
 /// history look broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Key {
+pub(super) struct ConfigKey {
     /// The entry of the last linearized invocation, or 0 if there is none.
     pub hi: u32,
     pub state: u32,
@@ -27,7 +27,7 @@ pub(super) struct Key {
     pub used: u32,
 }
 
-impl Key {
+impl ConfigKey {
     const EMPTY: Self = Self { hi: u32::MAX, state: 0, pending: 0, used: 0 };
 
     fn hash(self) -> u64 {
@@ -45,9 +45,9 @@ pub(super) struct OutOfMemory;
 
 /// An open-addressing hash set of keys, with the interned lists that they refer to.
 pub(super) struct Memo {
-    slots: Vec<Key>,
+    slots: Vec<ConfigKey>,
     count: usize,
-    lists: FixedMap<Box<[u64]>, u32>,
+    lists: DeterministicMap<Box<[u64]>, u32>,
     lists_bytes: usize,
     bytes_max: usize,
 }
@@ -57,30 +57,30 @@ impl Memo {
     pub(super) fn new(bytes_max: usize, likely_count: usize) -> Self {
         let [min, max] = SLOTS_FIRST;
         Self {
-            slots: vec![Key::EMPTY; (2 * likely_count).clamp(min, max).next_power_of_two()],
+            slots: vec![ConfigKey::EMPTY; (2 * likely_count).clamp(min, max).next_power_of_two()],
             count: 0,
-            lists: FixedMap::default(),
+            lists: DeterministicMap::default(),
             lists_bytes: 0,
             bytes_max,
         }
     }
 
     /// Returns the number of configurations.
-    pub(super) fn count(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.count
     }
 
     /// Returns the memory usage in bytes.
-    pub(super) fn size(&self) -> usize {
+    pub(super) fn size_bytes(&self) -> usize {
         self.slots.len() * SLOT_BYTES + self.lists_bytes
     }
 
     /// Inserts a key and returns whether it is new.
-    pub(super) fn insert(&mut self, key: Key) -> Result<bool, OutOfMemory> {
+    pub(super) fn insert(&mut self, key: ConfigKey) -> Result<bool, OutOfMemory> {
         if 3 * (self.count + 1) > 2 * self.slots.len() {
             self.grow()?;
         }
-        let place = self.place_of(key);
+        let place = self.find_slot(key);
         if self.slots[place] == key {
             return Ok(false);
         }
@@ -104,10 +104,10 @@ impl Memo {
     }
 
     /// Returns the slot that holds the key, or the empty slot where it belongs.
-    fn place_of(&self, key: Key) -> usize {
+    fn find_slot(&self, key: ConfigKey) -> usize {
         let mask = self.slots.len() - 1;
         let mut place = usize::try_from(key.hash() & mask as u64).unwrap_or(0);
-        while self.slots[place] != key && self.slots[place] != Key::EMPTY {
+        while self.slots[place] != key && self.slots[place] != ConfigKey::EMPTY {
             place = (place + 1) & mask;
         }
         place
@@ -119,9 +119,9 @@ impl Memo {
         if (self.slots.len() + grown) * SLOT_BYTES + self.lists_bytes > self.bytes_max {
             return Err(OutOfMemory);
         }
-        let old = std::mem::replace(&mut self.slots, vec![Key::EMPTY; grown]);
-        for key in old.into_iter().filter(|key| *key != Key::EMPTY) {
-            let place = self.place_of(key);
+        let old = std::mem::replace(&mut self.slots, vec![ConfigKey::EMPTY; grown]);
+        for key in old.into_iter().filter(|key| *key != ConfigKey::EMPTY) {
+            let place = self.find_slot(key);
             self.slots[place] = key;
         }
         Ok(())
@@ -130,7 +130,7 @@ impl Memo {
 
 /// Returns the bit offset of each class's usage counter in a packed `u32`, or `None` if the
 /// counters do not fit.
-pub(super) fn places_of_counts(members: impl Iterator<Item = usize>) -> Option<Vec<u32>> {
+pub(super) fn counter_bit_offsets(members: impl Iterator<Item = usize>) -> Option<Vec<u32>> {
     let mut next = 0;
     members
         .map(|count| {
@@ -145,8 +145,8 @@ pub(super) fn places_of_counts(members: impl Iterator<Item = usize>) -> Option<V
 mod tests {
     use super::*;
 
-    fn key(i: u32) -> Key {
-        Key { hi: i % 97, state: i % 13, pending: u64::from(i) << 40, used: i % 7 }
+    fn key(i: u32) -> ConfigKey {
+        ConfigKey { hi: i % 97, state: i % 13, pending: u64::from(i) << 40, used: i % 7 }
     }
 
     #[test]
@@ -158,7 +158,7 @@ mod tests {
         for i in 0..5000 {
             assert!(!memo.insert(key(i)).expect("fits"));
         }
-        assert_eq!(memo.count(), 5000);
+        assert_eq!(memo.len(), 5000);
     }
 
     #[test]
@@ -167,7 +167,7 @@ mod tests {
         let full =
             (0..).find(|&i| memo.insert(key(i)).is_err()).expect("the table fills up eventually");
         assert!((5_000..40_000).contains(&full), "{full}");
-        assert!((1 << 18..=1 << 20).contains(&memo.size()), "{}", memo.size());
+        assert!((1 << 18..=1 << 20).contains(&memo.size_bytes()), "{}", memo.size_bytes());
         assert_eq!(memo.intern(&[1, 2]).expect("fits"), 0);
         assert_eq!(memo.intern(&[1, 3]).expect("fits"), 1);
         assert_eq!(memo.intern(&[1, 2]).expect("fits"), 0);
@@ -175,8 +175,8 @@ mod tests {
 
     #[test]
     fn counts_lie_beside_each_other() {
-        assert_eq!(places_of_counts([1, 3, 4, 1].into_iter()), Some(vec![0, 1, 3, 6]));
-        assert_eq!(places_of_counts([1; 32].into_iter()).map(|places| places.len()), Some(32));
-        assert_eq!(places_of_counts([1; 33].into_iter()), None);
+        assert_eq!(counter_bit_offsets([1, 3, 4, 1].into_iter()), Some(vec![0, 1, 3, 6]));
+        assert_eq!(counter_bit_offsets([1; 32].into_iter()).map(|places| places.len()), Some(32));
+        assert_eq!(counter_bit_offsets([1; 33].into_iter()), None);
     }
 }

@@ -11,9 +11,9 @@
 //! 2. Operations that cannot affect the verdict are dropped (`prepare.rs`, [`Spec::is_droppable`]).
 //! 3. Values that no operation could have written are detected without a search (`sources.rs`).
 //! 4. Some histories need no search at all: registers with unique values (`zones.rs`), little
-//!    contention (`direct.rs`) or an obviously stale read (`stale.rs`), as well as queues,
+//!    contention (`greedy.rs`) or an obviously stale read (`stale_reads.rs`), as well as queues,
 //!    grow-only sets and timestamps (`special.rs`). Appendable strings are checked as registers
-//!    (`texts.rs`).
+//!    (`strings.rs`).
 //! 5. All other cases use a memoized depth-first search (`search.rs`), following Wing and Gong
 //!    (1993) and Lowe (2017). It represents states as numbers: value ids for a register, and
 //!    interned states for any other object (`model.rs`).
@@ -40,25 +40,25 @@ mod register;
 
 mod object;
 
-mod begun;
+mod initial_state;
 
-mod special;
+mod special_cases;
 
-mod texts;
+mod strings;
 
 mod prepare;
 
-mod sources;
+mod impossible_reads;
 
-mod direct;
+mod greedy;
 
-mod stale;
+mod stale_reads;
 
 mod zones;
 
 mod search;
 
-mod lately;
+mod step_cache;
 
 mod memo;
 
@@ -73,19 +73,19 @@ use squall_history::{History, Kind, Operation, Problem, Value};
 use crate::base::anomaly::{Anomalies, Anomaly, REQUEST_MISMATCH};
 use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
-pub(crate) use begun::Begun;
-use explain::Subject;
+use explain::PartitionOps;
+pub(crate) use initial_state::WithInitialState;
 use model::Model;
 pub use object::check_spec;
 use op::Op;
-use prepare::Prepared;
-use register::{Part, Parts, Register, Registers};
+use prepare::PreparedOps;
+use register::{Partition, Partitions, Register, RegisterConfig};
 pub(crate) use register::{
     failed_on_missing_key, reports_failed_precondition, reports_missing_key,
 };
-use search::{Answer, DeadEnd, Limits, Search};
-pub use spec::{Call, Misfit, OnText, Pattern, Spec, Special, Timed};
-pub use specs::{Named, SPECS, named};
+use search::{DeadEnd, Limits, Search, SearchResult};
+pub use spec::{Call, OpParseError, Pattern, Spec, SpecialCaseResult, StringOp, TimedOp};
+pub use specs::{NamedSpec, SPECS, find_spec};
 
 /// The default for [`Options::steps_max`].
 pub const STEPS_USUAL: u64 = 4_000_000;
@@ -167,13 +167,13 @@ impl Options {
 impl Options {
     /// Returns whether checking can stop, because the last part is broken and only the verdict is
     /// needed.
-    fn is_settled(&self, judged: &[Judged]) -> bool {
+    fn can_stop_early(&self, judged: &[PartitionResult]) -> bool {
         !self.explains && judged.last().is_some_and(|part| part.verdict == Verdict::Broken)
     }
 }
 
 /// The result of checking one part.
-struct Judged {
+struct PartitionResult {
     key: Value,
     verdict: Verdict,
     result: Value,
@@ -184,7 +184,7 @@ struct Judged {
 
 /// How the results of the parts are presented.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Layout {
+enum ResultLayout {
     /// The result of the only part is the overall result.
     Alone,
     /// All parts, by key.
@@ -204,32 +204,32 @@ pub fn check(history: &History, options: &Options) -> Outcome {
 /// register of an unkeyed history, and supplies the default for keys that are not listed.
 #[must_use]
 pub fn check_from(history: &History, options: &Options, initial: &[(Value, Value)]) -> Outcome {
-    check_all(history, options, Registers { has_cas: true, needs_reason: false, initial })
+    check_all(history, options, RegisterConfig { has_cas: true, needs_reason: false, initial })
 }
 
 /// Like [`check_from`], but also checks those failed compare-and-sets whose error explicitly
 /// reports a value mismatch.
-pub(crate) fn check_refusals(
+pub(crate) fn check_with_failed_cas(
     history: &History,
     options: &Options,
     initial: &[(Value, Value)],
 ) -> Outcome {
     let options = Options { failed_cas: FailedCas::Observe, ..options.clone() };
-    check_all(history, &options, Registers { has_cas: true, needs_reason: true, initial })
+    check_all(history, &options, RegisterConfig { has_cas: true, needs_reason: true, initial })
 }
 
 /// Checks a register, with or without compare-and-set.
 fn check_register(history: &History, options: &Options, has_cas: bool) -> Outcome {
-    check_all(history, options, Registers { has_cas, needs_reason: false, initial: &[] })
+    check_all(history, options, RegisterConfig { has_cas, needs_reason: false, initial: &[] })
 }
 
-fn check_all(history: &History, options: &Options, registers: Registers<'_>) -> Outcome {
+fn check_all(history: &History, options: &Options, registers: RegisterConfig<'_>) -> Outcome {
     let mut operations = history.packed_operations();
     let mut problems: Vec<Problem> = std::mem::take(&mut operations.problems);
-    let parts = register::split(&operations, options, registers);
+    let parts = register::split_by_key(&operations, options, registers);
     problems.extend(parts.problems.iter().cloned());
-    let judged = judge_all(&parts, options, &mut problems);
-    let layout = if options.is_keyed { Layout::ByKey } else { Layout::Alone };
+    let judged = check_partitions(&parts, options, &mut problems);
+    let layout = if options.is_keyed { ResultLayout::ByKey } else { ResultLayout::Alone };
     let text = "no operation has a result that could be checked";
     let is_read = |op: &Operation<'_>| op.f() == "read" && op.outcome() == Kind::Ok;
     let how = if options.nil_read == NilRead::Any && operations.iter().any(|op| is_read(&op)) {
@@ -237,13 +237,17 @@ fn check_all(history: &History, options: &Options, registers: Registers<'_>) -> 
     } else {
         Remedy::ValuesReadBack
     };
-    together(judged, layout, Reason::new(ReasonCode::Empty, text, how)).capped_by(problems)
+    merge_results(judged, layout, Reason::new(ReasonCode::Empty, text, how)).with_problems(problems)
 }
 
 /// Checks all registers of a history, in parallel if it is large, and appends the problems of their
 /// operations. The result does not depend on the number of threads.
-fn judge_all(parts: &Parts<'_>, options: &Options, problems: &mut Vec<Problem>) -> Vec<Judged> {
-    let threads = match parts.ops_count() / OPS_PER_THREAD {
+fn check_partitions(
+    parts: &Partitions<'_>,
+    options: &Options,
+    problems: &mut Vec<Problem>,
+) -> Vec<PartitionResult> {
+    let threads = match parts.op_count() / OPS_PER_THREAD {
         0 | 1 => 1,
         most => most.min(parts.len()).min(thread::available_parallelism().map_or(1, NonZero::get)),
     };
@@ -255,7 +259,8 @@ fn judge_all(parts: &Parts<'_>, options: &Options, problems: &mut Vec<Problem>) 
         loop {
             let at = next.fetch_add(1, Ordering::Relaxed);
             let Some(part) = parts.get(at, options) else { return done };
-            let judged = (at <= last.load(Ordering::Relaxed)).then(|| judge(&part, options));
+            let judged =
+                (at <= last.load(Ordering::Relaxed)).then(|| check_partition(&part, options));
             let is_broken = judged.as_ref().is_some_and(|part| part.verdict == Verdict::Broken);
             if !options.explains && is_broken {
                 last.fetch_min(at, Ordering::Relaxed);
@@ -283,7 +288,7 @@ fn judge_all(parts: &Parts<'_>, options: &Options, problems: &mut Vec<Problem>) 
 
 /// Merges the results of all parts, in key order. `if_empty` is the reason to report if no part is
 /// exercised.
-fn together(parts: Vec<Judged>, layout: Layout, if_empty: Reason) -> Outcome {
+fn merge_results(parts: Vec<PartitionResult>, layout: ResultLayout, if_empty: Reason) -> Outcome {
     let mut verdict = Verdict::Held;
     let mut reason = None;
     let mut anomalies = Anomalies::default();
@@ -298,7 +303,7 @@ fn together(parts: Vec<Judged>, layout: Layout, if_empty: Reason) -> Outcome {
         if part.verdict == Verdict::Broken {
             failures.push(part.key.clone());
         }
-        if layout != Layout::Failed || part.verdict != Verdict::Held {
+        if layout != ResultLayout::Failed || part.verdict != Verdict::Held {
             results.push((part.key, part.result));
         }
     }
@@ -308,9 +313,9 @@ fn together(parts: Vec<Judged>, layout: Layout, if_empty: Reason) -> Outcome {
         verdict = Verdict::NotExercised;
         reason = Some(if_empty);
     }
-    let mut outcome = if layout == Layout::Alone {
+    let mut outcome = if layout == ResultLayout::Alone {
         let inner = results.pop().map(|(_, result)| result);
-        let pairs = inner.into_iter().flat_map(|result| explain::pairs_without_valid(&result));
+        let pairs = inner.into_iter().flat_map(|result| explain::fields_without_valid(&result));
         let pairs: Vec<(String, Value)> = pairs.collect();
         Outcome::new(verdict, pairs.iter().map(|(key, value)| (key.as_str(), value.clone())))
     } else {
@@ -323,53 +328,58 @@ fn together(parts: Vec<Judged>, layout: Layout, if_empty: Reason) -> Outcome {
 }
 
 /// Checks the register of one key.
-fn judge(part: &Part<'_>, options: &Options) -> Judged {
-    let mut judged = Judged {
+fn check_partition(part: &Partition<'_>, options: &Options) -> PartitionResult {
+    let mut judged = PartitionResult {
         key: part.key.clone(),
         verdict: Verdict::Held,
         result: Value::Nil,
-        anomalies: part.mismatches.iter().map(|op| explain::mismatch(&part.key, op)).collect(),
+        anomalies: part
+            .mismatches
+            .iter()
+            .map(|op| explain::mismatch_anomaly(&part.key, op))
+            .collect(),
         reason: None,
         is_exercised: part.is_exercised(),
     };
     let linearizable = if part.is_known_linearizable() {
         Value::record([("valid?", true.into())])
-    } else if let Some(finding) = sources::first_impossible(part) {
-        judged.anomalies.push(explain::impossible(part, &finding));
+    } else if let Some(finding) = impossible_reads::first_impossible_read(part) {
+        judged.anomalies.push(explain::impossible_value_anomaly(part, &finding));
         explain::impossible_result(part, &finding)
     } else {
-        judged.by_search(part, &mut Register, options)
+        judged.run_search(part, &mut Register, options)
     };
     judged.finish(linearizable, part.is_unreadable, options.is_keyed);
     judged
 }
 
-impl Judged {
+impl PartitionResult {
     /// Runs the search and returns the result map.
-    fn by_search<'h, M: Model>(
+    fn run_search<'h, M: Model>(
         &mut self,
-        part: &impl Subject<'h, M>,
+        part: &impl PartitionOps<'h, M>,
         model: &mut M,
         options: &Options,
     ) -> Value {
-        let limits = Limits::of(options);
-        let prepared = part.prepared(model, None, options);
+        let limits = Limits::from_options(options);
+        let prepared = part.prepare(model, None, options);
         match model.decide(&prepared, &limits, options) {
-            Answer::Linearizable => Value::record([("valid?", true.into())]),
-            Answer::NotLinearizable(_) if !options.explains => {
-                self.anomalies.push(explain::no_order(part.key()));
+            SearchResult::Linearizable => Value::record([("valid?", true.into())]),
+            SearchResult::NotLinearizable(_) if !options.explains => {
+                self.anomalies.push(explain::not_linearizable_anomaly(part.key()));
                 Value::record([("valid?", false.into())])
             }
-            Answer::NotLinearizable(_) => {
-                let (prefix, deadlock) = shortest_broken(part, model, &prepared, options, limits);
-                let named = part.named(&prefix, options);
+            SearchResult::NotLinearizable(_) => {
+                let (prefix, deadlock) =
+                    shortest_broken_prefix(part, model, &prepared, options, limits);
+                let named = part.specific_anomaly(&prefix, options);
                 self.anomalies.push(named.unwrap_or_else(|| {
-                    explain::deadlock(part, model, &prefix, &deadlock, options)
+                    explain::dead_end_anomaly(part, model, &prefix, &deadlock, options)
                 }));
-                explain::deadlock_result(part, model, &prefix, &deadlock)
+                explain::dead_end_result(part, model, &prefix, &deadlock)
             }
-            Answer::Exhausted(spent) => {
-                let reason = explain::exhausted(part, &prepared, &spent);
+            SearchResult::Exhausted(spent) => {
+                let reason = explain::budget_exhausted_reason(part, &prepared, &spent);
                 let pairs = [("valid?", Verdict::Unknown.valid()), ("reason", reason.to_value())];
                 self.verdict = Verdict::Unknown;
                 self.reason = Some(reason);
@@ -393,7 +403,7 @@ impl Judged {
         if !self.anomalies.is_empty() {
             self.verdict = Verdict::Broken;
         }
-        self.result = explain::result_of_part(self.verdict, linearizable, is_keyed);
+        self.result = explain::partition_result(self.verdict, linearizable, is_keyed);
     }
 }
 
@@ -403,19 +413,19 @@ impl Judged {
 /// That operation is the one that no order gets past. An order that reaches it linearizes
 /// everything before it, so no shorter prefix is broken. Conversely, any valid order of this prefix
 /// would get past it.
-fn shortest_broken<'h, M: Model>(
-    part: &impl Subject<'h, M>,
+fn shortest_broken_prefix<'h, M: Model>(
+    part: &impl PartitionOps<'h, M>,
     model: &mut M,
-    prepared: &Prepared<M::Action>,
+    prepared: &PreparedOps<M::Action>,
     options: &Options,
     limits: Limits,
-) -> (Prepared<M::Action>, DeadEnd) {
+) -> (PreparedOps<M::Action>, DeadEnd) {
     let ends = || part.ops().iter().filter_map(Op::end);
     let farthest = Limits { looks_ahead: false, ..limits };
     let known = part.first_broken_end(prepared, options);
-    let known = known.or_else(|| match Search::of(model, prepared, &farthest).run() {
-        Answer::NotLinearizable(deadlock) => prepared.closed[deadlock.blocking].end(),
-        Answer::Linearizable | Answer::Exhausted(_) => None,
+    let known = known.or_else(|| match Search::new(model, prepared, &farthest).run() {
+        SearchResult::NotLinearizable(deadlock) => prepared.closed[deadlock.blocking].end(),
+        SearchResult::Linearizable | SearchResult::Exhausted(_) => None,
     });
     let end = match known {
         // A derived end lies just before the completion that it was derived from.
@@ -429,15 +439,15 @@ fn shortest_broken<'h, M: Model>(
             bisect_broken_end(part, model, &ends, options, limits)
         }
     };
-    let prefix = part.prepared(model, Some(end), options);
+    let prefix = part.prepare(model, Some(end), options);
     let last = prefix.closed.iter().position(|op| op.end() == Some(end));
     let last = last.expect("the prefix ends with this completion");
     let towards_it = Limits { blamed: Some(last), ..limits };
-    let deadlock = match Search::of(model, &prefix, &towards_it).run() {
-        Answer::NotLinearizable(deadlock) => Some(deadlock),
-        Answer::Exhausted(spent) => spent.deepest,
+    let deadlock = match Search::new(model, &prefix, &towards_it).run() {
+        SearchResult::NotLinearizable(deadlock) => Some(deadlock),
+        SearchResult::Exhausted(spent) => spent.deepest,
         // Unreachable unless the specification violates its contract.
-        Answer::Linearizable => None,
+        SearchResult::Linearizable => None,
     };
     let nothing = DeadEnd { blocking: last, configs: Vec::new(), has_more: false };
     (prefix, deadlock.filter(|found| found.blocking == last).unwrap_or(nothing))
@@ -446,7 +456,7 @@ fn shortest_broken<'h, M: Model>(
 /// Finds the end of the shortest broken prefix by binary search, which works because every prefix
 /// of a linearizable history is linearizable. An undecided prefix counts as not broken.
 fn bisect_broken_end<'h, M: Model>(
-    part: &impl Subject<'h, M>,
+    part: &impl PartitionOps<'h, M>,
     model: &mut M,
     ends: &[usize],
     options: &Options,
@@ -455,11 +465,19 @@ fn bisect_broken_end<'h, M: Model>(
     let (mut low, mut high) = (0, ends.len() - 1);
     while low < high {
         let middle = usize::midpoint(low, high);
-        let prefix = part.prepared(model, Some(ends[middle]), options);
+        let prefix = part.prepare(model, Some(ends[middle]), options);
         match model.decide(&prefix, &limits, options) {
-            Answer::NotLinearizable(_) => high = middle,
-            Answer::Linearizable | Answer::Exhausted(_) => low = middle + 1,
+            SearchResult::NotLinearizable(_) => high = middle,
+            SearchResult::Linearizable | SearchResult::Exhausted(_) => low = middle + 1,
         }
     }
     ends[high]
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    NamedSpec as Named, OpParseError as Misfit, SpecialCaseResult as Special, StringOp as OnText,
+    TimedOp as Timed, find_spec as named,
+};

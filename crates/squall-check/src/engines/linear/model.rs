@@ -1,20 +1,20 @@
 //! The interface between the search and an object, in terms of numbered states and actions.
 //!
 //! A register's state is its value, and its steps are comparisons (`register.rs`). Any other object
-//! is a [`Table`] built from a [`Spec`], with interned states and operations and a cache of recent
-//! steps.
+//! is a [`CachedModel`] built from a [`Spec`], with interned states and operations and a cache of
+//! recent steps.
 
 use std::hash::BuildHasherDefault;
 
 use indexmap::IndexSet;
 
 use super::Options;
-use super::lately::{KnownStep, StepCache};
 use super::op::Op;
-use super::prepare::Prepared;
-use super::search::{Answer, Limits, Search};
+use super::prepare::PreparedOps;
+use super::search::{Limits, Search, SearchResult};
 use super::spec::Spec;
-use crate::base::intern::{FixedHasher, number};
+use super::step_cache::{CachedStep, StepCache};
+use crate::base::intern::{DeterministicHasher, to_u32};
 
 /// Upper bound on the initial capacity for distinct operations and states.
 const LIKELY_MAX: usize = 1 << 10;
@@ -46,10 +46,10 @@ pub(super) trait Model {
     fn is_observer(&self, action: Self::Action) -> bool;
 
     /// Returns the only state in which a register action is legal.
-    fn expects(&self, action: Self::Action) -> Option<u32>;
+    fn expected_state(&self, action: Self::Action) -> Option<u32>;
 
     /// Returns the state that a register action produces.
-    fn produces(&self, action: Self::Action) -> Option<u32>;
+    fn produced_state(&self, action: Self::Action) -> Option<u32>;
 
     /// Returns the memory usage in bytes.
     fn size(&self) -> usize;
@@ -61,20 +61,25 @@ pub(super) trait Model {
         ops: &[Op<Self::Action>],
         values_count: usize,
         options: &Options,
-    ) -> Prepared<Self::Action>;
+    ) -> PreparedOps<Self::Action>;
 
     /// Decides linearizability, by a search unless the model has a faster method.
-    fn decide(&mut self, prepared: &Prepared<Self::Action>, limits: &Limits, _: &Options) -> Answer
+    fn decide(
+        &mut self,
+        prepared: &PreparedOps<Self::Action>,
+        limits: &Limits,
+        _: &Options,
+    ) -> SearchResult
     where
         Self: Sized,
     {
-        Search::of(self, prepared, limits).run()
+        Search::new(self, prepared, limits).run()
     }
 }
 
 /// A type-erased object whose states and operations are numbered in order of first appearance. This
 /// lets the search and the explanations be compiled once rather than per specification.
-pub(super) trait Object {
+pub(super) trait ErasedSpec {
     fn initial(&mut self) -> u32;
 
     /// Returns the state after an operation, if the operation is legal.
@@ -92,16 +97,16 @@ pub(super) trait Object {
 }
 
 /// A specification with interned states and operations.
-pub(super) struct Numbered<'s, S: Spec> {
+pub(super) struct InternedSpec<'s, S: Spec> {
     pub spec: &'s S,
-    ops: IndexSet<S::Op, BuildHasherDefault<FixedHasher>>,
-    states: IndexSet<S::State, BuildHasherDefault<FixedHasher>>,
+    ops: IndexSet<S::Op, BuildHasherDefault<DeterministicHasher>>,
+    states: IndexSet<S::State, BuildHasherDefault<DeterministicHasher>>,
     states_size: usize,
 }
 
-impl<'s, S: Spec> Numbered<'s, S> {
+impl<'s, S: Spec> InternedSpec<'s, S> {
     /// Creates an empty instance, sized for `ops_count` operations.
-    pub(super) fn of(spec: &'s S, ops_count: usize) -> Self {
+    pub(super) fn new(spec: &'s S, ops_count: usize) -> Self {
         let likely_count = ops_count.min(LIKELY_MAX);
         Self {
             spec,
@@ -111,41 +116,41 @@ impl<'s, S: Spec> Numbered<'s, S> {
         }
     }
 
-    pub(super) fn op_id(&mut self, op: S::Op) -> u32 {
-        number(self.ops.insert_full(op).0)
+    pub(super) fn intern_op(&mut self, op: S::Op) -> u32 {
+        to_u32(self.ops.insert_full(op).0)
     }
 
     pub(super) fn op(&self, id: u32) -> &S::Op {
         &self.ops[id as usize]
     }
 
-    fn state_id(&mut self, state: S::State) -> u32 {
+    fn intern_state(&mut self, state: S::State) -> u32 {
         let (id, is_new) = self.states.insert_full(state);
         if is_new {
             self.states_size += self.spec.state_size(&self.states[id]) + STATE_BYTES;
         }
-        number(id)
+        to_u32(id)
     }
 
     /// Builds the search model, once all operations have been interned.
-    pub(super) fn table(&mut self) -> Table<'_> {
-        Table {
+    pub(super) fn build_model(&mut self) -> CachedModel<'_> {
+        CachedModel {
             is_observer: self.ops.iter().map(|op| self.spec.is_observer(op)).collect(),
             is_total: self.ops.iter().map(|op| self.spec.is_total(op)).collect(),
-            lately: StepCache::default(),
+            step_cache: StepCache::default(),
             object: self,
         }
     }
 }
 
-impl<S: Spec> Object for Numbered<'_, S> {
+impl<S: Spec> ErasedSpec for InternedSpec<'_, S> {
     fn initial(&mut self) -> u32 {
-        self.state_id(self.spec.initial())
+        self.intern_state(self.spec.initial())
     }
 
     fn step(&mut self, op: u32, state: u32) -> Option<u32> {
         let after = self.spec.step(&self.states[state as usize], self.op(op))?;
-        Some(self.state_id(after))
+        Some(self.intern_state(after))
     }
 
     fn drop_open(&self, closed: &[u32], open: &mut Vec<u32>) {
@@ -167,14 +172,14 @@ impl<S: Spec> Object for Numbered<'_, S> {
 }
 
 /// An object, with caches for its most frequent queries.
-pub(super) struct Table<'o> {
-    pub object: &'o mut dyn Object,
+pub(super) struct CachedModel<'o> {
+    pub object: &'o mut dyn ErasedSpec,
     is_observer: Vec<bool>,
     is_total: Vec<bool>,
-    lately: StepCache,
+    step_cache: StepCache,
 }
 
-impl Model for Table<'_> {
+impl Model for CachedModel<'_> {
     type Action = u32;
     const IS_REGISTER: bool = false;
 
@@ -183,7 +188,7 @@ impl Model for Table<'_> {
     }
 
     fn step(&mut self, action: u32, state: u32) -> Option<u32> {
-        if let Some(after) = self.lately.get(state, action) {
+        if let Some(after) = self.step_cache.get(state, action) {
             return after;
         }
         let after = self.object.step(action, state);
@@ -191,7 +196,7 @@ impl Model for Table<'_> {
             after.is_some() || !self.is_total[action as usize],
             "a total operation must always be legal"
         );
-        self.lately.keep(KnownStep { state, action, after });
+        self.step_cache.insert(CachedStep { state, action, after });
         after
     }
 
@@ -203,29 +208,29 @@ impl Model for Table<'_> {
         self.is_observer[action as usize]
     }
 
-    fn expects(&self, _: u32) -> Option<u32> {
+    fn expected_state(&self, _: u32) -> Option<u32> {
         None
     }
 
-    fn produces(&self, _: u32) -> Option<u32> {
+    fn produced_state(&self, _: u32) -> Option<u32> {
         None
     }
 
     fn size(&self) -> usize {
-        self.object.size() + self.lately.size()
+        self.object.size() + self.step_cache.size_bytes()
     }
 
-    fn prepare(&self, ops: &[Op<u32>], _: usize, _: &Options) -> Prepared<u32> {
+    fn prepare(&self, ops: &[Op<u32>], _: usize, _: &Options) -> PreparedOps<u32> {
         let mut closed = Vec::with_capacity(ops.len());
         closed.extend(ops.iter().filter(|op| op.end().is_some()));
         let mut open: Vec<_> = ops.iter().filter(|op| op.end().is_none()).copied().collect();
         let open_before_count = open.len();
         self.drop_open(&closed, &mut open);
-        Prepared { open_before_count, ..Prepared::grouped(closed, open, 0) }
+        PreparedOps { open_before_count, ..PreparedOps::group_by_effect(closed, open, 0) }
     }
 }
 
-impl Table<'_> {
+impl CachedModel<'_> {
     /// Removes the open operations that no valid order needs.
     fn drop_open(&self, closed: &[Op<u32>], open: &mut Vec<Op<u32>>) {
         open.retain(|op| !self.is_observer(op.action));

@@ -7,14 +7,14 @@ use squall_history::{
     History, Kind, Operation, PROBLEMS_MAX, PackedOperations, Problem, ProblemCode, Value, shorten,
 };
 
-use super::explain::{self, STATE_TEXT_MAX, Subject};
-use super::model::{Numbered, Table};
+use super::explain::{self, PartitionOps, STATE_TEXT_MAX};
+use super::model::{CachedModel, InternedSpec};
 use super::op::Op;
 use super::register::{NIL, Register};
-use super::spec::{Call, Misfit, Pattern, Spec, Special, Timed};
-use super::texts::Texts;
-use super::{Judged, Layout, Options, together};
-use crate::base::anomaly::{Anomaly, OpRef, client};
+use super::spec::{Call, OpParseError, Pattern, Spec, SpecialCaseResult, TimedOp};
+use super::strings::StringOps;
+use super::{Options, PartitionResult, ResultLayout, merge_results};
+use crate::base::anomaly::{Anomaly, OpRef, format_client};
 use crate::base::intern::Interner;
 use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
@@ -29,22 +29,22 @@ pub fn check_spec<S: Spec>(spec: &S, history: &History, options: &Options) -> Ou
         all_problems.retain(|problem| problem.code != ProblemCode::E07);
     }
     let is_keyed = options.is_keyed || spec.is_keyed();
-    let mut objects = Objects::of(spec, is_keyed);
+    let mut objects = OpsByKey::new(spec, is_keyed);
     for (number, operation) in (0..).zip(operations.iter()) {
         objects.add(number, operation);
     }
-    let Objects { mut list, problems, has_lost_write, .. } = objects;
+    let OpsByKey { mut list, problems, has_lost_write, .. } = objects;
     sort::by_key(&mut list[..], |object| object.key);
     all_problems.extend(problems);
     let mut judged = Vec::new();
     let mut is_split = false;
     for mut object in list {
-        if options.is_settled(&judged) {
+        if options.can_stop_early(&judged) {
             break;
         }
         object.is_unreadable |= has_lost_write;
         all_problems.append(&mut object.problems);
-        let components = components(spec, std::mem::take(&mut object.ops));
+        let components = split_into_components(spec, std::mem::take(&mut object.ops));
         is_split |= components.iter().any(|(element, _)| element.is_some());
         let mut mismatches = std::mem::take(&mut object.mismatches);
         for (element, ops) in components {
@@ -53,55 +53,55 @@ pub fn check_spec<S: Spec>(spec: &S, history: &History, options: &Options) -> Ou
                 (false, Some(element)) => element,
                 (true, Some(element)) => Value::list([object.key.clone(), element]),
             };
-            let mut part = Part::of(spec, key, &operations, ops);
+            let mut part = Partition::new(spec, key, &operations, ops);
             part.subject.mismatches = std::mem::take(&mut mismatches);
-            judged.push(part.judge(object.is_unreadable, is_keyed, options));
+            judged.push(part.check(object.is_unreadable, is_keyed, options));
         }
     }
     let layout = match (is_split, is_keyed) {
-        (true, _) => Layout::Failed,
-        (false, true) => Layout::ByKey,
-        (false, false) => Layout::Alone,
+        (true, _) => ResultLayout::Failed,
+        (false, true) => ResultLayout::ByKey,
+        (false, false) => ResultLayout::Alone,
     };
     let text = "no operation has a result that could be checked";
-    together(judged, layout, Reason::new(ReasonCode::Empty, text, Remedy::RunLonger))
-        .capped_by(all_problems)
+    merge_results(judged, layout, Reason::new(ReasonCode::Empty, text, Remedy::RunLonger))
+        .with_problems(all_problems)
 }
 
 /// Initial capacity of an object's operation list.
 const OPS_CAPACITY: usize = 1 << 8;
 
 /// A parsed operation.
-struct Read<O> {
+struct ParsedOp<O> {
     op: O,
     /// Index among the history's operations.
-    number: u32,
+    index: u32,
     /// Whether the operation definitely took effect.
     is_closed: bool,
 }
 
 /// The operations and problems of one key.
-struct Object<'h, O> {
+struct KeyOps<'h, O> {
     key: &'h Value,
-    ops: Vec<Read<O>>,
+    ops: Vec<ParsedOp<O>>,
     mismatches: Vec<Operation<'h>>,
     is_unreadable: bool,
     problems: Vec<Problem>,
 }
 
-struct Objects<'s, 'h, S: Spec> {
+struct OpsByKey<'s, 'h, S: Spec> {
     spec: &'s S,
     is_keyed: bool,
     keys: Interner<'h>,
     /// Indexed by key number.
-    list: Vec<Object<'h, S::Op>>,
+    list: Vec<KeyOps<'h, S::Op>>,
     problems: Vec<Problem>,
     /// Whether any operation has an unreadable key.
     has_lost_write: bool,
 }
 
-impl<'s, 'h, S: Spec> Objects<'s, 'h, S> {
-    fn of(spec: &'s S, is_keyed: bool) -> Self {
+impl<'s, 'h, S: Spec> OpsByKey<'s, 'h, S> {
+    fn new(spec: &'s S, is_keyed: bool) -> Self {
         Self {
             spec,
             is_keyed,
@@ -112,30 +112,30 @@ impl<'s, 'h, S: Spec> Objects<'s, 'h, S> {
         }
     }
 
-    fn add(&mut self, number: u32, operation: Operation<'h>) {
+    fn add(&mut self, index: u32, operation: Operation<'h>) {
         if operation.outcome() == Kind::Fail {
             return;
         }
-        let Some((key, argument)) = self.split(&operation.invocation.value) else {
+        let Some((key, argument)) = self.split_key(&operation.invocation.value) else {
             self.has_lost_write = true;
             if self.problems.len() < PROBLEMS_MAX {
-                self.problems.push(operation.misfit("the value must be a [key value] pair"));
+                self.problems.push(operation.shape_problem("the value must be a [key value] pair"));
             }
             return;
         };
         let (process, f) = (&operation.invocation.process, operation.f());
         let unknown = Call { process, f, argument, result: None };
         let call = match operation.outcome() {
-            Kind::Ok => match self.split(operation.value()) {
+            Kind::Ok => match self.split_key(operation.value()) {
                 Some((same, result)) if same == key => Ok(Call { result: Some(result), ..unknown }),
-                _ => Err(Misfit::Shape("the response has a different key than the request")),
+                _ => Err(OpParseError::Shape("the response has a different key than the request")),
             },
             Kind::Fail | Kind::Info | Kind::Invoke => Ok(unknown),
         };
         let read = call.and_then(|call| self.spec.read(&call));
-        let of_key = self.keys.id(key) as usize;
+        let of_key = self.keys.intern(key) as usize;
         if of_key == self.list.len() {
-            self.list.push(Object {
+            self.list.push(KeyOps {
                 key,
                 ops: Vec::with_capacity(OPS_CAPACITY),
                 mismatches: Vec::new(),
@@ -149,11 +149,11 @@ impl<'s, 'h, S: Spec> Objects<'s, 'h, S> {
             Ok(op) => op,
             Err(misfit) => {
                 match misfit {
-                    Misfit::Mismatch => object.mismatches.push(operation),
-                    Misfit::Shape(hint) if object.problems.len() < PROBLEMS_MAX => {
-                        object.problems.push(operation.misfit(hint));
+                    OpParseError::Mismatch => object.mismatches.push(operation),
+                    OpParseError::Shape(hint) if object.problems.len() < PROBLEMS_MAX => {
+                        object.problems.push(operation.shape_problem(hint));
                     }
-                    Misfit::Shape(_) => {}
+                    OpParseError::Shape(_) => {}
                 }
                 // If the request is still valid, treat the operation as if it had no response.
                 self.spec.read(&unknown).unwrap_or_else(|_| {
@@ -162,28 +162,28 @@ impl<'s, 'h, S: Spec> Objects<'s, 'h, S> {
                 })
             }
         };
-        object.ops.extend(op.map(|op| Read { op, number, is_closed }));
+        object.ops.extend(op.map(|op| ParsedOp { op, index, is_closed }));
     }
 
     /// Splits a value into its key and payload. The key is nil in an unkeyed history.
-    fn split(&self, value: &'h Value) -> Option<(&'h Value, &'h Value)> {
+    fn split_key(&self, value: &'h Value) -> Option<(&'h Value, &'h Value)> {
         if self.is_keyed { value.as_pair() } else { Some((&NIL, value)) }
     }
 }
 
 /// An independent group of operations, named by the smallest element they touch, or `None` if the
 /// object is not split.
-type Component<O> = (Option<Value>, Vec<Read<O>>);
+type Component<O> = (Option<Value>, Vec<ParsedOp<O>>);
 
 /// Splits the operations of one object into components, in order.
-fn components<S: Spec>(spec: &S, ops: Vec<Read<S::Op>>) -> Vec<Component<S::Op>> {
+fn split_into_components<S: Spec>(spec: &S, ops: Vec<ParsedOp<S::Op>>) -> Vec<Component<S::Op>> {
     let touched: Option<Vec<Vec<Value>>> =
         ops.iter().map(|read| spec.partition(&read.op)).collect();
     let Some(touched) = touched else { return vec![(None, ops)] };
     if touched.is_empty() {
         return vec![(None, ops)];
     }
-    let (names, places) = connected(&touched);
+    let (names, places) = group_connected(&touched);
     if names.is_empty() {
         return vec![(None, Vec::new())];
     }
@@ -200,7 +200,7 @@ fn components<S: Spec>(spec: &S, ops: Vec<Read<S::Op>>) -> Vec<Component<S::Op>>
 
 /// Groups elements that are touched together. Returns each component's smallest element, in order,
 /// and each operation's component index.
-fn connected(touched: &[Vec<Value>]) -> (Vec<Value>, Vec<Option<usize>>) {
+fn group_connected(touched: &[Vec<Value>]) -> (Vec<Value>, Vec<Option<usize>>) {
     let mut ids: BTreeMap<&Value, usize> =
         touched.iter().flatten().map(|element| (element, 0)).collect();
     for (number, id) in (0..).zip(ids.values_mut()) {
@@ -211,7 +211,7 @@ fn connected(touched: &[Vec<Value>]) -> (Vec<Value>, Vec<Option<usize>>) {
     let mut parents: Vec<usize> = (0..ids.len()).collect();
     for elements in touched {
         for pair in elements.windows(2) {
-            let roots = [&pair[0], &pair[1]].map(|element| root(&mut parents, ids[element]));
+            let roots = [&pair[0], &pair[1]].map(|element| find_root(&mut parents, ids[element]));
             parents[roots[0].max(roots[1])] = roots[0].min(roots[1]);
         }
     }
@@ -223,11 +223,11 @@ fn connected(touched: &[Vec<Value>]) -> (Vec<Value>, Vec<Option<usize>>) {
             names.push((*element).clone());
         }
     }
-    let place = |own: &Vec<Value>| Some(places[root(&mut parents, ids[own.first()?])]);
+    let place = |own: &Vec<Value>| Some(places[find_root(&mut parents, ids[own.first()?])]);
     (names, touched.iter().map(place).collect())
 }
 
-fn root(parents: &mut [usize], mut at: usize) -> usize {
+fn find_root(parents: &mut [usize], mut at: usize) -> usize {
     while parents[at] != at {
         parents[at] = parents[parents[at]];
         at = parents[at];
@@ -236,111 +236,118 @@ fn root(parents: &mut [usize], mut at: usize) -> usize {
 }
 
 /// The operations of one part, with the object that they are checked against.
-struct Part<'s, 'h, S: Spec> {
-    subject: OpsOfPart<'h>,
-    object: Numbered<'s, S>,
+struct Partition<'s, 'h, S: Spec> {
+    subject: ErasedPartition<'h>,
+    object: InternedSpec<'s, S>,
 }
 
 /// The operations of one part, independent of the specification's type.
-struct OpsOfPart<'h> {
+struct ErasedPartition<'h> {
     key: Value,
     operations: &'h PackedOperations<'h>,
     ops: Vec<Op<u32>>,
     mismatches: Vec<Operation<'h>>,
 }
 
-impl<'s, 'h, S: Spec> Part<'s, 'h, S> {
-    fn of(
+impl<'s, 'h, S: Spec> Partition<'s, 'h, S> {
+    fn new(
         spec: &'s S,
         key: Value,
         operations: &'h PackedOperations<'h>,
-        reads: Vec<Read<S::Op>>,
+        reads: Vec<ParsedOp<S::Op>>,
     ) -> Self {
-        let mut object = Numbered::of(spec, reads.len());
+        let mut object = InternedSpec::new(spec, reads.len());
         let mut ops = Vec::with_capacity(reads.len());
-        for Read { op, number, is_closed } in reads {
+        for ParsedOp { op, index, is_closed } in reads {
             // An open observer has no result to explain.
             if is_closed || !spec.is_observer(&op) {
-                let operation = operations.get(number as usize);
+                let operation = operations.get(index as usize);
                 let operation = operation.expect("the index refers to one of these operations");
-                let op = Op::new(object.op_id(op), number, &operation);
-                ops.push(if is_closed { op } else { op.ending(None) });
+                let op = Op::new(object.intern_op(op), index, &operation);
+                ops.push(if is_closed { op } else { op.with_end(None) });
             }
         }
-        Self { subject: OpsOfPart { key, operations, ops, mismatches: Vec::new() }, object }
+        Self { subject: ErasedPartition { key, operations, ops, mismatches: Vec::new() }, object }
     }
 
-    fn judge(mut self, is_unreadable: bool, is_keyed: bool, options: &Options) -> Judged {
-        let special = if options.uses_special_cases { self.special_case() } else { Special::None };
+    fn check(mut self, is_unreadable: bool, is_keyed: bool, options: &Options) -> PartitionResult {
+        let special =
+            if options.uses_special_cases { self.special_case() } else { SpecialCaseResult::None };
         let Self { subject, object } = &mut self;
         let texts = if options.uses_special_cases {
             let on_text = |id| object.spec.on_text(object.op(id));
-            Texts::of(&subject.key, subject.operations, &subject.ops, on_text)
+            StringOps::translate(&subject.key, subject.operations, &subject.ops, on_text)
         } else {
             None
         };
         if let Some(texts) = texts {
-            let mut search = |judged: &mut Judged| judged.by_search(&texts, &mut Register, options);
-            return subject.judge(special, &mut search, is_unreadable, is_keyed);
+            let mut search =
+                |judged: &mut PartitionResult| judged.run_search(&texts, &mut Register, options);
+            return subject.check(special, &mut search, is_unreadable, is_keyed);
         }
-        let mut table = object.table();
-        let mut search = |judged: &mut Judged| judged.by_search(&*subject, &mut table, options);
-        subject.judge(special, &mut search, is_unreadable, is_keyed)
+        let mut table = object.build_model();
+        let mut search =
+            |judged: &mut PartitionResult| judged.run_search(&*subject, &mut table, options);
+        subject.check(special, &mut search, is_unreadable, is_keyed)
     }
 
-    fn special_case(&self) -> Special {
-        let timed = |op: &Op<u32>| Timed {
+    fn special_case(&self) -> SpecialCaseResult {
+        let timed = |op: &Op<u32>| TimedOp {
             op: self.object.op(op.action),
             start: op.start(),
             end: op.end(),
         };
-        let timed: Vec<Timed<'_, S::Op>> = self.subject.ops.iter().map(timed).collect();
+        let timed: Vec<TimedOp<'_, S::Op>> = self.subject.ops.iter().map(timed).collect();
         self.object.spec.special_case(&timed)
     }
 }
 
-impl OpsOfPart<'_> {
-    fn judge(
+impl ErasedPartition<'_> {
+    fn check(
         &self,
-        special: Special,
-        search: &mut dyn FnMut(&mut Judged) -> Value,
+        special: SpecialCaseResult,
+        search: &mut dyn FnMut(&mut PartitionResult) -> Value,
         is_unreadable: bool,
         is_keyed: bool,
-    ) -> Judged {
-        let mut judged = Judged {
+    ) -> PartitionResult {
+        let mut judged = PartitionResult {
             key: self.key.clone(),
             verdict: Verdict::Held,
             result: Value::Nil,
-            anomalies: self.mismatches.iter().map(|op| explain::mismatch(&self.key, op)).collect(),
+            anomalies: self
+                .mismatches
+                .iter()
+                .map(|op| explain::mismatch_anomaly(&self.key, op))
+                .collect(),
             reason: None,
             is_exercised: self.ops.iter().any(|op| op.end().is_some()),
         };
         let linearizable = match special {
-            Special::Linearizable => Value::record([("valid?", true.into())]),
-            Special::Broken(pattern) => {
+            SpecialCaseResult::Linearizable => Value::record([("valid?", true.into())]),
+            SpecialCaseResult::Broken(pattern) => {
                 let operations: Vec<Operation<'_>> =
-                    pattern.ops.iter().map(|&at| self.ops[at].of(self.operations)).collect();
-                judged.anomalies.push(named(&self.key, &pattern, &operations));
+                    pattern.ops.iter().map(|&at| self.ops[at].original(self.operations)).collect();
+                judged.anomalies.push(pattern_anomaly(&self.key, &pattern, &operations));
                 let op = operations.first().map_or(Value::Nil, |op| op.last_event().to_value());
                 let class = Value::keyword(pattern.class.name);
                 Value::record([("valid?", false.into()), ("anomaly", class), ("op", op)])
             }
-            Special::None => search(&mut judged),
+            SpecialCaseResult::None => search(&mut judged),
         };
         judged.finish(linearizable, is_unreadable, is_keyed);
         judged
     }
 }
 
-fn named(key: &Value, pattern: &Pattern, operations: &[Operation<'_>]) -> Anomaly {
-    let who = operations.first().map_or_else(String::new, client);
-    let title = format!("{}{who} {}", explain::of_key(key), pattern.text);
-    let ops = operations.iter().take(64).map(OpRef::of).collect();
+fn pattern_anomaly(key: &Value, pattern: &Pattern, operations: &[Operation<'_>]) -> Anomaly {
+    let who = operations.first().map_or_else(String::new, format_client);
+    let title = format!("{}{who} {}", explain::key_prefix(key), pattern.text);
+    let ops = operations.iter().take(64).map(OpRef::from_operation).collect();
     let details = Value::record([("key", key.clone())]);
     Anomaly::new(pattern.class, title, ops).with_details(details)
 }
 
-impl<'h> Subject<'h, Table<'_>> for OpsOfPart<'h> {
+impl<'h> PartitionOps<'h, CachedModel<'_>> for ErasedPartition<'h> {
     fn key(&self) -> &Value {
         &self.key
     }
@@ -353,16 +360,16 @@ impl<'h> Subject<'h, Table<'_>> for OpsOfPart<'h> {
         self.operations
     }
 
-    fn noun(&self) -> &'static str {
+    fn state_noun(&self) -> &'static str {
         "state"
     }
 
-    fn state_text(&self, table: &Table<'_>, state: u32) -> String {
+    fn describe_state(&self, table: &CachedModel<'_>, state: u32) -> String {
         shorten(table.object.describe_state(state), STATE_TEXT_MAX)
     }
 
-    fn op_text(&self, table: &Table<'_>, op: &Op<u32>) -> String {
+    fn describe_op(&self, table: &CachedModel<'_>, op: &Op<u32>) -> String {
         let text = table.object.describe_op(op.action);
-        if text.is_empty() { self.operation(op).last_event().text() } else { text }
+        if text.is_empty() { self.operation(op).last_event().summary() } else { text }
     }
 }

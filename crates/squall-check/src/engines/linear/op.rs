@@ -4,14 +4,14 @@
 use squall_history::{Operation, PackedOperations};
 
 use super::register::Action;
-use crate::base::intern::number;
+use crate::base::intern::to_u32;
 
 /// An operation on an object, by default a register.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Op<A = Action> {
     pub action: A,
     /// Index among the history's operations.
-    number: u32,
+    index: u32,
     start: u32,
     /// The completion time, or [`OPEN`].
     end: u32,
@@ -25,9 +25,9 @@ const OPEN: u32 = u32::MAX;
 
 impl<A> Op<A> {
     /// Creates an `Op` for the history's operation at index `number`.
-    pub(super) fn new(action: A, number: u32, operation: &Operation<'_>) -> Self {
-        let start = self::number(2 * operation.start);
-        Self { action, number, start, end: OPEN }.ending(operation.end.map(|place| 2 * place))
+    pub(super) fn new(action: A, index: u32, operation: &Operation<'_>) -> Self {
+        let start = to_u32(2 * operation.start);
+        Self { action, index, start, end: OPEN }.with_end(operation.end.map(|place| 2 * place))
     }
 
     /// Returns the start time: twice the position of the invocation.
@@ -42,23 +42,23 @@ impl<A> Op<A> {
     }
 
     /// Returns a copy with a different end.
-    pub(super) fn ending(self, end: Option<usize>) -> Self {
-        Self { end: end.map_or(OPEN, number), ..self }
+    pub(super) fn with_end(self, end: Option<usize>) -> Self {
+        Self { end: end.map_or(OPEN, to_u32), ..self }
     }
 
     /// Returns a copy with a different action.
     pub(super) fn with_action<B>(&self, action: B) -> Op<B> {
-        Op { action, number: self.number, start: self.start, end: self.end }
+        Op { action, index: self.index, start: self.start, end: self.end }
     }
 
     /// Returns the operation as known at `time`: still open if it ended later.
-    pub(super) fn known_at(self, time: usize) -> Self {
+    pub(super) fn at_time(self, time: usize) -> Self {
         let end = self.end().filter(|&end| end <= time);
-        self.ending(end)
+        self.with_end(end)
     }
 
     /// Returns the original operation from the history.
-    pub(super) fn of<'h>(&self, operations: &PackedOperations<'h>) -> Operation<'h> {
-        operations.get(self.number as usize).expect("the index refers to one of these operations")
+    pub(super) fn original<'h>(&self, operations: &PackedOperations<'h>) -> Operation<'h> {
+        operations.get(self.index as usize).expect("the index refers to one of these operations")
     }
 }

@@ -22,12 +22,12 @@ use super::{FailedCas, Options};
 /// Open operations with the same effect.
 pub(super) struct OpenClass<A> {
     pub action: A,
-    /// The members in order of invocation, as pairs of start time and index in `Prepared::open`.
+    /// The members in order of invocation, as pairs of start time and index in `PreparedOps::open`.
     pub members: Vec<(usize, usize)>,
 }
 
 /// The operations of one key, prepared for a search.
-pub(super) struct Prepared<A = Action> {
+pub(super) struct PreparedOps<A = Action> {
     /// Operations that definitely took effect, in order of invocation.
     pub closed: Vec<Op<A>>,
     /// Operations that may have taken effect.
@@ -42,9 +42,9 @@ pub(super) struct Prepared<A = Action> {
     pub open_before_count: usize,
 }
 
-impl Prepared {
+impl PreparedOps {
     /// Prepares register operations. `values_count` is the number of distinct values in their part.
-    pub(super) fn of(ops: &[Op], values_count: usize, options: &Options) -> Self {
+    pub(super) fn for_register(ops: &[Op], values_count: usize, options: &Options) -> Self {
         let mut closed = Vec::with_capacity(ops.len());
         closed.extend(ops.iter().filter(|op| op.end().is_some()));
         // An open observer has no result to explain.
@@ -58,19 +58,23 @@ impl Prepared {
             drop_unobservable(&closed, &mut open, values_count);
         }
         if !open.is_empty() {
-            close_only_sources(&mut closed, &mut open, values_count);
+            close_sole_writers(&mut closed, &mut open, values_count);
         }
         Self {
             has_negative_observers,
             open_before_count,
-            ..Self::grouped(closed, open, values_count)
+            ..Self::group_by_effect(closed, open, values_count)
         }
     }
 }
 
-impl<A: Copy + Ord> Prepared<A> {
+impl<A: Copy + Ord> PreparedOps<A> {
     /// Groups the open operations by effect, without dropping any.
-    pub(super) fn grouped(mut closed: Vec<Op<A>>, open: Vec<Op<A>>, values_count: usize) -> Self {
+    pub(super) fn group_by_effect(
+        mut closed: Vec<Op<A>>,
+        open: Vec<Op<A>>,
+        values_count: usize,
+    ) -> Self {
         closed.sort_by_key(Op::start);
         let mut classes: BTreeMap<A, Vec<(usize, usize)>> = BTreeMap::new();
         for (number, op) in open.iter().enumerate() {
@@ -93,7 +97,7 @@ impl<A: Copy + Ord> Prepared<A> {
 fn drop_unobservable(closed: &[Op], open: &mut Vec<Op>, values_count: usize) {
     let mut is_observable = vec![false; values_count];
     let mut unexplored = Vec::with_capacity(closed.len());
-    unexplored.extend(closed.iter().filter_map(|op| op.action.expects()));
+    unexplored.extend(closed.iter().filter_map(|op| op.action.expected_state()));
     let mut expected_by_source: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for op in open.iter() {
         if let Action::Cas(from, to) = op.action {
@@ -105,29 +109,30 @@ fn drop_unobservable(closed: &[Op], open: &mut Vec<Op>, values_count: usize) {
             unexplored.extend(expected_by_source.remove(&value).unwrap_or_default());
         }
     }
-    open.retain(|op| op.action.produces().is_some_and(|value| is_observable[value as usize]));
+    open.retain(|op| op.action.produced_state().is_some_and(|value| is_observable[value as usize]));
 }
 
 /// Applies the *latest useful moment* rule until a fixpoint, since an open compare-and-set that
 /// must have taken effect is itself an observer.
-fn close_only_sources(closed: &mut Vec<Op>, open: &mut Vec<Op>, values_count: usize) {
+fn close_sole_writers(closed: &mut Vec<Op>, open: &mut Vec<Op>, values_count: usize) {
     let mut sources_count = vec![0_u32; values_count];
     sources_count[INITIAL as usize] = 1;
     for op in closed.iter().chain(open.iter()) {
-        if let Some(value) = op.action.produces() {
+        if let Some(value) = op.action.produced_state() {
             sources_count[value as usize] += 1;
         }
     }
     let mut only_source: Vec<Option<usize>> = vec![None; values_count];
     for (number, op) in open.iter().enumerate() {
-        if let Some(value) = op.action.produces().filter(|&v| sources_count[v as usize] == 1) {
+        if let Some(value) = op.action.produced_state().filter(|&v| sources_count[v as usize] == 1)
+        {
             only_source[value as usize] = Some(number);
         }
     }
     // For each value, the end of its first observer.
     let mut observed = vec![usize::MAX; values_count];
     let observe = |observed: &mut Vec<usize>, op: &Op| -> Option<u32> {
-        let (value, end) = (op.action.expects()?, op.end()?);
+        let (value, end) = (op.action.expected_state()?, op.end()?);
         let first = &mut observed[value as usize];
         *first = end.min(*first);
         Some(value)
@@ -141,7 +146,7 @@ fn close_only_sources(closed: &mut Vec<Op>, open: &mut Vec<Op>, values_count: us
         // Odd times lie between two events; several derived ends may share one.
         let end = (observed[value as usize] - 1) | 1;
         if op.start() < end {
-            op = op.ending(Some(end));
+            op = op.with_end(Some(end));
             is_closed[number] = true;
             unexplored.extend(observe(&mut observed, &op));
             closed.push(op);

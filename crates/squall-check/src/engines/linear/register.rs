@@ -3,16 +3,16 @@
 use std::hint::black_box;
 
 use squall_history::{
-    Event, Kind, Operation, PROBLEMS_MAX, PackedOperations, Problem, Value, letters, shorten,
+    Event, Kind, Operation, PROBLEMS_MAX, PackedOperations, Problem, Value, normalize_name, shorten,
 };
 
-use super::explain::{self, STATE_TEXT_MAX, Subject};
+use super::explain::{self, PartitionOps, STATE_TEXT_MAX};
 use super::model::Model;
 use super::op::Op;
-use super::prepare::Prepared;
-use super::search::{Answer, DeadEnd, Limits, Search};
-use super::zones::{self, Clusters, Zones};
-use super::{FailedCas, NilRead, Options, direct, stale};
+use super::prepare::PreparedOps;
+use super::search::{DeadEnd, Limits, Search, SearchResult};
+use super::zones::{self, Clusters, ZoneResult};
+use super::{FailedCas, NilRead, Options, greedy, stale_reads};
 use crate::base::anomaly::Anomaly;
 use crate::base::intern::{self, Interner};
 
@@ -20,12 +20,12 @@ use crate::base::intern::{self, Interner};
 const VALUES_TRIED_MAX: usize = 64;
 /// Search budget for each tested value, in steps.
 const STEPS_FOR_VALUE: u64 = 20_000;
-/// The id of a register's initial value, which is nil unless set in [`Registers::initial`].
+/// The id of a register's initial value, which is nil unless set in [`RegisterConfig::initial`].
 pub(super) const INITIAL: u32 = 0;
 
 /// The kind of registers that a history uses.
 #[derive(Clone, Copy)]
-pub(super) struct Registers<'h> {
+pub(super) struct RegisterConfig<'h> {
     /// Whether the register supports compare-and-set.
     pub has_cas: bool,
     /// Whether a failed compare-and-set counts as an observation only if its error reports a value
@@ -35,8 +35,8 @@ pub(super) struct Registers<'h> {
     pub initial: &'h [(Value, Value)],
 }
 
-impl<'h> Registers<'h> {
-    fn initial_of(self, key: &Value) -> &'h Value {
+impl<'h> RegisterConfig<'h> {
+    fn initial_value(self, key: &Value) -> &'h Value {
         let value = |wanted: &Value| self.initial.iter().find(|(key, _)| key == wanted);
         value(key).or_else(|| value(&NIL)).map_or(&NIL, |(_, value)| value)
     }
@@ -72,7 +72,7 @@ impl Action {
     }
 
     /// Returns the only value for which the action is legal, if there is one.
-    pub(super) fn expects(self) -> Option<u32> {
+    pub(super) fn expected_state(self) -> Option<u32> {
         match self {
             Self::Read(value) | Self::Cas(value, _) => Some(value),
             Self::Not(_) | Self::Write(_) => None,
@@ -80,7 +80,7 @@ impl Action {
     }
 
     /// Returns the value that the action sets.
-    pub(super) fn produces(self) -> Option<u32> {
+    pub(super) fn produced_state(self) -> Option<u32> {
         match self {
             Self::Write(value) | Self::Cas(_, value) => Some(value),
             Self::Read(_) | Self::Not(_) => None,
@@ -107,44 +107,54 @@ impl Model for Register {
         action.is_observer()
     }
 
-    fn expects(&self, action: Action) -> Option<u32> {
-        action.expects()
+    fn expected_state(&self, action: Action) -> Option<u32> {
+        action.expected_state()
     }
 
-    fn produces(&self, action: Action) -> Option<u32> {
-        action.produces()
+    fn produced_state(&self, action: Action) -> Option<u32> {
+        action.produced_state()
     }
 
     fn size(&self) -> usize {
         0
     }
 
-    fn prepare(&self, ops: &[Op], values_count: usize, options: &Options) -> Prepared {
-        Prepared::of(ops, values_count, options)
+    fn prepare(&self, ops: &[Op], values_count: usize, options: &Options) -> PreparedOps {
+        PreparedOps::for_register(ops, values_count, options)
     }
 
-    fn decide(&mut self, prepared: &Prepared, limits: &Limits, options: &Options) -> Answer {
-        let broken =
-            Answer::NotLinearizable(DeadEnd { blocking: 0, configs: Vec::new(), has_more: false });
+    fn decide(
+        &mut self,
+        prepared: &PreparedOps,
+        limits: &Limits,
+        options: &Options,
+    ) -> SearchResult {
+        let broken = SearchResult::NotLinearizable(DeadEnd {
+            blocking: 0,
+            configs: Vec::new(),
+            has_more: false,
+        });
         if !options.uses_special_cases {
-            return Search::of(self, prepared, limits).run();
+            return Search::new(self, prepared, limits).run();
         }
         // Zones cannot handle open operations or failed compare-and-sets, whose effects or
         // observations are uncertain.
         let is_known = prepared.open.is_empty() && !prepared.has_negative_observers;
         let by_zones = || zones::decide(&prepared.closed, prepared.values_count);
-        match if is_known { by_zones() } else { Zones::Undecided } {
-            Zones::Linearizable => Answer::Linearizable,
-            Zones::NotLinearizable => broken,
-            Zones::Undecided if direct::has_order(prepared) => Answer::Linearizable,
-            Zones::Undecided if stale::is_met(prepared) => broken,
-            Zones::Undecided => Search::of(self, prepared, limits).run(),
+        match if is_known { by_zones() } else { ZoneResult::Undecided } {
+            ZoneResult::Linearizable => SearchResult::Linearizable,
+            ZoneResult::NotLinearizable => broken,
+            ZoneResult::Undecided if greedy::has_greedy_order(prepared) => {
+                SearchResult::Linearizable
+            }
+            ZoneResult::Undecided if stale_reads::has_stale_read(prepared) => broken,
+            ZoneResult::Undecided => Search::new(self, prepared, limits).run(),
         }
     }
 }
 
 /// Whether a part can be decided without storing its operations.
-enum WithoutOps {
+enum StreamingState {
     /// The operations are stored.
     No,
     /// The operations are not stored, as long as [`Clusters`] can decide linearizability alone.
@@ -154,12 +164,12 @@ enum WithoutOps {
 }
 
 /// The operations of one key.
-pub(super) struct Part<'h> {
+pub(super) struct Partition<'h> {
     /// The key, or nil in an unkeyed history.
     pub key: Value,
     /// Successful and open operations, and observed failures, in order of invocation.
     pub ops: Vec<Op>,
-    without_ops: WithoutOps,
+    streaming: StreamingState,
     /// The operations of the whole history.
     operations: &'h PackedOperations<'h>,
     /// Operations whose completion has a different argument than their invocation.
@@ -169,13 +179,13 @@ pub(super) struct Part<'h> {
     is_keyed: bool,
     /// Whether the register supports compare-and-set.
     has_cas: bool,
-    /// See [`Registers::needs_reason`].
+    /// See [`RegisterConfig::needs_reason`].
     needs_reason: bool,
     pub problems: Vec<Problem>,
     values: Interner<'h>,
 }
 
-impl<'h> Part<'h> {
+impl<'h> Partition<'h> {
     /// Returns the value with the given id.
     pub(super) fn value(&self, id: u32) -> &'h Value {
         self.values.value(id)
@@ -184,20 +194,20 @@ impl<'h> Part<'h> {
     /// Returns whether the part was found linearizable during parsing. If so, its operations were
     /// not stored, which saves much memory for large histories.
     pub(super) fn is_known_linearizable(&self) -> bool {
-        matches!(self.without_ops, WithoutOps::Yes { .. })
+        matches!(self.streaming, StreamingState::Yes { .. })
     }
 
     /// Returns whether any operation observed a value, and thus could have revealed a bug.
     pub(super) fn is_exercised(&self) -> bool {
-        let is_met = |op: &Op| op.end().is_some() && op.action.expects().is_some();
-        match self.without_ops {
-            WithoutOps::Yes { is_exercised } => is_exercised,
-            WithoutOps::No | WithoutOps::Perhaps(_) => self.ops.iter().any(is_met),
+        let is_met = |op: &Op| op.end().is_some() && op.action.expected_state().is_some();
+        match self.streaming {
+            StreamingState::Yes { is_exercised } => is_exercised,
+            StreamingState::No | StreamingState::Perhaps(_) => self.ops.iter().any(is_met),
         }
     }
 
     /// Returns the first failed operation that tried to set this value.
-    pub(super) fn failed_source(&self, value: u32) -> Option<Operation<'h>> {
+    pub(super) fn failed_writer(&self, value: u32) -> Option<Operation<'h>> {
         let is_source = |operation: &Operation<'h>| {
             let argument = &operation.invocation.value;
             let pair = if self.is_keyed { argument.as_pair() } else { Some((&NIL, argument)) };
@@ -215,7 +225,7 @@ impl<'h> Part<'h> {
     }
 }
 
-impl<'h> Subject<'h, Register> for Part<'h> {
+impl<'h> PartitionOps<'h, Register> for Partition<'h> {
     fn key(&self) -> &Value {
         &self.key
     }
@@ -228,26 +238,26 @@ impl<'h> Subject<'h, Register> for Part<'h> {
         self.operations
     }
 
-    fn values_count(&self) -> usize {
+    fn value_count(&self) -> usize {
         self.values.len()
     }
 
-    fn first_broken_end(&self, prepared: &Prepared, options: &Options) -> Option<usize> {
+    fn first_broken_end(&self, prepared: &PreparedOps, options: &Options) -> Option<usize> {
         if options.uses_special_cases { zones::first_broken_end(prepared) } else { None }
     }
 
     /// Detects a double compare-and-set. If the last operation expected a value that the register
     /// could have held, it must conflict with others that replaced the same value.
-    fn named(&self, prefix: &Prepared, options: &Options) -> Option<Anomaly> {
+    fn specific_anomaly(&self, prefix: &PreparedOps, options: &Options) -> Option<Anomaly> {
         let last = prefix.closed.iter().max_by_key(|op| op.end())?;
         let Action::Cas(from, _) = last.action else { return None };
         let takes = |op: &&Op| matches!(op.action, Action::Cas(other, _) if other == from);
         let all = || prefix.closed.iter().chain(&prefix.open);
-        let given_count = all().filter(|op| op.action.produces() == Some(from)).count()
+        let given_count = all().filter(|op| op.action.produced_state() == Some(from)).count()
             + usize::from(from == INITIAL);
         let taken: Vec<&Op> = prefix.closed.iter().filter(takes).collect();
         if taken.len() > given_count {
-            return Some(explain::double_cas(self, from, &taken, given_count));
+            return Some(explain::double_cas_anomaly(self, from, &taken, given_count));
         }
         let is_beside = |op: &&Op| takes(op) && op.end().is_none_or(|end| end > last.start());
         let mut beside: Vec<&Op> = prefix.closed.iter().filter(is_beside).collect();
@@ -258,14 +268,14 @@ impl<'h> Subject<'h, Register> for Part<'h> {
         let is_sure =
             beside.len() == 2 || beside.len() > 2 && beside.iter().all(|op| op.end().is_some());
         let is_double = is_sure && self.possible_states(last, options)?.contains(&from);
-        is_double.then(|| explain::double_cas(self, from, &beside, given_count))
+        is_double.then(|| explain::double_cas_anomaly(self, from, &beside, given_count))
     }
 
-    fn noun(&self) -> &'static str {
+    fn state_noun(&self) -> &'static str {
         "value"
     }
 
-    fn state_text(&self, _: &Register, state: u32) -> String {
+    fn describe_state(&self, _: &Register, state: u32) -> String {
         shorten(self.value(state).to_edn(), STATE_TEXT_MAX)
     }
 
@@ -273,19 +283,19 @@ impl<'h> Subject<'h, Register> for Part<'h> {
         Value::record([("value", self.value(state).clone())])
     }
 
-    fn op_text(&self, _: &Register, op: &Op) -> String {
-        let text = self.operation(op).last_event().text();
+    fn describe_op(&self, _: &Register, op: &Op) -> String {
+        let text = self.operation(op).last_event().summary();
         if matches!(op.action, Action::Not(_)) { format!("the failure of {text}") } else { text }
     }
 
-    fn observation(&self, op: &Op) -> Option<String> {
+    fn describe_observation(&self, op: &Op) -> Option<String> {
         let operation = self.operation(op);
         if failed_on_missing_key(&operation) {
             let key =
                 if self.key.is_nil() { "the key" } else { &format!("key {}", self.key.to_edn()) };
             return Some(format!("was told that {key} does not exist"));
         }
-        let value = self.state_text(&Register, op.action.expects()?);
+        let value = self.describe_state(&Register, op.action.expected_state()?);
         let (verb, at) =
             if operation.f() == "read" { ("read", "from") } else { ("replaced", "in") };
         let key = if self.key.is_nil() { "" } else { &format!(" {at} key {}", self.key.to_edn()) };
@@ -295,9 +305,9 @@ impl<'h> Subject<'h, Register> for Part<'h> {
     /// Substitutes each value for the one that the operation observed. A value is possible if the
     /// history then becomes linearizable.
     fn possible_states(&self, last: &Op, options: &Options) -> Option<Vec<u32>> {
-        let mut ops = self.until(last.end()?);
+        let mut ops = self.ops_until(last.end()?);
         let place = ops.iter().position(|op| op.end() == last.end())?;
-        let mut values: Vec<u32> = ops.iter().filter_map(|op| op.action.produces()).collect();
+        let mut values: Vec<u32> = ops.iter().filter_map(|op| op.action.produced_state()).collect();
         values.push(INITIAL);
         values.sort_unstable();
         values.dedup();
@@ -312,11 +322,11 @@ impl<'h> Subject<'h, Register> for Part<'h> {
         };
         let mut is_possible = |value: u32| {
             ops[place].action = Action::Read(value);
-            let prepared = Prepared::of(&ops, self.values_count(), options);
+            let prepared = PreparedOps::for_register(&ops, self.value_count(), options);
             match Register.decide(&prepared, &limits, options) {
-                Answer::Linearizable => Some(true),
-                Answer::NotLinearizable(_) => Some(false),
-                Answer::Exhausted(_) => None,
+                SearchResult::Linearizable => Some(true),
+                SearchResult::NotLinearizable(_) => Some(false),
+                SearchResult::Exhausted(_) => None,
             }
         };
         let mut possible = Vec::new();
@@ -328,16 +338,16 @@ impl<'h> Subject<'h, Register> for Part<'h> {
         Some(possible)
     }
 
-    fn expected(&self, action: Action) -> Value {
-        action.expects().map_or(Value::Nil, |value| self.value(value).clone())
+    fn expected_value(&self, action: Action) -> Value {
+        action.expected_state().map_or(Value::Nil, |value| self.value(value).clone())
     }
 }
 
 /// All parts of a history, in key order. Each is built only when it is checked, so the operations
 /// of a history with many keys are never all in memory twice.
-pub(super) struct Parts<'h> {
+pub(super) struct Partitions<'h> {
     operations: &'h PackedOperations<'h>,
-    registers: Registers<'h>,
+    registers: RegisterConfig<'h>,
     /// Whether any write has an unreadable key.
     has_lost_write: bool,
     /// Each part's key and, in a keyed history, the indices of its operations.
@@ -348,12 +358,12 @@ pub(super) struct Parts<'h> {
 
 /// Splits a history by key. Registers are independent, so a history is linearizable if every part
 /// is.
-pub(super) fn split<'h>(
+pub(super) fn split_by_key<'h>(
     operations: &'h PackedOperations<'h>,
     options: &Options,
-    registers: Registers<'h>,
-) -> Parts<'h> {
-    let mut parts = Parts {
+    registers: RegisterConfig<'h>,
+) -> Partitions<'h> {
+    let mut parts = Partitions {
         operations,
         registers,
         has_lost_write: false,
@@ -373,39 +383,39 @@ pub(super) fn split<'h>(
             let matters = operation.outcome() == Kind::Ok || parts.has_lost_write;
             if matters && parts.problems.len() < PROBLEMS_MAX {
                 let hint = "the value must be a [key value] pair";
-                parts.problems.push(operation.misfit(hint));
+                parts.problems.push(operation.shape_problem(hint));
             }
             continue;
         };
-        let number = keys.id(key) as usize;
+        let number = keys.intern(key) as usize;
         if number == parts.list.len() {
             parts.list.push((key, Vec::new()));
         }
-        parts.list[number].1.push(intern::number(at));
+        parts.list[number].1.push(intern::to_u32(at));
     }
     parts.list.sort_by(|a, b| a.0.cmp(b.0));
     parts
 }
 
-impl<'h> Parts<'h> {
+impl<'h> Partitions<'h> {
     pub(super) fn len(&self) -> usize {
         self.list.len()
     }
 
     /// Returns the total number of operations in all parts.
-    pub(super) fn ops_count(&self) -> usize {
+    pub(super) fn op_count(&self) -> usize {
         self.operations.len()
     }
 
     /// Builds the part at index `at`, if there is one.
-    pub(super) fn get(&self, at: usize, options: &Options) -> Option<Part<'h>> {
+    pub(super) fn get(&self, at: usize, options: &Options) -> Option<Partition<'h>> {
         let (key, places) = self.list.get(at)?;
-        let part = || Part::of(key, self.operations, options.is_keyed, self.registers);
+        let part = || Partition::new(key, self.operations, options.is_keyed, self.registers);
         if options.uses_special_cases && !self.has_lost_write {
             let mut part = part();
-            part.without_ops = WithoutOps::Perhaps(Clusters::of(1));
+            part.streaming = StreamingState::Perhaps(Clusters::new(1));
             self.fill(&mut part, places, options);
-            part.decide();
+            part.decide_from_clusters();
             if part.is_known_linearizable() {
                 return Some(part);
             }
@@ -419,10 +429,10 @@ impl<'h> Parts<'h> {
     }
 
     /// Adds a part's operations. Stops early if [`Clusters`] can no longer decide linearizability.
-    fn fill(&self, part: &mut Part<'h>, places: &[u32], options: &Options) {
+    fn fill(&self, part: &mut Partition<'h>, places: &[u32], options: &Options) {
         if !options.is_keyed {
             let mut all = (0..).zip(self.operations.iter());
-            all.all(|(number, op)| part.takes((number, op), &op.invocation.value, options));
+            all.all(|(number, op)| part.try_add((number, op), &op.invocation.value, options));
             return;
         }
         let mut next = Vec::with_capacity(PREFETCH_BATCH);
@@ -432,11 +442,11 @@ impl<'h> Parts<'h> {
                 let operation = self.operations.get(number as usize);
                 (number, operation.expect("a part holds only indices into the history"))
             }));
-            fetch(&next);
+            prefetch(&next);
             for &(number, operation) in &next {
                 let value = &operation.invocation.value;
                 let inner = value.as_pair().map_or(value, |(_, inner)| inner);
-                if !part.takes((number, operation), inner, options) {
+                if !part.try_add((number, operation), inner, options) {
                     return;
                 }
             }
@@ -447,14 +457,14 @@ impl<'h> Parts<'h> {
 pub(super) static NIL: Value = Value::Nil;
 
 /// An operation with its index in the history.
-type Numbered<'h> = (u32, Operation<'h>);
+type IndexedOperation<'h> = (u32, Operation<'h>);
 
 /// Number of operations prefetched together.
 const PREFETCH_BATCH: usize = 32;
 
 /// Prefetches the data of these operations. The operations of one key are scattered across the
 /// history, and independent memory loads can overlap.
-fn fetch(operations: &[Numbered<'_>]) {
+fn prefetch(operations: &[IndexedOperation<'_>]) {
     let kinds = operations.iter().map(|(_, operation)| operation.outcome() as usize);
     black_box(kinds.sum::<usize>());
     let is_nil = |value: &Value| value.as_pair().is_some_and(|(key, _)| key.is_nil());
@@ -464,19 +474,19 @@ fn fetch(operations: &[Numbered<'_>]) {
     black_box(told.count());
 }
 
-impl<'h> Part<'h> {
-    fn of(
+impl<'h> Partition<'h> {
+    fn new(
         key: &Value,
         operations: &'h PackedOperations<'h>,
         is_keyed: bool,
-        registers: Registers<'h>,
+        registers: RegisterConfig<'h>,
     ) -> Self {
         let mut values = Interner::default();
-        values.id(registers.initial_of(key));
+        values.intern(registers.initial_value(key));
         Self {
             key: key.clone(),
             ops: Vec::new(),
-            without_ops: WithoutOps::No,
+            streaming: StreamingState::No,
             operations,
             mismatches: Vec::new(),
             is_unreadable: false,
@@ -489,30 +499,35 @@ impl<'h> Part<'h> {
     }
 
     /// Tries to establish from the clusters alone that the part is linearizable.
-    fn decide(&mut self) {
-        let WithoutOps::Perhaps(clusters) =
-            std::mem::replace(&mut self.without_ops, WithoutOps::No)
+    fn decide_from_clusters(&mut self) {
+        let StreamingState::Perhaps(clusters) =
+            std::mem::replace(&mut self.streaming, StreamingState::No)
         else {
             return;
         };
         let is_exercised = clusters.is_any_observed();
         if self.mismatches.is_empty()
             && !self.is_unreadable
-            && matches!(clusters.decide(), Zones::Linearizable)
+            && matches!(clusters.decide(), ZoneResult::Linearizable)
         {
-            self.without_ops = WithoutOps::Yes { is_exercised };
+            self.streaming = StreamingState::Yes { is_exercised };
         }
     }
 
     /// Adds an operation. Returns `false` if [`Clusters`] can no longer decide linearizability, so
     /// parsing must start over.
-    fn takes(&mut self, numbered: Numbered<'h>, argument: &'h Value, options: &Options) -> bool {
-        let are_kept = matches!(self.without_ops, WithoutOps::No);
+    fn try_add(
+        &mut self,
+        numbered: IndexedOperation<'h>,
+        argument: &'h Value,
+        options: &Options,
+    ) -> bool {
+        let are_kept = matches!(self.streaming, StreamingState::No);
         self.add(numbered, argument, options);
-        are_kept || !matches!(self.without_ops, WithoutOps::No)
+        are_kept || !matches!(self.streaming, StreamingState::No)
     }
 
-    fn add(&mut self, numbered: Numbered<'h>, argument: &'h Value, options: &Options) {
+    fn add(&mut self, numbered: IndexedOperation<'h>, argument: &'h Value, options: &Options) {
         let (_, operation) = numbered;
         let result = match operation.outcome() {
             Kind::Ok => {
@@ -521,7 +536,7 @@ impl<'h> Part<'h> {
                 match result {
                     Some((key, result)) if !options.is_keyed || *key == self.key => Some(result),
                     _ => {
-                        return self.unreadable(
+                        return self.report_unreadable(
                             &operation,
                             "the response has a different key than the request",
                         );
@@ -534,7 +549,7 @@ impl<'h> Part<'h> {
         let repeated = result.filter(|result| !result.is_nil());
         match operation.f() {
             "cas" if !self.has_cas => {
-                self.unreadable(&operation, "this register supports only read and write");
+                self.report_unreadable(&operation, "this register supports only read and write");
             }
             "read" | "cas" if failed_on_missing_key(&operation) => {
                 self.push(numbered, Action::Read(INITIAL));
@@ -542,30 +557,35 @@ impl<'h> Part<'h> {
             "read" => self.add_read(numbered, result, options),
             "write" => self.add_write(numbered, argument, repeated),
             "cas" => self.add_cas(numbered, argument, repeated, options),
-            _ => self.unreadable(&operation, "a register supports only read, write and cas"),
+            _ => self.report_unreadable(&operation, "a register supports only read, write and cas"),
         }
     }
 
-    fn unreadable(&mut self, operation: &Operation<'h>, hint: &str) {
+    fn report_unreadable(&mut self, operation: &Operation<'h>, hint: &str) {
         self.is_unreadable |= operation.outcome() != Kind::Fail && operation.f() != "read";
         if self.problems.len() < PROBLEMS_MAX {
-            self.problems.push(operation.misfit(hint));
+            self.problems.push(operation.shape_problem(hint));
         }
     }
 
-    fn add_read(&mut self, numbered: Numbered<'h>, result: Option<&'h Value>, options: &Options) {
+    fn add_read(
+        &mut self,
+        numbered: IndexedOperation<'h>,
+        result: Option<&'h Value>,
+        options: &Options,
+    ) {
         let Some(result) = result else { return };
         let value = match options.nil_read {
             NilRead::Any if result.is_nil() => return,
             NilRead::Initial if result.is_nil() => INITIAL,
-            NilRead::Any | NilRead::Initial => self.values.id(result),
+            NilRead::Any | NilRead::Initial => self.values.intern(result),
         };
         self.push(numbered, Action::Read(value));
     }
 
     fn add_write(
         &mut self,
-        numbered: Numbered<'h>,
+        numbered: IndexedOperation<'h>,
         argument: &'h Value,
         result: Option<&'h Value>,
     ) {
@@ -574,14 +594,14 @@ impl<'h> Part<'h> {
             self.mismatches.push(operation);
         }
         if operation.outcome() != Kind::Fail {
-            let value = self.values.id(result.unwrap_or(argument));
+            let value = self.values.intern(result.unwrap_or(argument));
             self.push(numbered, Action::Write(value));
         }
     }
 
     fn add_cas(
         &mut self,
-        numbered: Numbered<'h>,
+        numbered: IndexedOperation<'h>,
         argument: &'h Value,
         result: Option<&'h Value>,
         options: &Options,
@@ -591,20 +611,22 @@ impl<'h> Part<'h> {
             self.mismatches.push(operation);
         }
         let Some((from, to)) = result.unwrap_or(argument).as_pair() else {
-            return self
-                .unreadable(&operation, "the value of a cas must be an [expected new] pair");
+            return self.report_unreadable(
+                &operation,
+                "the value of a cas must be an [expected new] pair",
+            );
         };
         if operation.outcome() == Kind::Fail {
             let says_why = operation.completion.is_some_and(reports_failed_precondition);
             if options.failed_cas == FailedCas::Observe
                 && (says_why || operation.error().is_none() && !self.needs_reason)
             {
-                let from = self.values.id(from);
+                let from = self.values.intern(from);
                 self.push(numbered, Action::Not(from));
             }
             return;
         }
-        let (from, to) = (self.values.id(from), self.values.id(to));
+        let (from, to) = (self.values.intern(from), self.values.intern(to));
         match operation.outcome() {
             Kind::Ok if from == to => self.push(numbered, Action::Read(from)),
             // An open compare-and-set of a value to itself has no effect.
@@ -614,16 +636,16 @@ impl<'h> Part<'h> {
     }
 
     #[inline]
-    fn push(&mut self, (number, operation): Numbered<'h>, action: Action) {
+    fn push(&mut self, (number, operation): IndexedOperation<'h>, action: Action) {
         let op = Op::new(action, number, &operation);
-        match &mut self.without_ops {
-            WithoutOps::No => self.ops.push(op),
-            WithoutOps::Perhaps(clusters) => {
+        match &mut self.streaming {
+            StreamingState::No => self.ops.push(op),
+            StreamingState::Perhaps(clusters) => {
                 if clusters.add(&op).is_none() {
-                    self.without_ops = WithoutOps::No;
+                    self.streaming = StreamingState::No;
                 }
             }
-            WithoutOps::Yes { .. } => {}
+            StreamingState::Yes { .. } => {}
         }
     }
 }
@@ -633,11 +655,11 @@ impl<'h> Part<'h> {
 pub(crate) fn reports_failed_precondition(event: &Event) -> bool {
     event.kind == Kind::Fail
         && event.f == "cas"
-        && event.error.as_ref().and_then(error_name).is_some_and(is_precondition)
+        && event.error.as_ref().and_then(error_name).is_some_and(is_precondition_error)
 }
 
 /// Returns whether an error starts with a common name for a failed precondition.
-fn is_precondition(error: &str) -> bool {
+fn is_precondition_error(error: &str) -> bool {
     const WORDS: [&str; 6] = [
         "preconditionfailed",
         "comparefailed",
@@ -663,12 +685,13 @@ pub(crate) fn failed_on_missing_key(operation: &Operation<'_>) -> bool {
 
 /// Returns whether an event reports that the key does not exist.
 pub(crate) fn reports_missing_key(event: &Event) -> bool {
-    event.kind == Kind::Fail && event.error.as_ref().and_then(error_name).is_some_and(is_no_key)
+    event.kind == Kind::Fail
+        && event.error.as_ref().and_then(error_name).is_some_and(is_missing_key_error)
 }
 
 /// Returns whether an error is a common name for a missing key. The whole text must match, because
 /// other things can be "not found" too.
-fn is_no_key(error: &str) -> bool {
+fn is_missing_key_error(error: &str) -> bool {
     const NO_KEY: [&str; 15] = [
         "keydoesnotexist",
         "doesnotexist",
@@ -690,7 +713,7 @@ fn is_no_key(error: &str) -> bool {
     if error == "key-does-not-exist" {
         return true;
     }
-    NO_KEY.contains(&letters(error).as_str()) || error.starts_with("KeyError")
+    NO_KEY.contains(&normalize_name(error).as_str()) || error.starts_with("KeyError")
 }
 
 /// Returns the name of an error given by name or by Maelstrom or HTTP code, optionally followed by

@@ -21,10 +21,10 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use super::Options;
-use super::memo::{Key, Memo, OutOfMemory, places_of_counts};
+use super::memo::{ConfigKey, Memo, OutOfMemory, counter_bit_offsets};
 use super::model::Model;
 use super::op::Op;
-use super::prepare::Prepared;
+use super::prepare::PreparedOps;
 
 /// Maximum number of configurations kept for the explanation.
 const CONFIGS_MAX: usize = 10;
@@ -53,7 +53,7 @@ pub(super) struct Limits {
 
 impl Limits {
     /// Returns the limits for a search that only needs a verdict.
-    pub(super) fn of(options: &Options) -> Self {
+    pub(super) fn from_options(options: &Options) -> Self {
         Self {
             steps_max: options.steps_max,
             memo_bytes_max: options.memo_bytes_max,
@@ -64,7 +64,7 @@ impl Limits {
 }
 
 /// The result of a search.
-pub(super) enum Answer {
+pub(super) enum SearchResult {
     Linearizable,
     NotLinearizable(DeadEnd),
     Exhausted(Progress),
@@ -90,12 +90,12 @@ pub(super) struct Config {
     /// Indices in `open` of the first unused member of each class.
     pub open: Vec<usize>,
     /// The last steps of the path to this configuration, each with its resulting state.
-    pub path: Vec<(Taken, u32)>,
+    pub path: Vec<(LinearizedOp, u32)>,
 }
 
 /// An operation that was linearized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Taken {
+pub(super) enum LinearizedOp {
     /// An index in `closed`.
     Closed(usize),
     /// An index in `open`.
@@ -115,7 +115,7 @@ pub(super) struct Progress {
 /// A linearized candidate, with the information needed to undo it.
 #[derive(Clone, Copy)]
 struct Step {
-    taken: Candidate,
+    candidate: Candidate,
     state_before: u32,
     hi_before: u32,
     used_before: u32,
@@ -138,7 +138,7 @@ struct Frame {
 }
 
 /// The result of visiting a configuration.
-enum Arrival {
+enum VisitResult {
     /// All operations are linearized.
     Complete,
     /// The configuration was already visited.
@@ -158,7 +158,7 @@ struct Entry {
 
 /// The list entries and slot of an operation.
 #[derive(Clone, Copy, Default)]
-struct Place {
+struct OpPosition {
     /// Indices of the operation's two entries.
     invocation: u32,
     completion: u32,
@@ -168,7 +168,7 @@ struct Place {
 
 /// Counts of the remaining operations that involve a value.
 #[derive(Clone, Copy)]
-struct Remaining {
+struct RemainingCounts {
     /// Closed operations that expect the value.
     must_expect: u32,
     /// Open operations that expect the value.
@@ -179,26 +179,26 @@ struct Remaining {
     deadline: u32,
 }
 
-impl Remaining {
+impl RemainingCounts {
     const NOTHING: Self = Self { must_expect: 0, may_expect: 0, producers: 0, deadline: u32::MAX };
 }
 
 /// A search over one prepared part.
 pub(super) struct Search<'p, M: Model> {
     model: &'p mut M,
-    prepared: &'p Prepared<M::Action>,
+    prepared: &'p PreparedOps<M::Action>,
     steps_max: u64,
     memo_bytes_max: usize,
-    looks_ahead: bool,
+    uses_lookahead: bool,
     blamed: Option<u32>,
     steps: u64,
 
     entries: Vec<Entry>,
     /// Indexed by operation.
-    places: Vec<Place>,
+    positions: Vec<OpPosition>,
     slots_count: usize,
     /// Scratch space for `pending_slots`; empty if one word is enough.
-    words: Vec<u64>,
+    slot_bits: Vec<u64>,
 
     state: u32,
     hi: u32,
@@ -210,7 +210,7 @@ pub(super) struct Search<'p, M: Model> {
     used_bits: Option<Vec<u32>>,
 
     /// Indexed by value.
-    left: Vec<Remaining>,
+    remaining: Vec<RemainingCounts>,
 
     /// Scratch space for `find_candidates`; empty at all other times.
     legal: Vec<(M::Action, u32, u32)>,
@@ -229,26 +229,32 @@ pub(super) struct Search<'p, M: Model> {
 }
 
 impl<'p, M: Model> Search<'p, M> {
-    pub(super) fn of(model: &'p mut M, prepared: &'p Prepared<M::Action>, limits: &Limits) -> Self {
+    pub(super) fn new(
+        model: &'p mut M,
+        prepared: &'p PreparedOps<M::Action>,
+        limits: &Limits,
+    ) -> Self {
         let state = model.initial();
         let mut search = Self {
             model,
             prepared,
             steps_max: limits.steps_max,
             memo_bytes_max: limits.memo_bytes_max,
-            looks_ahead: limits.looks_ahead,
+            uses_lookahead: limits.looks_ahead,
             blamed: limits.blamed.and_then(|op| u32::try_from(op).ok()),
             steps: 0,
             entries: Vec::with_capacity(1 + 2 * prepared.closed.len()),
-            places: vec![Place::default(); prepared.closed.len()],
+            positions: vec![OpPosition::default(); prepared.closed.len()],
             slots_count: 0,
-            words: Vec::new(),
+            slot_bits: Vec::new(),
             state,
             hi: HEAD,
             used: vec![0; prepared.classes.len()],
             used_id: 0,
-            used_bits: places_of_counts(prepared.classes.iter().map(|class| class.members.len())),
-            left: vec![Remaining::NOTHING; prepared.values_count],
+            used_bits: counter_bit_offsets(
+                prepared.classes.iter().map(|class| class.members.len()),
+            ),
+            remaining: vec![RemainingCounts::NOTHING; prepared.values_count],
             legal: Vec::with_capacity(PENDING_CAPACITY),
             wanted: Vec::with_capacity(PENDING_CAPACITY),
             found: Vec::with_capacity(PENDING_CAPACITY),
@@ -260,18 +266,18 @@ impl<'p, M: Model> Search<'p, M> {
             configs: Vec::new(),
             has_more: false,
         };
-        search.lay_out_entries();
+        search.build_entries();
         search.count_values();
         search
     }
 
-    fn lay_out_entries(&mut self) {
+    fn build_entries(&mut self) {
         let closed = &self.prepared.closed;
         let end = |op: &Op<M::Action>| op.end().expect("closed operations have an end");
         // Operations in progress, ordered by end.
         let mut ends: BinaryHeap<Reverse<(usize, u32)>> =
             BinaryHeap::with_capacity(PENDING_CAPACITY);
-        let mut free = FreeSlots::default();
+        let mut free = SlotAllocator::default();
         let last = u32::try_from(2 * closed.len()).expect("fewer than 2^32 entries");
         self.entries.push(Entry { op: 0, is_completion: false, next: HEAD + 1, prev: last });
         for (number, op) in (0_u32..).zip(closed) {
@@ -279,33 +285,33 @@ impl<'p, M: Model> Search<'p, M> {
                 && first < op.start()
             {
                 ends.pop();
-                self.end(ended, &mut free);
+                self.push_completion(ended, &mut free);
             }
-            self.places[number as usize].slot = free.take();
-            self.places[number as usize].invocation = self.push_entry(number, false);
+            self.positions[number as usize].slot = free.allocate();
+            self.positions[number as usize].invocation = self.push_entry(number, false);
             let next_start = closed.get(number as usize + 1).map_or(usize::MAX, Op::start);
             let first_end = ends.peek().map_or(usize::MAX, |Reverse((first, _))| *first);
             if end(op) < next_start.min(first_end) {
                 // Fast path: the operation ends before the next event, as is common with few
                 // clients.
-                self.end(number, &mut free);
+                self.push_completion(number, &mut free);
             } else {
                 ends.push(Reverse((end(op), number)));
             }
         }
         while let Some(Reverse((_, ended))) = ends.pop() {
-            self.end(ended, &mut free);
+            self.push_completion(ended, &mut free);
         }
         self.entries[last as usize].next = HEAD;
         self.slots_count = free.slots_count as usize;
         if self.slots_count > 64 {
-            self.words = vec![0; self.slots_count.div_ceil(64)];
+            self.slot_bits = vec![0; self.slots_count.div_ceil(64)];
         }
     }
 
-    fn end(&mut self, number: u32, free: &mut FreeSlots) {
-        free.release_slot(self.places[number as usize].slot);
-        self.places[number as usize].completion = self.push_entry(number, true);
+    fn push_completion(&mut self, number: u32, free: &mut SlotAllocator) {
+        free.release_slot(self.positions[number as usize].slot);
+        self.positions[number as usize].completion = self.push_entry(number, true);
     }
 
     /// Appends an entry to the list and returns its index.
@@ -317,35 +323,35 @@ impl<'p, M: Model> Search<'p, M> {
 
     fn count_values(&mut self) {
         for (number, op) in (0..).zip(&self.prepared.closed) {
-            let expected = self.model.expects(op.action);
+            let expected = self.model.expected_state(op.action);
             if let Some(value) = expected.filter(|_| self.blamed != Some(number)) {
-                self.left[value as usize].must_expect += 1;
+                self.remaining[value as usize].must_expect += 1;
             }
         }
         for op in &self.prepared.open {
-            if let Some(value) = self.model.expects(op.action) {
-                self.left[value as usize].may_expect += 1;
+            if let Some(value) = self.model.expected_state(op.action) {
+                self.remaining[value as usize].may_expect += 1;
             }
         }
         for op in self.prepared.closed.iter().chain(&self.prepared.open) {
-            if let Some(value) = self.model.produces(op.action) {
-                self.left[value as usize].producers += 1;
+            if let Some(value) = self.model.produced_state(op.action) {
+                self.remaining[value as usize].producers += 1;
             }
         }
     }
 
     /// Searches until it reaches a verdict or exhausts its budget.
-    pub(super) fn run(&mut self) -> Answer {
+    pub(super) fn run(&mut self) -> SearchResult {
         let found = self.explore();
         let blocking = self.entries[self.deepest as usize].op;
         let configs = std::mem::take(&mut self.configs);
         let deadlock = DeadEnd { blocking: blocking as usize, configs, has_more: self.has_more };
         match found {
-            Ok(true) => Answer::Linearizable,
-            Ok(false) => Answer::NotLinearizable(deadlock),
-            Err(OutOfBudget { is_memory }) => Answer::Exhausted(Progress {
+            Ok(true) => SearchResult::Linearizable,
+            Ok(false) => SearchResult::NotLinearizable(deadlock),
+            Err(OutOfBudget { is_memory }) => SearchResult::Exhausted(Progress {
                 is_memory,
-                configurations: self.memo.count() as u64,
+                configurations: self.memo.len() as u64,
                 concurrency: self.slots_count as u64,
                 deepest: (self.deepest != HEAD).then_some(deadlock),
             }),
@@ -359,10 +365,10 @@ impl<'p, M: Model> Search<'p, M> {
         }
         let mut trail_before = 0;
         loop {
-            match self.arrive()? {
-                Arrival::Complete => return Ok(true),
-                Arrival::Known => self.undo_to(trail_before),
-                Arrival::New(blocking) => {
+            match self.visit()? {
+                VisitResult::Complete => return Ok(true),
+                VisitResult::Known => self.undo_to(trail_before),
+                VisitResult::New(blocking) => {
                     let candidates_start = self.candidates.len();
                     self.find_candidates(blocking);
                     let next = candidates_start;
@@ -376,16 +382,16 @@ impl<'p, M: Model> Search<'p, M> {
                     frame.next += 1;
                     trail_before = self.trail.len();
                     let state_before = self.state;
-                    self.take(candidate)?;
-                    if !self.is_dead(state_before) {
+                    self.linearize(candidate)?;
+                    if !self.is_dead_end(state_before) {
                         break;
                     }
                     self.undo_to(trail_before);
                 } else {
                     let (candidates_start, before) = (frame.candidates_start, frame.trail_before);
                     let blocking = frame.blocking;
-                    self.remember(blocking);
-                    if self.has_seen_enough() {
+                    self.record_dead_end(blocking);
+                    if self.has_enough_configs() {
                         return Ok(false);
                     }
                     self.candidates.truncate(candidates_start);
@@ -397,12 +403,12 @@ impl<'p, M: Model> Search<'p, M> {
     }
 
     /// Linearizes all legal observers, then looks up the configuration in the memo table.
-    fn arrive(&mut self) -> Result<Arrival, OutOfBudget> {
+    fn visit(&mut self) -> Result<VisitResult, OutOfBudget> {
         self.steps += 1;
         if self.steps > self.steps_max {
             return Err(OutOfBudget { is_memory: false });
         }
-        if self.memo.size() + self.model.size() > self.memo_bytes_max {
+        if self.memo.size_bytes() + self.model.size() > self.memo_bytes_max {
             return Err(OutOfBudget { is_memory: true });
         }
         let mut entry = self.entries[HEAD as usize].next;
@@ -413,9 +419,9 @@ impl<'p, M: Model> Search<'p, M> {
             }
             let action = self.prepared.closed[op as usize].action;
             if self.model.is_observer(action) && self.model.step(action, self.state).is_some() {
-                self.take(Candidate::Closed(op))?;
+                self.linearize(Candidate::Closed(op))?;
                 // If the next entry is this operation's own completion, skip it.
-                entry = if after == self.places[op as usize].completion {
+                entry = if after == self.positions[op as usize].completion {
                     self.entries[after as usize].next
                 } else {
                     after
@@ -425,18 +431,18 @@ impl<'p, M: Model> Search<'p, M> {
             }
         }
         if entry == HEAD {
-            return Ok(Arrival::Complete);
+            return Ok(VisitResult::Complete);
         }
         let pending = self.pending_slots()?;
-        let key = Key { hi: self.hi, state: self.state, pending, used: self.used_id };
-        Ok(if self.memo.insert(key)? { Arrival::New(entry) } else { Arrival::Known })
+        let key = ConfigKey { hi: self.hi, state: self.state, pending, used: self.used_id };
+        Ok(if self.memo.insert(key)? { VisitResult::New(entry) } else { VisitResult::Known })
     }
 
     /// Returns the slots of operations invoked up to `hi` but not linearized, as a bit set or, if
     /// that is too large, its interned id.
     fn pending_slots(&mut self) -> Result<u64, OutOfMemory> {
         let mut bits = 0_u64;
-        let mut words = std::mem::take(&mut self.words);
+        let mut words = std::mem::take(&mut self.slot_bits);
         if !words.is_empty() {
             words.fill(0);
         }
@@ -444,7 +450,7 @@ impl<'p, M: Model> Search<'p, M> {
         while entry != HEAD && entry <= self.hi {
             let Entry { op, is_completion, next, .. } = self.entries[entry as usize];
             debug_assert!(!is_completion, "no completion can precede hi");
-            let slot = self.places[op as usize].slot;
+            let slot = self.positions[op as usize].slot;
             match words.get_mut(slot as usize / 64) {
                 Some(word) => *word |= 1 << (slot % 64),
                 None => bits |= 1 << slot,
@@ -453,7 +459,7 @@ impl<'p, M: Model> Search<'p, M> {
         }
         let list =
             if words.is_empty() { Ok(bits) } else { self.memo.intern(&words).map(u64::from) };
-        self.words = words;
+        self.slot_bits = words;
         list
     }
 
@@ -475,11 +481,11 @@ impl<'p, M: Model> Search<'p, M> {
         while entry != blocking {
             let Entry { op, next, .. } = self.entries[entry as usize];
             let action = self.prepared.closed[op as usize].action;
-            let completion = self.places[op as usize].completion;
+            let completion = self.positions[op as usize].completion;
             if self.model.is_legal(action, self.state) {
                 legal.push((action, completion, op));
-            } else if let Some(value) = self.model.expects(action) {
-                let deadline = &mut self.left[value as usize].deadline;
+            } else if let Some(value) = self.model.expected_state(action) {
+                let deadline = &mut self.remaining[value as usize].deadline;
                 *deadline = completion.min(*deadline);
                 wanted.push(value);
             }
@@ -488,7 +494,7 @@ impl<'p, M: Model> Search<'p, M> {
         legal.sort_unstable();
         legal.dedup_by_key(|(action, ..)| *action);
         for &(action, completion, op) in &legal {
-            let deadline = completion.min(self.deadline_of(action));
+            let deadline = completion.min(self.action_deadline(action));
             found.push((deadline, completion, Candidate::Closed(op)));
         }
         for number in 0..self.prepared.classes.len() {
@@ -496,22 +502,22 @@ impl<'p, M: Model> Search<'p, M> {
             let has_closed_twin = || legal.iter().any(|&(twin, ..)| twin == action);
             if self.is_class_useful(number, blocking) && !has_closed_twin() {
                 let class = u32::try_from(number).unwrap_or(u32::MAX);
-                found.push((self.deadline_of(action), u32::MAX, Candidate::Class(class)));
+                found.push((self.action_deadline(action), u32::MAX, Candidate::Class(class)));
             }
         }
         found.sort_unstable();
         self.candidates.extend(found.drain(..).map(|(.., candidate)| candidate));
         for value in wanted.drain(..) {
-            self.left[value as usize].deadline = u32::MAX;
+            self.remaining[value as usize].deadline = u32::MAX;
         }
         legal.clear();
         (self.legal, self.wanted, self.found) = (legal, wanted, found);
     }
 
     /// Returns the earliest completion of an operation waiting for the value that `action` sets.
-    fn deadline_of(&self, action: M::Action) -> u32 {
-        let value = self.model.produces(action);
-        value.map_or(u32::MAX, |value| self.left[value as usize].deadline)
+    fn action_deadline(&self, action: M::Action) -> u32 {
+        let value = self.model.produced_state(action);
+        value.map_or(u32::MAX, |value| self.remaining[value as usize].deadline)
     }
 
     /// Returns whether the next member of a class is legal now, changes the state, and sets a value
@@ -525,8 +531,8 @@ impl<'p, M: Model> Search<'p, M> {
         let is_enabled = member.is_some_and(|&(start, _)| Some(start) < end);
         let is_expected = !M::IS_REGISTER
             || self.prepared.has_negative_observers
-            || self.model.produces(class.action).is_some_and(|value| {
-                let left = &self.left[value as usize];
+            || self.model.produced_state(class.action).is_some_and(|value| {
+                let left = &self.remaining[value as usize];
                 left.must_expect > 0 || left.may_expect > 0
             });
         is_enabled
@@ -536,29 +542,29 @@ impl<'p, M: Model> Search<'p, M> {
 
     /// Returns whether the last step overwrote a value that must still be observed and cannot be
     /// set again.
-    fn is_dead(&self, state_before: u32) -> bool {
+    fn is_dead_end(&self, state_before: u32) -> bool {
         let is_missed = || {
-            let left = &self.left[state_before as usize];
+            let left = &self.remaining[state_before as usize];
             left.producers == 0 && left.must_expect > 0
         };
-        M::IS_REGISTER && self.looks_ahead && self.state != state_before && is_missed()
+        M::IS_REGISTER && self.uses_lookahead && self.state != state_before && is_missed()
     }
 
     /// Linearizes a legal candidate.
-    fn take(&mut self, candidate: Candidate) -> Result<(), OutOfBudget> {
+    fn linearize(&mut self, candidate: Candidate) -> Result<(), OutOfBudget> {
         self.trail.push(Step {
-            taken: candidate,
+            candidate,
             state_before: self.state,
             hi_before: self.hi,
             used_before: self.used_id,
         });
-        let action = self.action_of(candidate);
+        let action = self.candidate_action(candidate);
         let after = self.model.step(action, self.state);
         self.state = after.expect("only legal operations are linearized");
-        self.count(candidate, action, u32::wrapping_sub);
+        self.update_counts(candidate, action, u32::wrapping_sub);
         match candidate {
             Candidate::Closed(op) => {
-                let Place { invocation, completion, .. } = self.places[op as usize];
+                let OpPosition { invocation, completion, .. } = self.positions[op as usize];
                 self.unlink(invocation);
                 self.unlink(completion);
                 self.hi = self.hi.max(invocation);
@@ -578,11 +584,11 @@ impl<'p, M: Model> Search<'p, M> {
     fn undo_to(&mut self, length: usize) {
         while self.trail.len() > length {
             let Some(step) = self.trail.pop() else { return };
-            let action = self.action_of(step.taken);
-            self.count(step.taken, action, u32::wrapping_add);
-            match step.taken {
+            let action = self.candidate_action(step.candidate);
+            self.update_counts(step.candidate, action, u32::wrapping_add);
+            match step.candidate {
                 Candidate::Closed(op) => {
-                    let Place { invocation, completion, .. } = self.places[op as usize];
+                    let OpPosition { invocation, completion, .. } = self.positions[op as usize];
                     self.relink(completion);
                     self.relink(invocation);
                 }
@@ -594,20 +600,25 @@ impl<'p, M: Model> Search<'p, M> {
         }
     }
 
-    fn action_of(&self, candidate: Candidate) -> M::Action {
+    fn candidate_action(&self, candidate: Candidate) -> M::Action {
         match candidate {
             Candidate::Closed(op) => self.prepared.closed[op as usize].action,
             Candidate::Class(number) => self.prepared.classes[number as usize].action,
         }
     }
 
-    fn count(&mut self, candidate: Candidate, action: M::Action, change: fn(u32, u32) -> u32) {
-        if let Some(value) = self.model.produces(action) {
-            let count = &mut self.left[value as usize].producers;
+    fn update_counts(
+        &mut self,
+        candidate: Candidate,
+        action: M::Action,
+        change: fn(u32, u32) -> u32,
+    ) {
+        if let Some(value) = self.model.produced_state(action) {
+            let count = &mut self.remaining[value as usize].producers;
             *count = change(*count, 1);
         }
-        if let Some(value) = self.model.expects(action) {
-            let left = &mut self.left[value as usize];
+        if let Some(value) = self.model.expected_state(action) {
+            let left = &mut self.remaining[value as usize];
             let count = match candidate {
                 Candidate::Closed(op) if self.blamed == Some(op) => return,
                 Candidate::Closed(_) => &mut left.must_expect,
@@ -630,7 +641,7 @@ impl<'p, M: Model> Search<'p, M> {
     }
 
     /// Returns whether enough configurations have been collected for the blamed operation.
-    fn has_seen_enough(&mut self) -> bool {
+    fn has_enough_configs(&mut self) -> bool {
         if self.blamed.is_none_or(|op| self.entries[self.deepest as usize].op != op) {
             return false;
         }
@@ -641,7 +652,7 @@ impl<'p, M: Model> Search<'p, M> {
 
     /// Records a dead end. Its configuration is kept if no order got further and an operation is
     /// being blamed.
-    fn remember(&mut self, blocking: u32) {
+    fn record_dead_end(&mut self, blocking: u32) {
         if blocking > self.deepest {
             self.deepest = blocking;
             self.configs.clear();
@@ -666,19 +677,19 @@ impl<'p, M: Model> Search<'p, M> {
         self.configs.push(Config { state: self.state, pending, open, path: self.path() });
     }
 
-    fn path(&self) -> Vec<(Taken, u32)> {
+    fn path(&self) -> Vec<(LinearizedOp, u32)> {
         let first = self.trail.len().saturating_sub(PATH_STEPS_MAX);
         let mut used = self.used.clone();
         let mut after = self.state;
         let mut path = Vec::with_capacity(self.trail.len() - first);
         for step in self.trail[first..].iter().rev() {
-            let taken = match step.taken {
-                Candidate::Closed(op) => Taken::Closed(op as usize),
+            let taken = match step.candidate {
+                Candidate::Closed(op) => LinearizedOp::Closed(op as usize),
                 Candidate::Class(number) => {
                     let number = number as usize;
                     used[number] -= 1;
                     let member = usize::try_from(used[number]).unwrap_or(0);
-                    Taken::Open(self.prepared.classes[number].members[member].1)
+                    LinearizedOp::Open(self.prepared.classes[number].members[member].1)
                 }
             };
             path.push((taken, after));
@@ -691,14 +702,14 @@ impl<'p, M: Model> Search<'p, M> {
 
 /// Allocates slots for concurrent operations, always choosing the lowest free one.
 #[derive(Default)]
-struct FreeSlots {
+struct SlotAllocator {
     /// A bit set of the free slots.
     words: Vec<u64>,
     slots_count: u32,
 }
 
-impl FreeSlots {
-    fn take(&mut self) -> u32 {
+impl SlotAllocator {
+    fn allocate(&mut self) -> u32 {
         for (number, word) in (0..).zip(&mut self.words) {
             if *word != 0 {
                 let bit = word.trailing_zeros();

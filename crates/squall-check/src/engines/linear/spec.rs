@@ -26,27 +26,27 @@ impl<'h> Call<'h> {
     /// response.
     ///
     /// # Errors
-    /// Returns [`Misfit::Mismatch`] if the event echoes a different argument.
-    pub fn answer(&self) -> Result<Option<&'h Value>, Misfit> {
+    /// Returns [`OpParseError::Mismatch`] if the event echoes a different argument.
+    pub fn response(&self) -> Result<Option<&'h Value>, OpParseError> {
         let says_more = |result: &&Value| !result.is_nil() && *result != self.argument;
         let Some(result) = self.result.filter(says_more) else { return Ok(None) };
         match result.as_pair() {
             Some((argument, answer)) if argument == self.argument => Ok(Some(answer)),
-            _ => Err(Misfit::Mismatch),
+            _ => Err(OpParseError::Mismatch),
         }
     }
 }
 
 /// An error in parsing an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Misfit {
+pub enum OpParseError {
     /// A value has the wrong shape. The text describes the expected one.
     Shape(&'static str),
     /// The response does not match the request.
     Mismatch,
 }
 
-impl From<&'static str> for Misfit {
+impl From<&'static str> for OpParseError {
     fn from(hint: &'static str) -> Self {
         Self::Shape(hint)
     }
@@ -54,7 +54,7 @@ impl From<&'static str> for Misfit {
 
 /// An operation with its start and end, as passed to [`Spec::special_case`].
 #[derive(Clone, Copy, Debug)]
-pub struct Timed<'a, O> {
+pub struct TimedOp<'a, O> {
     /// The operation.
     pub op: &'a O,
     /// The time of the invocation. All starts and ends in a history are distinct.
@@ -63,7 +63,7 @@ pub struct Timed<'a, O> {
     pub end: Option<usize>,
 }
 
-impl<O> Timed<'_, O> {
+impl<O> TimedOp<'_, O> {
     /// Returns the time of the completion, or `usize::MAX` for an open operation.
     #[must_use]
     pub fn end_or_never(&self) -> usize {
@@ -73,7 +73,7 @@ impl<O> Timed<'_, O> {
 
 /// An operation on a string, as returned by [`Spec::on_text`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OnText<'a> {
+pub enum StringOp<'a> {
     /// Read this string.
     Get(&'a str),
     /// Replaced the contents with this string.
@@ -82,7 +82,7 @@ pub enum OnText<'a> {
     Append(&'a str),
 }
 
-impl<'a> OnText<'a> {
+impl<'a> StringOp<'a> {
     /// Returns the string that was read, put or appended.
     #[must_use]
     pub fn text(&self) -> &'a str {
@@ -97,7 +97,7 @@ impl<'a> OnText<'a> {
 
 /// The result of [`Spec::special_case`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Special {
+pub enum SpecialCaseResult {
     /// The special case does not apply, so a search is needed.
     None,
     /// The history is linearizable.
@@ -188,7 +188,7 @@ pub trait Spec {
     ///
     /// # Errors
     /// Returns an error if the operation's values have the wrong shape.
-    fn read(&self, call: &Call<'_>) -> Result<Option<Self::Op>, Misfit>;
+    fn read(&self, call: &Call<'_>) -> Result<Option<Self::Op>, OpParseError>;
 
     /// Returns the state after an operation, or `None` if the operation or its result is illegal in
     /// `state`.
@@ -234,7 +234,7 @@ pub trait Spec {
 
     /// Returns an operation's effect on the string, if the object is simply an initially empty
     /// string. Such histories are decided much faster if each appended word identifies its writer.
-    fn on_text<'o>(&self, _op: &'o Self::Op) -> Option<OnText<'o>> {
+    fn on_text<'o>(&self, _op: &'o Self::Op) -> Option<StringOp<'o>> {
         None
     }
 
@@ -251,7 +251,7 @@ pub trait Spec {
 
     /// Decides a part without a search, if its operations have a form that allows it. `ops` is in
     /// order of invocation.
-    fn special_case(&self, _ops: &[Timed<'_, Self::Op>]) -> Special {
-        Special::None
+    fn special_case(&self, _ops: &[TimedOp<'_, Self::Op>]) -> SpecialCaseResult {
+        SpecialCaseResult::None
     }
 }

@@ -15,12 +15,12 @@
 //! a cycle of length two, which is case 3.
 
 use super::op::Op;
-use super::prepare::Prepared;
+use super::prepare::PreparedOps;
 use super::register::{Action, INITIAL};
-use crate::base::intern::number;
+use crate::base::intern::to_u32;
 
 /// The result of the zone analysis.
-pub(super) enum Zones {
+pub(super) enum ZoneResult {
     /// Values are not unique, or some outcomes are uncertain.
     Undecided,
     Linearizable,
@@ -37,9 +37,9 @@ struct Cluster {
     /// The value that a compare-and-set replaced this one with.
     successor: Option<u32>,
     /// The start of the operation that set the value.
-    source_start: Moment,
-    end_first: Moment,
-    start_last: Moment,
+    source_start: Timestamp,
+    earliest_end: Timestamp,
+    latest_start: Timestamp,
 }
 
 #[derive(Clone, Copy)]
@@ -52,16 +52,16 @@ enum Source {
 
 /// The earliest end and the latest start among the operations of a chain.
 struct Zone {
-    end_first: Moment,
-    start_last: Moment,
+    earliest_end: Timestamp,
+    latest_start: Timestamp,
 }
 
 /// A history time plus one, so that the initial value can be set at time 0. It is half the size of
 /// a `usize`, because large histories have as many clusters as values.
-type Moment = u32;
+type Timestamp = u32;
 
 /// The end time of an operation that never completes.
-const NEVER: Moment = Moment::MAX;
+const NEVER: Timestamp = Timestamp::MAX;
 
 impl Cluster {
     const NONE: Self = Self {
@@ -69,31 +69,31 @@ impl Cluster {
         is_observed: false,
         successor: None,
         source_start: 0,
-        end_first: NEVER,
-        start_last: 0,
+        earliest_end: NEVER,
+        latest_start: 0,
     };
 
-    fn set_by(&mut self, source: Source, op: &Op) {
+    fn set_source(&mut self, source: Source, op: &Op) {
         self.source = Some(source);
-        self.source_start = number(op.start() + 1);
+        self.source_start = to_u32(op.start() + 1);
         self.add(op);
     }
 
     fn add(&mut self, op: &Op) {
-        let end = op.end().map_or(NEVER, |end| number(end + 1));
-        self.end_first = end.min(self.end_first);
-        self.start_last = number(op.start() + 1).max(self.start_last);
+        let end = op.end().map_or(NEVER, |end| to_u32(end + 1));
+        self.earliest_end = end.min(self.earliest_end);
+        self.latest_start = to_u32(op.start() + 1).max(self.latest_start);
     }
 }
 
 /// Decides a register, provided that every value was set only once. `ops` is in order of
 /// invocation.
-pub(super) fn decide(ops: &[Op], values_count: usize) -> Zones {
-    let mut clusters = Clusters::of(values_count);
+pub(super) fn decide(ops: &[Op], values_count: usize) -> ZoneResult {
+    let mut clusters = Clusters::new(values_count);
     if ops.iter().all(|op| clusters.add(op).is_some()) {
         clusters.decide()
     } else {
-        Zones::Undecided
+        ZoneResult::Undecided
     }
 }
 
@@ -101,7 +101,7 @@ pub(super) fn decide(ops: &[Op], values_count: usize) -> Zones {
 pub(super) struct Clusters {
     by_value: Vec<Cluster>,
     /// Repeated writes of a value. If the value is never observed, each forms its own cluster.
-    again: Vec<(u32, Zone)>,
+    repeated_writes: Vec<(u32, Zone)>,
     /// Writes with unknown outcomes. Each took effect if its value was observed, and can be ignored
     /// otherwise.
     open: Vec<(u32, Op)>,
@@ -109,14 +109,14 @@ pub(super) struct Clusters {
 
 impl Clusters {
     /// Creates the clusters for a register with at least `values_count` values.
-    pub(super) fn of(values_count: usize) -> Self {
+    pub(super) fn new(values_count: usize) -> Self {
         let mut by_value = vec![Cluster::NONE; values_count.max(1)];
         let initial = &mut by_value[INITIAL as usize];
-        (initial.source, initial.end_first) = (Some(Source::Initial), 0);
-        Self { by_value, again: Vec::new(), open: Vec::new() }
+        (initial.source, initial.earliest_end) = (Some(Source::Initial), 0);
+        Self { by_value, repeated_writes: Vec::new(), open: Vec::new() }
     }
 
-    fn at(&mut self, value: u32) -> &mut Cluster {
+    fn cluster_mut(&mut self, value: u32) -> &mut Cluster {
         let place = value as usize;
         if self.by_value.len() <= place {
             self.by_value.resize(place + 1, Cluster::NONE);
@@ -137,7 +137,7 @@ impl Clusters {
         }
         let (set, source) = match op.action {
             Action::Read(value) => {
-                let cluster = self.at(value);
+                let cluster = self.cluster_mut(value);
                 cluster.is_observed = true;
                 cluster.add(op);
                 return Some(());
@@ -147,20 +147,20 @@ impl Clusters {
             Action::Cas(from, to) => {
                 // If another compare-and-set had already replaced this value, its result is now
                 // unreachable from any chain.
-                let from = self.at(from);
+                let from = self.cluster_mut(from);
                 from.is_observed = true;
                 from.successor = Some(to);
                 (to, Source::Cas)
             }
         };
-        let cluster = self.at(set);
+        let cluster = self.cluster_mut(set);
         match (cluster.source, source) {
-            (None, _) => cluster.set_by(source, op),
+            (None, _) => cluster.set_source(source, op),
             (Some(Source::Write), Source::Write) if !cluster.is_observed => {
                 let mut own = Cluster::NONE;
                 own.add(op);
-                let zone = Zone { end_first: own.end_first, start_last: own.start_last };
-                self.again.push((set, zone));
+                let zone = Zone { earliest_end: own.earliest_end, latest_start: own.latest_start };
+                self.repeated_writes.push((set, zone));
             }
             _ => return None,
         }
@@ -173,35 +173,35 @@ impl Clusters {
     }
 
     /// Decides the register, once all operations have been added.
-    pub(super) fn decide(mut self) -> Zones {
+    pub(super) fn decide(mut self) -> ZoneResult {
         for (value, op) in std::mem::take(&mut self.open) {
-            let cluster = self.at(value);
+            let cluster = self.cluster_mut(value);
             if cluster.is_observed {
                 if cluster.source.is_some() {
-                    return Zones::Undecided;
+                    return ZoneResult::Undecided;
                 }
-                cluster.set_by(Source::Write, &op);
+                cluster.set_source(Source::Write, &op);
             }
         }
         let clusters = self.by_value;
-        if self.again.iter().any(|(value, _)| clusters[*value as usize].is_observed) {
-            return Zones::Undecided;
+        if self.repeated_writes.iter().any(|(value, _)| clusters[*value as usize].is_observed) {
+            return ZoneResult::Undecided;
         }
-        let mut zones: Vec<Zone> = self.again.into_iter().map(|(_, zone)| zone).collect();
+        let mut zones: Vec<Zone> = self.repeated_writes.into_iter().map(|(_, zone)| zone).collect();
         let mut met_count = 0;
         let is_first = |one: &&Cluster| matches!(one.source, Some(Source::Initial | Source::Write));
         zones.reserve_exact(clusters.iter().filter(is_first).count());
         for first in &clusters {
             // The value was observed before its write began.
-            if first.end_first < first.source_start {
-                return Zones::NotLinearizable;
+            if first.earliest_end < first.source_start {
+                return ZoneResult::NotLinearizable;
             }
             match first.source {
                 // A value that was observed but never set is a different anomaly.
-                None if first.end_first != NEVER => return Zones::Undecided,
+                None if first.earliest_end != NEVER => return ZoneResult::Undecided,
                 Some(Source::Initial | Source::Write) => {
-                    let Some((zone, count)) = chain(&clusters, first) else {
-                        return Zones::NotLinearizable;
+                    let Some((zone, count)) = chain_zone(&clusters, first) else {
+                        return ZoneResult::NotLinearizable;
                     };
                     zones.push(zone);
                     met_count += count;
@@ -212,28 +212,28 @@ impl Clusters {
         // A cluster outside every chain is part of a cycle, or follows a second compare-and-set of
         // the same value.
         let all_count = clusters.iter().filter(|cluster| cluster.source.is_some()).count();
-        if met_count < all_count || !are_apart(&zones) {
-            return Zones::NotLinearizable;
+        if met_count < all_count || !are_zones_compatible(&zones) {
+            return ZoneResult::NotLinearizable;
         }
-        Zones::Linearizable
+        ZoneResult::Linearizable
     }
 }
 
 /// Returns the zone and the number of clusters of the chain that begins with `first`, or `None` if
 /// the chain is inconsistent.
-fn chain(clusters: &[Cluster], first: &Cluster) -> Option<(Zone, usize)> {
-    let mut zone = Zone { end_first: first.end_first, start_last: first.start_last };
+fn chain_zone(clusters: &[Cluster], first: &Cluster) -> Option<(Zone, usize)> {
+    let mut zone = Zone { earliest_end: first.earliest_end, latest_start: first.latest_start };
     let mut count = 1;
     let mut cluster = first;
     while let Some(next) = cluster.successor {
         cluster = &clusters[next as usize];
         count += 1;
         // An operation in this cluster must not end before one in an earlier cluster begins.
-        if cluster.end_first < zone.start_last {
+        if cluster.earliest_end < zone.latest_start {
             return None;
         }
-        zone.end_first = cluster.end_first.min(zone.end_first);
-        zone.start_last = cluster.start_last.max(zone.start_last);
+        zone.earliest_end = cluster.earliest_end.min(zone.earliest_end);
+        zone.latest_start = cluster.latest_start.max(zone.latest_start);
     }
     Some((zone, count))
 }
@@ -242,13 +242,13 @@ fn chain(clusters: &[Cluster], first: &Cluster) -> Option<(Zone, usize)> {
 ///
 /// No two zones begin at the same time, because each position in the history belongs to one
 /// operation, and each operation to one zone.
-fn are_apart(zones: &[Zone]) -> bool {
+fn are_zones_compatible(zones: &[Zone]) -> bool {
     let mut forward_end = 0;
-    for at in order_by(zones, |zone| zone.end_first.min(zone.start_last)) {
+    for at in sorted_indices(zones, |zone| zone.earliest_end.min(zone.latest_start)) {
         let zone = &zones[at];
-        let right = zone.end_first.max(zone.start_last);
-        let is_forward = zone.end_first < zone.start_last;
-        let left = zone.end_first.min(zone.start_last);
+        let right = zone.earliest_end.max(zone.latest_start);
+        let is_forward = zone.earliest_end < zone.latest_start;
+        let left = zone.earliest_end.min(zone.latest_start);
         if (is_forward && left < forward_end) || (!is_forward && right < forward_end) {
             return false;
         }
@@ -261,8 +261,8 @@ fn are_apart(zones: &[Zone]) -> bool {
 
 /// Returns the indices of `list`, sorted by the key `by`. Sorting packed integers is much faster
 /// than sorting the items themselves.
-fn order_by<T>(list: &[T], by: impl Fn(&T) -> Moment) -> impl Iterator<Item = usize> {
-    let keyed = |(at, it): (usize, &T)| u64::from(by(it)) << 32 | u64::from(number(at));
+fn sorted_indices<T>(list: &[T], by: impl Fn(&T) -> Timestamp) -> impl Iterator<Item = usize> {
+    let keyed = |(at, it): (usize, &T)| u64::from(by(it)) << 32 | u64::from(to_u32(at));
     let mut order: Vec<u64> = list.iter().enumerate().map(keyed).collect();
     order.sort_unstable();
     let place =
@@ -276,7 +276,7 @@ fn order_by<T>(list: &[T], by: impl Fn(&T) -> Moment) -> impl Iterator<Item = us
 /// Operations are processed in order of completion. A cluster is created by its first operation, so
 /// its *m* never changes, its *M* only grows, and clusters are created in order of *m*. Two
 /// clusters conflict if the *m* of each precedes the *M* of the other.
-pub(super) fn first_broken_end(prepared: &Prepared) -> Option<usize> {
+pub(super) fn first_broken_end(prepared: &PreparedOps) -> Option<usize> {
     if !prepared.open.is_empty() || prepared.has_negative_observers {
         return None;
     }
@@ -294,8 +294,8 @@ pub(super) fn first_broken_end(prepared: &Prepared) -> Option<usize> {
     let mut births: Vec<usize> = vec![usize::MAX; prepared.values_count];
     births[INITIAL as usize] = 0;
     let mut born_at = vec![0];
-    let mut lasts = Maxima::of(prepared.values_count);
-    for at in order_by(&prepared.closed, |op| op.end().map_or(NEVER, |end| number(end + 1))) {
+    let mut lasts = MaxSegmentTree::new(prepared.values_count);
+    for at in sorted_indices(&prepared.closed, |op| op.end().map_or(NEVER, |end| to_u32(end + 1))) {
         let op = &prepared.closed[at];
         let (Action::Write(value) | Action::Read(value)) = op.action else { return None };
         let (end, start) = (op.end()? + 1, op.start() + 1);
@@ -312,7 +312,7 @@ pub(super) fn first_broken_end(prepared: &Prepared) -> Option<usize> {
         }
         lasts.raise(own, last);
         let before = born_at.partition_point(|&born| born < last);
-        let others = lasts.greatest(0..own.min(before)).max(lasts.greatest(own + 1..before));
+        let others = lasts.range_max(0..own.min(before)).max(lasts.range_max(own + 1..before));
         if others > born_at[own] {
             return Some(end - 1);
         }
@@ -322,15 +322,15 @@ pub(super) fn first_broken_end(prepared: &Prepared) -> Option<usize> {
 
 /// A segment tree of non-decreasing numbers, with updates and range-maximum queries in logarithmic
 /// time.
-struct Maxima {
+struct MaxSegmentTree {
     count: usize,
     /// A binary tree in which the children of `i` are `2 i` and `2 i + 1`. The leaves hold the
     /// numbers.
     tree: Vec<usize>,
 }
 
-impl Maxima {
-    fn of(count: usize) -> Self {
+impl MaxSegmentTree {
+    fn new(count: usize) -> Self {
         Self { count, tree: vec![0; 2 * count] }
     }
 
@@ -346,7 +346,7 @@ impl Maxima {
         }
     }
 
-    fn greatest(&self, range: std::ops::Range<usize>) -> usize {
+    fn range_max(&self, range: std::ops::Range<usize>) -> usize {
         let (mut low, mut high) = (self.count + range.start, self.count + range.end);
         let mut greatest = 0;
         while low < high {

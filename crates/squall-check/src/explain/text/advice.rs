@@ -14,7 +14,7 @@ use crate::base::anomaly::{
 
 /// The effect of a fault on a system, in the categories that advice distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Trouble {
+pub enum FaultEffect {
     /// Nodes were killed and restarted.
     Restart,
     /// Nodes could not reach each other.
@@ -95,17 +95,17 @@ impl Advice {
     /// Returns the advice for an anomaly of this class after `trouble`, or `None` if the class's
     /// own suggestion is more useful.
     #[must_use]
-    pub fn of(class: &Class, trouble: Trouble) -> Option<Self> {
+    pub fn for_anomaly(class: &Class, trouble: FaultEffect) -> Option<Self> {
         let is_among = |classes: &[&Class]| classes.contains(&class);
         let (is_spread, is_agreed) = (is_among(CONVERGENCE_CLASSES), is_among(AGREEMENT_CLASSES));
         match trouble {
-            Trouble::Restart if *class == NOT_CONVERGED => Some(Self::AskAfterRestart),
-            Trouble::Restart if is_spread || is_agreed => Some(Self::WriteToDisk),
-            Trouble::Partition if is_spread => Some(Self::SendAgain),
-            Trouble::Partition if is_agreed => Some(Self::NeedMajority),
-            Trouble::Loss if is_spread => Some(Self::Retry),
-            Trouble::Repetition if is_spread => Some(Self::CountOnce),
-            Trouble::Pause if is_agreed => Some(Self::CheckAfterPause),
+            FaultEffect::Restart if *class == NOT_CONVERGED => Some(Self::AskAfterRestart),
+            FaultEffect::Restart if is_spread || is_agreed => Some(Self::WriteToDisk),
+            FaultEffect::Partition if is_spread => Some(Self::SendAgain),
+            FaultEffect::Partition if is_agreed => Some(Self::NeedMajority),
+            FaultEffect::Loss if is_spread => Some(Self::Retry),
+            FaultEffect::Repetition if is_spread => Some(Self::CountOnce),
+            FaultEffect::Pause if is_agreed => Some(Self::CheckAfterPause),
             _ => None,
         }
     }

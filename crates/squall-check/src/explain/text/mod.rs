@@ -12,8 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Kind, Value};
 
-pub use self::advice::{Advice, Trouble};
-pub use self::story::{Scene, Struck, story, story_alone, story_with};
+pub use self::advice::{Advice, FaultEffect};
+pub use self::story::{
+    AppliedFault, RunContext, format_story, format_story_with_advice, format_story_without_advice,
+};
 use crate::base::anomaly::{Anomaly, Edge, OpRef};
 use crate::base::sort;
 use crate::base::verdict::Outcome;
@@ -30,7 +32,7 @@ const TEXT_MAX: usize = 44;
 
 /// The role of a piece of text, which callers can use to color it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tone {
+pub enum TextStyle {
     /// The name of an anomaly class.
     Class,
     /// The headline that describes what happened.
@@ -72,7 +74,8 @@ impl Outcome {
         for problem in self.problems.iter().take(3) {
             text.push_str(&format!("  {problem}\n"));
         }
-        let lines = anomalies(&self.anomalies, "`Outcome::anomalies`", &|_, text| text.to_owned());
+        let lines =
+            format_anomalies(&self.anomalies, "`Outcome::anomalies`", &|_, text| text.to_owned());
         text.extend(lines.iter().map(|line| format!("  {line}\n")));
         text
     }
@@ -81,38 +84,38 @@ impl Outcome {
 /// Returns report lines: the first anomaly in full, a summary of the others, and a pointer to
 /// `others_in` for the rest. All text from the history is passed through `show`.
 #[must_use]
-pub fn anomalies(
+pub fn format_anomalies(
     anomalies: &[Anomaly],
     others_in: &str,
-    show: &dyn Fn(Tone, &str) -> String,
+    show: &dyn Fn(TextStyle, &str) -> String,
 ) -> Vec<String> {
-    anomalies_at(anomalies, others_in, show, &BTreeMap::new())
+    format_anomalies_with_nodes(anomalies, others_in, show, &BTreeMap::new())
 }
 
 /// Like [`anomalies`], but also names the node that each operation was sent to. `nodes` is keyed by
 /// the index of the invocation.
 #[must_use]
-pub fn anomalies_at(
+pub fn format_anomalies_with_nodes(
     anomalies: &[Anomaly],
     others_in: &str,
-    show: &dyn Fn(Tone, &str) -> String,
+    show: &dyn Fn(TextStyle, &str) -> String,
     nodes: &BTreeMap<u64, String>,
 ) -> Vec<String> {
     let Some((first, others)) = anomalies.split_first() else { return Vec::new() };
     let sentence = |anomaly: &Anomaly| {
-        let class = show(Tone::Class, anomaly.class.name);
-        format!("{class}: {}", show(Tone::Plain, &anomaly.title))
+        let class = show(TextStyle::Class, anomaly.class.name);
+        format!("{class}: {}", show(TextStyle::Plain, &anomaly.title))
     };
     let mut lines = vec![sentence(first)];
-    lines.extend(proof(first, show, nodes).into_iter().map(|line| format!("  {line}")));
-    lines.extend(others_than(first, others, others_in, &|anomaly| {
-        sentence(anomaly) + &legend(anomaly)
+    lines.extend(format_proof(first, show, nodes).into_iter().map(|line| format!("  {line}")));
+    lines.extend(summarize_other_anomalies(first, others, others_in, &|anomaly| {
+        sentence(anomaly) + &format_legend(anomaly)
     }));
     lines
 }
 
 /// Returns one line for each further class, and one that points to the remaining anomalies.
-fn others_than(
+fn summarize_other_anomalies(
     first: &Anomaly,
     others: &[Anomaly],
     others_in: &str,
@@ -140,7 +143,7 @@ fn others_than(
 
 /// Returns a legend that maps the names in a title (T1, T2, …) to history indices, for anomalies
 /// shown without a timeline.
-fn legend(anomaly: &Anomaly) -> String {
+fn format_legend(anomaly: &Anomaly) -> String {
     let name = |(at, op): (usize, &OpRef)| {
         is_in_title(anomaly, at).then(|| format!("T{} {}", at + 1, op.index))
     };
@@ -159,14 +162,14 @@ fn is_in_title(anomaly: &Anomaly, at: usize) -> bool {
 
 /// Returns lines that list which consistency models the anomalies do and do not rule out.
 #[must_use]
-pub fn models(outcome: &Outcome) -> Vec<String> {
+pub fn format_models(outcome: &Outcome) -> Vec<String> {
     let names = |key: &str| -> Vec<&str> {
         let Some(Value::Set(models) | Value::List(models)) = outcome.result.get(key) else {
             return Vec::new();
         };
         let names = models.iter().filter_map(Value::as_text);
         // Skip models without rules, since they can never be ruled out.
-        names.filter(|name| Model::named(name).is_some_and(consistency::has_rules)).collect()
+        names.filter(|name| Model::from_name(name).is_some_and(consistency::has_rules)).collect()
     };
     let mut lines = Vec::new();
     let (not, left) = (names("not"), names("not-ruled-out"));
@@ -180,19 +183,19 @@ pub fn models(outcome: &Outcome) -> Vec<String> {
 }
 
 /// Returns the timeline of an anomaly's operations, followed by the proof and a suggestion.
-fn proof(
+fn format_proof(
     anomaly: &Anomaly,
-    show: &dyn Fn(Tone, &str) -> String,
+    show: &dyn Fn(TextStyle, &str) -> String,
     nodes: &BTreeMap<u64, String>,
 ) -> Vec<String> {
-    let shown = shown(anomaly);
+    let shown = ops_to_draw(anomaly);
     let mut ends: Vec<u64> = shown.iter().flat_map(|op| [op.invoke, op.index]).collect();
     ends.sort_unstable();
     ends.dedup();
-    let texts: Vec<String> = shown.iter().map(|op| text(op, TEXT_MAX, show)).collect();
+    let texts: Vec<String> = shown.iter().map(|op| format_op(op, TEXT_MAX, show)).collect();
     let width = texts.iter().map(|text| text.chars().count()).max().unwrap_or(0);
     let who = |op: &OpRef| match nodes.get(&op.invoke) {
-        Some(node) => format!("{} → {}  ", op.process.to_edn(), show(Tone::Plain, node)),
+        Some(node) => format!("{} → {}  ", op.process.to_edn(), show(TextStyle::Plain, node)),
         None => op.process.to_edn(),
     };
     let named = shown.iter().filter(|op| nodes.contains_key(&op.invoke));
@@ -200,24 +203,24 @@ fn proof(
     let mut lines = Vec::new();
     for (op, text) in shown.iter().zip(&texts) {
         let process = who(op);
-        let name = name(anomaly, op);
+        let name = txn_label(anomaly, op);
         let end = (op.outcome != Kind::Info).then_some(op.index);
-        let bar = show(Tone::Faint, &bar((op.invoke, end), &ends, OPERATION, 2));
+        let bar = show(TextStyle::Faint, &draw_bar((op.invoke, end), &ends, OPERATION, 2));
         let index = op.index;
         lines.push(format!(
             "{name}client {process:<who_width$} {text:<width$}  {bar}  (history index {index})"
         ));
     }
-    lines.extend(steps(anomaly, show));
-    lines.extend(enough(anomaly, shown.len(), show));
+    lines.extend(format_proof_steps(anomaly, show));
+    lines.extend(describe_core_size(anomaly, shown.len(), show));
     if !anomaly.class.suggestion.is_empty() {
-        lines.push(show(Tone::Faint, anomaly.class.suggestion));
+        lines.push(show(TextStyle::Faint, anomaly.class.suggestion));
     }
     lines
 }
 
 /// Returns the operations to draw, in order of invocation.
-fn shown(anomaly: &Anomaly) -> Vec<&OpRef> {
+fn ops_to_draw(anomaly: &Anomaly) -> Vec<&OpRef> {
     let core = anomaly.core.as_ref().filter(|core| core.ops.len() <= OPS_MAX);
     // The proof of a cycle refers to all of its operations; other anomalies may need only their
     // core. If the title mentions the expected value, also show the operation that wrote it.
@@ -243,7 +246,7 @@ fn shown(anomaly: &Anomaly) -> Vec<&OpRef> {
 
 /// Returns a transaction's label (`T1 `, `T2 `, …), or an empty string if neither the title nor the
 /// proof uses labels.
-fn name(anomaly: &Anomaly, op: &OpRef) -> String {
+fn txn_label(anomaly: &Anomaly, op: &OpRef) -> String {
     let is_said = ["T1", "T2"].iter().any(|&name| anomaly.title.contains(name));
     if anomaly.edges.is_empty() && !is_said {
         return String::new();
@@ -254,11 +257,11 @@ fn name(anomaly: &Anomaly, op: &OpRef) -> String {
 }
 
 /// Returns the steps of the proof, one per ordering constraint. The last step closes the cycle.
-fn steps(anomaly: &Anomaly, show: &dyn Fn(Tone, &str) -> String) -> Vec<String> {
+fn format_proof_steps(anomaly: &Anomaly, show: &dyn Fn(TextStyle, &str) -> String) -> Vec<String> {
     let Some((last, before)) = anomaly.edges.split_last() else { return Vec::new() };
     let step = |edge: &Edge| {
         let (from, to) = (edge.from + 1, edge.to + 1);
-        format!("T{from} must come before T{to}: {}", show(Tone::Plain, &edge.why))
+        format!("T{from} must come before T{to}: {}", show(TextStyle::Plain, &edge.why))
     };
     let mut lines: Vec<String> = before.iter().take(EDGES_MAX - 1).map(step).collect();
     if before.len() >= EDGES_MAX {
@@ -269,14 +272,14 @@ fn steps(anomaly: &Anomaly, show: &dyn Fn(Tone, &str) -> String) -> Vec<String> 
 }
 
 /// Returns a sentence that states how few operations suffice for a contradiction.
-fn enough(
+fn describe_core_size(
     anomaly: &Anomaly,
     shown_count: usize,
-    show: &dyn Fn(Tone, &str) -> String,
+    show: &dyn Fn(TextStyle, &str) -> String,
 ) -> Option<String> {
     let core = anomaly.core.as_ref()?;
     let [count, all] =
-        [core.ops.len(), core.history_ops].map(|n| show(Tone::Number, &n.to_string()));
+        [core.ops.len(), core.history_ops].map(|n| show(TextStyle::Number, &n.to_string()));
     // There is nothing to report if all operations are needed.
     if core.ops.len() == core.history_ops {
         return None;
@@ -296,21 +299,21 @@ fn enough(
     Some(text + fewer)
 }
 
-fn text(op: &OpRef, chars_max: usize, show: &dyn Fn(Tone, &str) -> String) -> String {
+fn format_op(op: &OpRef, chars_max: usize, show: &dyn Fn(TextStyle, &str) -> String) -> String {
     let refused = if op.outcome == Kind::Fail { ", refused" } else { "" };
-    short(&show(Tone::Plain, &op.text), chars_max) + refused
+    truncate(&show(TextStyle::Plain, &op.text), chars_max) + refused
 }
 
 /// The characters that draw the start, middle and end of a bar.
-type Strokes = [char; 3];
-const OPERATION: Strokes = ['├', '─', '┤'];
+type BarChars = [char; 3];
+const OPERATION: BarChars = ['├', '─', '┤'];
 
 /// Draws an interval on the shared timeline: `├──┤`. A bar whose end is unknown extends to the
 /// right edge.
-fn bar<M: PartialEq + Copy>(
+fn draw_bar<M: PartialEq + Copy>(
     (begin, end): (M, Option<M>),
     ends: &[M],
-    [first, middle, last]: Strokes,
+    [first, middle, last]: BarChars,
     letters_count: usize,
 ) -> String {
     let place = |moment: M| ends.iter().position(|&end| end == moment).unwrap_or(0);
@@ -325,7 +328,7 @@ fn bar<M: PartialEq + Copy>(
     (0..ends.len()).flat_map(|at| letters(at).into_iter().take(letters_count)).collect()
 }
 
-fn short(text: &str, chars_max: usize) -> String {
+fn truncate(text: &str, chars_max: usize) -> String {
     let count = text.chars().count();
     if count <= chars_max {
         return text.to_owned();
@@ -335,3 +338,13 @@ fn short(text: &str, chars_max: usize) -> String {
     let tail: String = text.chars().skip(count - half).collect();
     format!("{head}…{tail}")
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    AppliedFault as Struck, FaultEffect as Trouble, RunContext as Scene, TextStyle as Tone,
+    format_anomalies as anomalies, format_anomalies_with_nodes as anomalies_at,
+    format_models as models, format_story as story, format_story_with_advice as story_with,
+    format_story_without_advice as story_alone,
+};

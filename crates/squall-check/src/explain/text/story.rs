@@ -11,11 +11,12 @@
 //!
 //! "Nearby" refers only to time. A history cannot show whether a fault caused the anomaly.
 
-use squall_history::{Event, History, Kind, Value, wrapped};
+use squall_history::{Event, History, Kind, Value, wrap_text};
 use textwrap::core::display_width as columns;
 
 use super::{
-    Advice, OPERATION, Strokes, Tone, bar, enough, models, name, others_than, short, shown, steps,
+    Advice, BarChars, OPERATION, TextStyle, describe_core_size, draw_bar, format_models,
+    format_proof_steps, ops_to_draw, summarize_other_anomalies, truncate, txn_label,
 };
 use crate::base::anomaly::{Anomaly, OpRef};
 use crate::base::faults::FaultSpan;
@@ -39,20 +40,20 @@ const BEFORE_MAX: usize = 3;
 /// Maximum number of lines for a fault that affects many nodes. The plan has the full list.
 const FAULT_LINES_MAX: usize = 4;
 
-const FAULT: Strokes = ['┣', '━', '┫'];
+const FAULT: BarChars = ['┣', '━', '┫'];
 
 /// The context of a run, in addition to the checker's outcome.
 #[derive(Clone, Copy, Debug)]
-pub struct Scene<'a> {
+pub struct RunContext<'a> {
     /// The history that was checked.
     pub history: &'a History,
     /// The faults that affected at least one node.
-    pub faults: &'a [Struck],
+    pub faults: &'a [AppliedFault],
 }
 
 /// A fault that affected at least one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Struck {
+pub struct AppliedFault {
     /// The kind of fault and the nodes that it affected.
     pub text: String,
     /// The period in which the fault was active.
@@ -62,26 +63,27 @@ pub struct Struck {
 /// Returns the report of a violation: what a client observed, a timeline of the relevant operations
 /// and nearby faults, and the name of the anomaly. All text from the run is passed through `show`.
 #[must_use]
-pub fn story(
+pub fn format_story(
     outcome: &Outcome,
-    scene: Scene<'_>,
+    scene: RunContext<'_>,
     others_in: &str,
-    show: &dyn Fn(Tone, &str) -> String,
+    show: &dyn Fn(TextStyle, &str) -> String,
 ) -> Vec<String> {
-    story_with(outcome, scene, &[], others_in, show)
+    format_story_with_advice(outcome, scene, &[], others_in, show)
 }
 
-/// Like [`story`], but a non-empty `advice` replaces the suggestion of the first anomaly's class.
+/// Like [`format_story`], but a non-empty `advice` replaces the suggestion of the first anomaly's
+/// class.
 #[must_use]
-pub fn story_with(
+pub fn format_story_with_advice(
     outcome: &Outcome,
-    scene: Scene<'_>,
+    scene: RunContext<'_>,
     advice: &[Advice],
     others_in: &str,
-    show: &dyn Fn(Tone, &str) -> String,
+    show: &dyn Fn(TextStyle, &str) -> String,
 ) -> Vec<String> {
     let Some((first, others)) = outcome.anomalies.split_first() else { return Vec::new() };
-    let mut lines = story_alone(outcome, scene, show);
+    let mut lines = format_story_without_advice(outcome, scene, show);
     // Advice about several faults lists alternatives, but nodes that never communicate are an
     // independent cause.
     let has_two_causes = advice.len() == 2 && advice.contains(&Advice::TellOthers);
@@ -93,11 +95,14 @@ pub fn story_with(
         advice.push(first.class.suggestion);
     }
     for text in advice {
-        let text = wrapped(&sentence(text), WIDTH, "  ");
-        lines.extend(text.iter().map(|line| show(Tone::Faint, line)));
+        let text = wrap_text(&to_sentence(text), WIDTH, "  ");
+        lines.extend(text.iter().map(|line| show(TextStyle::Faint, line)));
     }
-    let other = |anomaly: &Anomaly| named(anomaly, &show(Tone::Plain, &anomaly.title), show);
-    let others = others_than(first, others, others_in, &|anomaly| other(anomaly).join("\n"));
+    let other = |anomaly: &Anomaly| {
+        prefix_with_class(anomaly, &show(TextStyle::Plain, &anomaly.title), show)
+    };
+    let others =
+        summarize_other_anomalies(first, others, others_in, &|anomaly| other(anomaly).join("\n"));
     if others.len() > 1 {
         lines.push(String::new());
     }
@@ -107,29 +112,29 @@ pub fn story_with(
 
 /// Returns the report of the first anomaly only, without advice, for callers that add their own.
 #[must_use]
-pub fn story_alone(
+pub fn format_story_without_advice(
     outcome: &Outcome,
-    scene: Scene<'_>,
-    show: &dyn Fn(Tone, &str) -> String,
+    scene: RunContext<'_>,
+    show: &dyn Fn(TextStyle, &str) -> String,
 ) -> Vec<String> {
     let Some(first) = outcome.anomalies.first() else { return Vec::new() };
-    let head = sentence(&with_subject(&show(Tone::Plain, &first.title)));
+    let head = to_sentence(&add_transaction_prefix(&show(TextStyle::Plain, &first.title)));
     let mut lines: Vec<String> =
-        wrapped(&head, WIDTH, "").iter().map(|line| show(Tone::Head, line)).collect();
+        wrap_text(&head, WIDTH, "").iter().map(|line| show(TextStyle::Head, line)).collect();
     lines.push(String::new());
-    lines.extend(numbered(first, scene, show));
+    lines.extend(format_numbered_lines(first, scene, show));
     lines.push(String::new());
-    let ops_count = shown(first).len();
-    lines.extend(enough(first, ops_count, show).map(|text| sentence(&text)));
-    lines.extend(named(first, first.class.meaning, show));
-    let models = models(outcome);
-    lines.extend(models.iter().flat_map(|line| wrapped(&sentence(line), WIDTH, "  ")));
+    let ops_count = ops_to_draw(first).len();
+    lines.extend(describe_core_size(first, ops_count, show).map(|text| to_sentence(&text)));
+    lines.extend(prefix_with_class(first, first.class.meaning, show));
+    let models = format_models(outcome);
+    lines.extend(models.iter().flat_map(|line| wrap_text(&to_sentence(line), WIDTH, "  ")));
     lines
 }
 
 /// Prefixes "transaction" to a title that starts with a label such as `T1`, because the title
 /// precedes the timeline that introduces the labels.
-fn with_subject(title: &str) -> String {
+fn add_transaction_prefix(title: &str) -> String {
     let (first, rest) = title.split_once(' ').unwrap_or((title, ""));
     let is_name = first.strip_prefix('T').is_some_and(|rest| rest.starts_with(char::is_numeric));
     match is_name {
@@ -140,75 +145,85 @@ fn with_subject(title: &str) -> String {
 }
 
 /// Returns `text`, prefixed with the anomaly's class name and wrapped.
-fn named(anomaly: &Anomaly, text: &str, show: &dyn Fn(Tone, &str) -> String) -> Vec<String> {
+fn prefix_with_class(
+    anomaly: &Anomaly,
+    text: &str,
+    show: &dyn Fn(TextStyle, &str) -> String,
+) -> Vec<String> {
     let class = anomaly.class.name;
-    let mut lines = wrapped(&format!("{class}: {text}"), WIDTH, "  ");
+    let mut lines = wrap_text(&format!("{class}: {text}"), WIDTH, "  ");
     if let Some(rest) = lines[0].strip_prefix(class) {
-        lines[0] = show(Tone::Class, class) + rest;
+        lines[0] = show(TextStyle::Class, class) + rest;
     }
     lines
 }
 
 /// A point in time. Ties are broken by history order, with faults before operations.
-type Moment = (u64, u64);
+type TimePoint = (u64, u64);
 
 /// A row of the timeline.
-struct Row {
-    begin: Moment,
+struct TimelineRow {
+    begin: TimePoint,
     /// `None` if the end is unknown or was never reached.
-    end: Option<Moment>,
+    end: Option<TimePoint>,
     text: String,
     /// Continuation lines, for text that does not fit on the first line.
-    rest: Vec<String>,
-    strokes: Strokes,
+    continuation: Vec<String>,
+    bar_chars: BarChars,
 }
 
 /// Returns numbered lines for the operations, the nearby faults and the steps of the proof.
-fn numbered(
+fn format_numbered_lines(
     anomaly: &Anomaly,
-    scene: Scene<'_>,
-    show: &dyn Fn(Tone, &str) -> String,
+    scene: RunContext<'_>,
+    show: &dyn Fn(TextStyle, &str) -> String,
 ) -> Vec<String> {
-    let steps = steps(anomaly, show);
-    let ops = shown(anomaly);
+    let steps = format_proof_steps(anomaly, show);
+    let ops = ops_to_draw(anomaly);
     let spans: Vec<FaultSpan> = ops.iter().filter_map(|op| scene.span(op)).collect();
     let faults_max = NUMBERED_MAX.saturating_sub(ops.len() + steps.len());
-    let faults = near(scene.faults, &spans, faults_max);
+    let faults = nearest_faults(scene.faults, &spans, faults_max);
     let ends_count = 2 * (ops.len() + faults.len());
     let letters = if ends_count > WIDE_ENDS_MAX { 1 } else { 2 };
     let text_max = WIDTH - TIME_WIDTH - 2 - letters * ends_count;
-    let mut rows = scene.operations(anomaly, &ops, text_max, show);
-    rows.extend(faults.into_iter().map(|fault| fault.row(text_max, show)));
+    let mut rows = scene.operation_rows(anomaly, &ops, text_max, show);
+    rows.extend(faults.into_iter().map(|fault| fault.to_row(text_max, show)));
     sort::by_key(&mut rows[..], |row| row.begin);
-    let mut lines = drawn(&rows, letters, show);
+    let mut lines = render_rows(&rows, letters, show);
     for (number, step) in (rows.len() + 1..).zip(steps) {
-        lines.extend(wrapped(&format!("{number:>2}  {step}"), WIDTH, "    "));
+        lines.extend(wrap_text(&format!("{number:>2}  {step}"), WIDTH, "    "));
     }
     lines
 }
 
 /// Renders the rows with their bars, using `letters` columns per interval endpoint.
-fn drawn(rows: &[Row], letters: usize, show: &dyn Fn(Tone, &str) -> String) -> Vec<String> {
-    let mut ends: Vec<Moment> =
+fn render_rows(
+    rows: &[TimelineRow],
+    letters: usize,
+    show: &dyn Fn(TextStyle, &str) -> String,
+) -> Vec<String> {
+    let mut ends: Vec<TimePoint> =
         rows.iter().flat_map(|row| [Some(row.begin), row.end]).flatten().collect();
     ends.sort_unstable();
     ends.dedup();
     let width = rows.iter().map(|row| columns(&row.text)).max().unwrap_or(0);
-    let lines = |(at, row): (usize, &Row)| {
-        let is_fault = row.strokes == FAULT;
+    let lines = |(at, row): (usize, &TimelineRow)| {
+        let is_fault = row.bar_chars == FAULT;
         let gap = " ".repeat(width - columns(&row.text));
-        let text = if is_fault { show(Tone::Fault, &row.text) } else { row.text.clone() };
-        let bar = bar((row.begin, row.end), &ends, row.strokes, letters);
-        let bar = show(if is_fault { Tone::Fault } else { Tone::Faint }, bar.trim_end());
-        let first = format!("{:>2}  {:>7} s  {text}{gap}  {bar}", at + 1, seconds(row.begin.0));
+        let text = if is_fault { show(TextStyle::Fault, &row.text) } else { row.text.clone() };
+        let bar = draw_bar((row.begin, row.end), &ends, row.bar_chars, letters);
+        let bar = show(if is_fault { TextStyle::Fault } else { TextStyle::Faint }, bar.trim_end());
+        let first =
+            format!("{:>2}  {:>7} s  {text}{gap}  {bar}", at + 1, format_seconds(row.begin.0));
         let margin = " ".repeat(TIME_WIDTH);
-        let rest = row.rest.iter().map(|text| format!("{margin}{}", show(Tone::Fault, text)));
+        let rest =
+            row.continuation.iter().map(|text| format!("{margin}{}", show(TextStyle::Fault, text)));
         [first].into_iter().chain(rest).collect::<Vec<_>>()
     };
     rows.iter().enumerate().flat_map(lines).collect()
 }
 
-impl<'a> Scene<'a> {
+impl<'a> RunContext<'a> {
     /// Returns the event with this history index.
     fn event(&self, index: u64) -> Option<&'a Event> {
         let events = &self.history.events;
@@ -221,18 +236,18 @@ impl<'a> Scene<'a> {
         Some(FaultSpan { begin_ns: begin.time, end_ns: end.time })
     }
 
-    fn operations(
+    fn operation_rows(
         &self,
         anomaly: &Anomaly,
         ops: &[&OpRef],
         text_max: usize,
-        show: &dyn Fn(Tone, &str) -> String,
-    ) -> Vec<Row> {
+        show: &dyn Fn(TextStyle, &str) -> String,
+    ) -> Vec<TimelineRow> {
         let who = |op: &&OpRef| {
             let node = self.event(op.invoke).and_then(|event| event.node.as_deref());
             let node = node.map(|node| format!(" → {node}")).unwrap_or_default();
-            let client = show(Tone::Plain, &format!("client {}", op.process.to_edn()));
-            format!("{}{client}{node}", name(anomaly, op))
+            let client = show(TextStyle::Plain, &format!("client {}", op.process.to_edn()));
+            format!("{}{client}{node}", txn_label(anomaly, op))
         };
         let who: Vec<String> = ops.iter().map(who).collect();
         let width = who.iter().map(|who| columns(who)).max().unwrap_or(0);
@@ -244,25 +259,27 @@ impl<'a> Scene<'a> {
                 _ => "",
             };
             let what_max = text_max.saturating_sub(width + 2 + refused.len()).max(3);
-            let what = short(&show(Tone::Plain, &self.what(anomaly, op)), what_max);
-            Row {
+            let what = truncate(&show(TextStyle::Plain, &self.describe_op(anomaly, op)), what_max);
+            TimelineRow {
                 begin: (time(op.invoke), op.invoke + 1),
                 end: (op.outcome != Kind::Info).then(|| (time(op.index), op.index + 1)),
                 text: format!("{who:<width$}  {what}{refused}"),
-                rest: Vec::new(),
-                strokes: OPERATION,
+                continuation: Vec::new(),
+                bar_chars: OPERATION,
             }
         };
         ops.iter().zip(&who).map(row).collect()
     }
 
     /// Describes an operation, omitting the key if the title already names it.
-    fn what(&self, anomaly: &Anomaly, op: &OpRef) -> String {
+    fn describe_op(&self, anomaly: &Anomaly, op: &OpRef) -> String {
         let Some(event) = self.event(op.index) else { return op.text.clone() };
         let has_steps = ["txn", "send", "poll"].contains(&op.f.as_str());
         let steps = event.value.as_list().filter(|_| has_steps);
-        if let Some(steps) = steps.and_then(|list| micro_operations(list, &keys(anomaly))) {
-            return steps + &committed(event, anomaly);
+        if let Some(steps) =
+            steps.and_then(|list| format_micro_operations(list, &anomaly_keys(anomaly)))
+        {
+            return steps + &describe_committed_offset(event, anomaly);
         }
         if event.value.is_nil() && ["acquire", "release"].contains(&op.f.as_str()) {
             return op.f.clone();
@@ -272,13 +289,13 @@ impl<'a> Scene<'a> {
                 let is_bare = op.f == "delete" && value.is_nil();
                 if is_bare { op.f.clone() } else { format!("{} {}", op.f, value.to_edn()) }
             }
-            _ => op.text.clone() + &committed(event, anomaly),
+            _ => op.text.clone() + &describe_committed_offset(event, anomaly),
         }
     }
 }
 
 /// Describes the offset that a log client committed or was assigned for the anomaly's key.
-fn committed(event: &Event, anomaly: &Anomaly) -> String {
+fn describe_committed_offset(event: &Event, anomaly: &Anomaly) -> String {
     let field = event.other.iter().find(|(name, _)| name == "committed");
     let key = anomaly.details.get("key").and_then(Value::as_text);
     match field.zip(key).and_then(|((_, offsets), key)| offsets.get(key)) {
@@ -289,14 +306,14 @@ fn committed(event: &Event, anomaly: &Anomaly) -> String {
 }
 
 /// Returns the keys involved in a transaction anomaly, if known.
-fn keys(anomaly: &Anomaly) -> Vec<&Value> {
+fn anomaly_keys(anomaly: &Anomaly) -> Vec<&Value> {
     let keys = anomaly.edges.iter().filter_map(|edge| edge.key.as_ref());
     keys.chain(anomaly.details.get("key")).collect()
 }
 
 /// Formats a list of micro-operations, such as `read 9: [1 2], append 3 to 9`, or returns `None`
 /// for any other list. Those on keys outside `keys` are elided.
-fn micro_operations(list: &[Value], keys: &[&Value]) -> Option<String> {
+fn format_micro_operations(list: &[Value], keys: &[&Value]) -> Option<String> {
     let step = |step: &Value| {
         let (f, rest) = step.as_list()?.split_first()?;
         if let [Value::Map(polled)] = rest {
@@ -330,7 +347,11 @@ fn micro_operations(list: &[Value], keys: &[&Value]) -> Option<String> {
 
 /// Returns the faults nearest to these operations, ordered by start time. Faults that began after
 /// the last operation ended are ignored.
-fn near<'a>(faults: &'a [Struck], ops: &[FaultSpan], count_max: usize) -> Vec<&'a Struck> {
+fn nearest_faults<'a>(
+    faults: &'a [AppliedFault],
+    ops: &[FaultSpan],
+    count_max: usize,
+) -> Vec<&'a AppliedFault> {
     let last = ops.iter().map(|op| op.end_ns).max().unwrap_or(0);
     let gap = |fault: &FaultSpan| {
         let gap = |op: &FaultSpan| {
@@ -340,10 +361,10 @@ fn near<'a>(faults: &'a [Struck], ops: &[FaultSpan], count_max: usize) -> Vec<&'
         ops.iter().map(gap).min().unwrap_or(u64::MAX)
     };
     let first = ops.iter().map(|op| op.begin_ns).min().unwrap_or(0);
-    let is_near = |fault: &&Struck| {
+    let is_near = |fault: &&AppliedFault| {
         fault.span.begin_ns <= last && fault.span.end_ns.saturating_add(NEAR_NS) >= first
     };
-    let mut near: Vec<&Struck> = faults.iter().filter(is_near).collect();
+    let mut near: Vec<&AppliedFault> = faults.iter().filter(is_near).collect();
     let mut count_max = count_max;
     if near.is_empty() {
         near.extend(faults.iter().filter(|fault| fault.span.end_ns < first));
@@ -355,12 +376,12 @@ fn near<'a>(faults: &'a [Struck], ops: &[FaultSpan], count_max: usize) -> Vec<&'
     near
 }
 
-impl Struck {
-    fn row(&self, text_max: usize, show: &dyn Fn(Tone, &str) -> String) -> Row {
+impl AppliedFault {
+    fn to_row(&self, text_max: usize, show: &dyn Fn(TextStyle, &str) -> String) -> TimelineRow {
         let FaultSpan { begin_ns, end_ns } = self.span;
         let end = (end_ns != u64::MAX).then_some((end_ns, 0));
-        let text = format!("⚡ {}", show(Tone::Plain, &self.text));
-        let mut lines = wrapped(&text, text_max - 1, "   ");
+        let text = format!("⚡ {}", show(TextStyle::Plain, &self.text));
+        let mut lines = wrap_text(&text, text_max - 1, "   ");
         if lines.len() > FAULT_LINES_MAX {
             lines.truncate(FAULT_LINES_MAX);
             lines[FAULT_LINES_MAX - 1] = "   … (see plan.json)".to_owned();
@@ -370,7 +391,7 @@ impl Struck {
             *line = line.chars().take(text_max - 2).chain(['…']).collect();
         }
         if end.is_some() {
-            let until = format!("until {} s", seconds(end_ns));
+            let until = format!("until {} s", format_seconds(end_ns));
             match lines.last_mut() {
                 Some(last) if columns(last) + 1 + until.len() <= text_max => {
                     last.push_str(&format!(" {until}"));
@@ -378,18 +399,24 @@ impl Struck {
                 _ => lines.push(format!("   {until}")),
             }
         }
-        let rest = lines.split_off(1);
-        Row { begin: (begin_ns, 0), end, text: lines.concat(), rest, strokes: FAULT }
+        let continuation = lines.split_off(1);
+        TimelineRow {
+            begin: (begin_ns, 0),
+            end,
+            text: lines.concat(),
+            continuation,
+            bar_chars: FAULT,
+        }
     }
 }
 
-fn seconds(time_ns: u64) -> String {
+fn format_seconds(time_ns: u64) -> String {
     let ms = time_ns / 1_000_000;
     format!("{}.{:03}", ms / 1_000, ms % 1_000)
 }
 
 /// Capitalizes `text` and ends it with a period.
-fn sentence(text: &str) -> String {
+fn to_sentence(text: &str) -> String {
     let mut chars = text.chars();
     let first = chars.next().map(|first| first.to_uppercase().to_string()).unwrap_or_default();
     format!("{first}{}.", chars.as_str().trim_end_matches('.'))

@@ -8,12 +8,12 @@
 
 use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
-use crate::base::intern::{FixedMap, Interner};
-use crate::engines::isolation::{Fate, NONE, number};
+use crate::base::intern::{DeterministicMap, Interner};
+use crate::engines::isolation::{NONE, TxnOutcome, to_u32};
 
 /// The kind of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Act {
+pub(super) enum OpKind {
     /// Sends or polls messages.
     Moves,
     /// Sets the keys that the process polls from now on: `assign` or `subscribe`.
@@ -56,8 +56,8 @@ pub(super) struct DuplicateSend {
 pub(super) struct Columns<'h> {
     /// In order of invocation.
     pub ops: Vec<Operation<'h>>,
-    pub acts: Vec<Act>,
-    pub fates: Vec<Fate>,
+    pub acts: Vec<OpKind>,
+    pub fates: Vec<TxnOutcome>,
     /// Offset of each operation's first step, followed by the total count.
     first_step: Vec<u32>,
     pub steps: Vec<Step>,
@@ -70,23 +70,23 @@ pub(super) struct Columns<'h> {
     /// Whether any operation is so malformed that its sends are unknown.
     pub is_unreadable: bool,
     pub problems: Vec<Problem>,
-    by_value: FixedMap<(u32, &'h Value), u32>,
+    by_value: DeterministicMap<(u32, &'h Value), u32>,
 }
 
 /// The syntactic form of a micro-operation in the history.
-enum Shape<'h> {
+enum MicroOpShape<'h> {
     Send { key: &'h Value, value: &'h Value },
     Poll(Vec<(&'h Value, &'h [Value])>),
     Strange,
 }
 
-impl<'h> Shape<'h> {
-    fn of(mop: &'h Value) -> Self {
+impl<'h> MicroOpShape<'h> {
+    fn parse(mop: &'h Value) -> Self {
         match mop.as_list() {
             Some([f, key, value]) if f.as_text() == Some("send") => Self::Send { key, value },
             Some([f]) if f.as_text() == Some("poll") => Self::Poll(Vec::new()),
             Some([f, polled]) if f.as_text() == Some("poll") => {
-                polled_by_key(polled).map_or(Self::Strange, Self::Poll)
+                parse_poll_result(polled).map_or(Self::Strange, Self::Poll)
             }
             _ => Self::Strange,
         }
@@ -94,21 +94,21 @@ impl<'h> Shape<'h> {
 }
 
 /// Validates the offset-value pairs polled from one key.
-fn of_key<'h>(key: &'h Value, list: &'h Value) -> Option<(&'h Value, &'h [Value])> {
+fn validate_polled_pairs<'h>(key: &'h Value, list: &'h Value) -> Option<(&'h Value, &'h [Value])> {
     let list = list.as_list()?;
-    list.iter().all(|pair| offset_and_value(pair).is_some()).then_some((key, list))
+    list.iter().all(|pair| parse_offset_and_value(pair).is_some()).then_some((key, list))
 }
 
 /// Parses the result of a poll, preserving the order of keys.
-fn polled_by_key(polled: &Value) -> Option<Vec<(&Value, &[Value])>> {
+fn parse_poll_result(polled: &Value) -> Option<Vec<(&Value, &[Value])>> {
     if polled.is_nil() {
         return Some(Vec::new());
     }
-    polled.as_pairs()?.into_iter().map(|(key, list)| of_key(key, list)).collect()
+    polled.as_pairs()?.into_iter().map(|(key, list)| validate_polled_pairs(key, list)).collect()
 }
 
 /// Parses an `[offset, value]` pair. The offset may be nil.
-fn offset_and_value(pair: &Value) -> Option<(Option<u64>, &Value)> {
+fn parse_offset_and_value(pair: &Value) -> Option<(Option<u64>, &Value)> {
     let (offset, value) = pair.as_pair()?;
     match offset {
         Value::Nil => Some((None, value)),
@@ -118,30 +118,30 @@ fn offset_and_value(pair: &Value) -> Option<(Option<u64>, &Value)> {
 
 impl<'h> Columns<'h> {
     /// Builds the columns from the clients' operations.
-    pub(super) fn of(operations: &[Operation<'h>]) -> Self {
+    pub(super) fn from_operations(operations: &[Operation<'h>]) -> Self {
         let mut all = Self { first_step: vec![0], ..Self::default() };
         for operation in operations {
             match operation.f() {
                 "send" | "poll" | "txn" => all.add(operation),
-                "assign" | "subscribe" => all.add_without_steps(operation, Act::Assigns),
-                _ => all.add_without_steps(operation, Act::Other),
+                "assign" | "subscribe" => all.add_without_steps(operation, OpKind::Assigns),
+                _ => all.add_without_steps(operation, OpKind::Other),
             }
         }
         all
     }
 
     /// Returns the steps of an operation.
-    pub(super) fn steps_of(&self, op: u32) -> &[Step] {
+    pub(super) fn op_steps(&self, op: u32) -> &[Step] {
         let (from, to) = (self.first_step[op as usize], self.first_step[op as usize + 1]);
         &self.steps[from as usize..to as usize]
     }
 
     /// Returns every step, paired with its operation.
     pub(super) fn all_steps(&self) -> impl Iterator<Item = (u32, Step)> {
-        (0..number(self.ops.len())).flat_map(|op| self.steps_of(op).iter().map(move |s| (op, *s)))
+        (0..to_u32(self.ops.len())).flat_map(|op| self.op_steps(op).iter().map(move |s| (op, *s)))
     }
 
-    pub(super) fn keys_count(&self) -> usize {
+    pub(super) fn key_count(&self) -> usize {
         self.keys.len()
     }
 
@@ -150,66 +150,68 @@ impl<'h> Columns<'h> {
     }
 
     /// Returns the number of a key, if it appears in any send or poll.
-    pub(super) fn key_number(&self, name: &Value) -> Option<u32> {
-        self.keys.known(name)
+    pub(super) fn key_id(&self, name: &Value) -> Option<u32> {
+        self.keys.get(name)
     }
 
     /// Returns the outcome of the operation that sent a message, if there is one.
-    pub(super) fn writer_fate(&self, message: u32) -> Option<Fate> {
+    pub(super) fn sender_outcome(&self, message: u32) -> Option<TxnOutcome> {
         let writer = self.messages[message as usize].writer;
         (writer != NONE).then(|| self.fates[writer as usize])
     }
 
     /// Returns whether an operation definitely took effect: either it succeeded, or a successful
     /// operation polled one of its messages.
-    pub(super) fn is_proven(&self, op: u32) -> bool {
+    pub(super) fn has_taken_effect(&self, op: u32) -> bool {
         let is_read = |step: &Step| {
             let message = &self.messages[step.message as usize];
             step.is_send && message.writer == op && message.reader != NONE
         };
         match self.fates[op as usize] {
-            Fate::Ok => true,
-            Fate::Unknown => self.steps_of(op).iter().any(is_read),
-            Fate::Failed => false,
+            TxnOutcome::Ok => true,
+            TxnOutcome::Unknown => self.op_steps(op).iter().any(is_read),
+            TxnOutcome::Failed => false,
         }
     }
 
-    fn add_without_steps(&mut self, operation: &Operation<'h>, act: Act) {
+    fn add_without_steps(&mut self, operation: &Operation<'h>, act: OpKind) {
         self.ops.push(*operation);
         self.acts.push(act);
-        self.fates.push(fate_of(operation));
-        self.first_step.push(number(self.steps.len()));
+        self.fates.push(op_outcome(operation));
+        self.first_step.push(to_u32(self.steps.len()));
     }
 
     fn add(&mut self, operation: &Operation<'h>) {
-        let op = number(self.ops.len());
+        let op = to_u32(self.ops.len());
         let begun = operation.invocation.value.as_list();
         let answered = operation.completion.and_then(|completion| completion.value.as_list());
         // Without an invocation, the only event holds the response.
         let (asked, answered) =
             if operation.has_invocation() { (begun, answered) } else { (None, begun) };
-        let mut fate = fate_of(operation);
-        let shapes: Vec<Shape<'h>> =
-            answered.or(asked).unwrap_or_default().iter().map(Shape::of).collect();
-        let is_strange = |shape: &Shape<'_>| matches!(shape, Shape::Strange);
+        let mut fate = op_outcome(operation);
+        let shapes: Vec<MicroOpShape<'h>> =
+            answered.or(asked).unwrap_or_default().iter().map(MicroOpShape::parse).collect();
+        let is_strange = |shape: &MicroOpShape<'_>| matches!(shape, MicroOpShape::Strange);
         let has_none = answered.or(asked).is_none() || shapes.iter().any(is_strange);
         self.is_unreadable |= has_none;
-        if has_none || (fate == Fate::Ok && answered.is_none()) {
-            self.problem(operation);
-            fate = if fate == Fate::Ok { Fate::Unknown } else { fate };
+        if has_none || (fate == TxnOutcome::Ok && answered.is_none()) {
+            self.report_malformed(operation);
+            fate = if fate == TxnOutcome::Ok { TxnOutcome::Unknown } else { fate };
         }
         self.ops.push(*operation);
-        self.acts.push(Act::Moves);
+        self.acts.push(OpKind::Moves);
         self.fates.push(fate);
         let mut agrees = asked.is_none_or(|asked| asked.len() == shapes.len());
         for (shape, mop) in shapes.into_iter().zip(0..) {
-            let asked = asked.and_then(|asked| asked.get(mop)).map(Shape::of);
-            let mop = number(mop);
+            let asked = asked.and_then(|asked| asked.get(mop)).map(MicroOpShape::parse);
+            let mop = to_u32(mop);
             match (shape, asked) {
-                (Shape::Send { key, value }, asked) => {
+                (MicroOpShape::Send { key, value }, asked) => {
                     let (offset, value) = match asked {
-                        Some(Shape::Send { key: asked_key, value: asked }) if asked_key == key => {
-                            match offset_and_value(value) {
+                        Some(MicroOpShape::Send { key: asked_key, value: asked })
+                            if asked_key == key =>
+                        {
+                            match parse_offset_and_value(value) {
                                 _ if value == asked => (None, value),
                                 Some((offset, value)) if value == asked => (offset, value),
                                 _ => {
@@ -220,30 +222,37 @@ impl<'h> Columns<'h> {
                         }
                         asked => {
                             agrees &= asked.is_none();
-                            offset_and_value(value).unwrap_or((None, value))
+                            parse_offset_and_value(value).unwrap_or((None, value))
                         }
                     };
-                    self.send(op, key, value, offset, mop);
+                    self.record_send(op, key, value, offset, mop);
                 }
-                (Shape::Poll(polled), asked) => {
-                    agrees &= matches!(asked, None | Some(Shape::Poll(_)));
+                (MicroOpShape::Poll(polled), asked) => {
+                    agrees &= matches!(asked, None | Some(MicroOpShape::Poll(_)));
                     for (key, list) in polled {
-                        self.poll(op, key, list, mop);
+                        self.record_poll(op, key, list, mop);
                     }
                 }
-                (Shape::Strange, _) => {}
+                (MicroOpShape::Strange, _) => {}
             }
         }
-        if fate == Fate::Ok && !agrees {
+        if fate == TxnOutcome::Ok && !agrees {
             self.mismatches.push(op);
         }
-        self.first_step.push(number(self.steps.len()));
+        self.first_step.push(to_u32(self.steps.len()));
     }
 
-    fn send(&mut self, op: u32, key: &'h Value, value: &'h Value, offset: Option<u64>, mop: u32) {
-        let key = self.keys.id(key);
-        let message = self.message(key, value);
-        let has_failed = |op: u32| self.fates[op as usize] == Fate::Failed;
+    fn record_send(
+        &mut self,
+        op: u32,
+        key: &'h Value,
+        value: &'h Value,
+        offset: Option<u64>,
+        mop: u32,
+    ) {
+        let key = self.keys.intern(key);
+        let message = self.intern_message(key, value);
+        let has_failed = |op: u32| self.fates[op as usize] == TxnOutcome::Failed;
         let known = self.messages[message as usize].writer;
         if known == NONE || has_failed(known) && !has_failed(op) {
             self.messages[message as usize].writer = op;
@@ -253,11 +262,11 @@ impl<'h> Columns<'h> {
         self.steps.push(Step { message, offset, is_send: true, mop });
     }
 
-    fn poll(&mut self, op: u32, key: &'h Value, list: &'h [Value], mop: u32) {
-        let key = self.keys.id(key);
-        let is_ok = self.fates[op as usize] == Fate::Ok;
-        for (offset, value) in list.iter().filter_map(offset_and_value) {
-            let message = self.message(key, value);
+    fn record_poll(&mut self, op: u32, key: &'h Value, list: &'h [Value], mop: u32) {
+        let key = self.keys.intern(key);
+        let is_ok = self.fates[op as usize] == TxnOutcome::Ok;
+        for (offset, value) in list.iter().filter_map(parse_offset_and_value) {
+            let message = self.intern_message(key, value);
             let known = &mut self.messages[message as usize];
             known.poller = known.poller.min(op);
             if is_ok {
@@ -267,8 +276,8 @@ impl<'h> Columns<'h> {
         }
     }
 
-    fn message(&mut self, key: u32, value: &'h Value) -> u32 {
-        let next = number(self.messages.len());
+    fn intern_message(&mut self, key: u32, value: &'h Value) -> u32 {
+        let next = to_u32(self.messages.len());
         let message = *self.by_value.entry((key, value)).or_insert(next);
         if message == next {
             let message = Message { key, value, writer: NONE, reader: NONE, poller: NONE };
@@ -277,20 +286,20 @@ impl<'h> Columns<'h> {
         message
     }
 
-    fn problem(&mut self, operation: &Operation<'h>) {
+    fn report_malformed(&mut self, operation: &Operation<'h>) {
         if self.problems.len() < PROBLEMS_MAX {
             let hint = "expected a list of steps, such as [[\"send\",\"k\",5]] with the response \
                  [[\"send\",\"k\",[0,5]]], or [[\"poll\"]] with the response \
                  [[\"poll\",{\"k\":[[0,5]]}]], where 0 is the offset";
-            self.problems.push(operation.misfit(hint));
+            self.problems.push(operation.shape_problem(hint));
         }
     }
 }
 
-fn fate_of(operation: &Operation<'_>) -> Fate {
+fn op_outcome(operation: &Operation<'_>) -> TxnOutcome {
     match operation.outcome() {
-        Kind::Ok => Fate::Ok,
-        Kind::Fail => Fate::Failed,
-        Kind::Info | Kind::Invoke => Fate::Unknown,
+        Kind::Ok => TxnOutcome::Ok,
+        Kind::Fail => TxnOutcome::Failed,
+        Kind::Info | Kind::Invoke => TxnOutcome::Unknown,
     }
 }

@@ -7,53 +7,62 @@ use squall_history::Value;
 
 use super::Options;
 use super::columns::Columns;
-use super::orders::Orders;
+use super::orders::OffsetOrders;
 use super::report::Reporter;
 use crate::base::anomaly::{Anomaly, Edge, EdgeKind, OPS_MAX};
 use crate::base::sort;
-use crate::engines::isolation::cycles::{self, Cycle, Cycles};
-use crate::engines::isolation::graph::{Arc, Clock, Graph, Times, WR, WW};
-use crate::engines::isolation::{Fate, NONE, number};
+use crate::engines::isolation::cycles::{self, Cycle, CycleSearchResult};
+use crate::engines::isolation::graph::{Graph, GraphArc, TimeEdges, TimeOrder, WR, WW};
+use crate::engines::isolation::{NONE, TxnOutcome, to_u32};
 
 /// Searches for cycles. Returns `None` if the graph would be too large.
-pub(super) fn find(columns: &Columns<'_>, orders: &Orders, options: &Options) -> Option<Cycles> {
-    let clock = if options.is_realtime { Clock::Realtime } else { Clock::Process };
-    let times = Times::of(&columns.ops, &columns.fates, clock);
+pub(super) fn find_cycles(
+    columns: &Columns<'_>,
+    orders: &OffsetOrders,
+    options: &Options,
+) -> Option<CycleSearchResult> {
+    let clock = if options.is_realtime { TimeOrder::Realtime } else { TimeOrder::Process };
+    let times = TimeEdges::new(&columns.ops, &columns.fates, clock);
     let vertices_count = columns.ops.len() + times.barriers_count as usize;
-    let graph = Graph::of(vertices_count, options.edges_max, |emit| {
+    let graph = Graph::from_arcs(vertices_count, options.edges_max, |emit| {
         emit_read_edges(columns, emit);
         if options.ww_deps {
             emit_order_edges(columns, orders, emit);
         }
         times.emit(emit);
     })?;
-    let mut found = cycles::find(&graph, columns.ops.len(), options.steps_max);
+    let mut found = cycles::find_cycles(&graph, columns.ops.len(), options.steps_max);
     let key = |cycle: &Cycle| (cycle.steps.len(), cycle.steps.clone());
     sort::by_key(&mut found.list[..], key);
     Some(found)
 }
 
 /// Emits an edge from each message's sender to every successful operation that polled it.
-fn emit_read_edges(columns: &Columns<'_>, emit: &mut dyn FnMut(u32, Arc)) {
+fn emit_read_edges(columns: &Columns<'_>, emit: &mut dyn FnMut(u32, GraphArc)) {
     for (op, step) in columns.all_steps().filter(|(_, step)| !step.is_send) {
         let writer = possible_writer(columns, step.message);
         if let Some(writer) = writer.filter(|&writer| writer != op)
-            && columns.fates[op as usize] == Fate::Ok
+            && columns.fates[op as usize] == TxnOutcome::Ok
         {
-            emit(writer, Arc { to: op, kinds: WR });
+            emit(writer, GraphArc { to: op, kinds: WR });
         }
     }
 }
 
 /// Emits an edge from the sender of each message to the sender of the next one in its key.
-fn emit_order_edges(columns: &Columns<'_>, orders: &Orders, emit: &mut dyn FnMut(u32, Arc)) {
-    for key in 0..number(columns.keys_count()) {
-        for index in 1..orders.len(key) {
-            let at = |index: u32| possible_writer(columns, orders.at(key, index)[0].message);
+fn emit_order_edges(
+    columns: &Columns<'_>,
+    orders: &OffsetOrders,
+    emit: &mut dyn FnMut(u32, GraphArc),
+) {
+    for key in 0..to_u32(columns.key_count()) {
+        for index in 1..orders.offset_count(key) {
+            let at =
+                |index: u32| possible_writer(columns, orders.entries_at(key, index)[0].message);
             if let (Some(from), Some(to)) = (at(index - 1), at(index))
                 && from != to
             {
-                emit(from, Arc { to, kinds: WW });
+                emit(from, GraphArc { to, kinds: WW });
             }
         }
     }
@@ -61,23 +70,23 @@ fn emit_order_edges(columns: &Columns<'_>, orders: &Orders, emit: &mut dyn FnMut
 
 fn possible_writer(columns: &Columns<'_>, message: u32) -> Option<u32> {
     let writer = columns.messages[message as usize].writer;
-    (writer != NONE && columns.fates[writer as usize] != Fate::Failed).then_some(writer)
+    (writer != NONE && columns.fates[writer as usize] != TxnOutcome::Failed).then_some(writer)
 }
 
 impl Reporter<'_, '_> {
     /// Builds the anomaly for a cycle.
-    pub(super) fn cycle(&self, cycle: &Cycle) -> Anomaly {
+    pub(super) fn cycle_anomaly(&self, cycle: &Cycle) -> Anomaly {
         let next = cycle.steps.iter().cycle().skip(1);
         let mut edges = Vec::new();
         for ((from, &(a, kind)), &(b, _)) in cycle.steps.iter().enumerate().zip(next) {
             let to = (from + 1) % cycle.steps.len();
-            edges.push(self.edge((from, a), (to, b), kind));
+            edges.push(self.build_edge((from, a), (to, b), kind));
         }
-        let ops = cycle.steps.iter().take(OPS_MAX).map(|&(op, _)| self.op(op));
+        let ops = cycle.steps.iter().take(OPS_MAX).map(|&(op, _)| self.op_ref(op));
         let first = cycle.steps.iter().chain(cycle.steps.first());
         let event =
             |&(op, _): &(u32, EdgeKind)| self.columns.ops[op as usize].last_event().to_value();
-        let steps = edges.iter().map(step).collect();
+        let steps = edges.iter().map(edge_to_value).collect();
         let details = Value::record([
             ("type", Value::keyword(cycle.class.name)),
             ("cycle", first.map(event).collect()),
@@ -87,11 +96,11 @@ impl Reporter<'_, '_> {
         let title = match (cycle.steps.len(), edges.iter().find(|edge| edge.kind == EdgeKind::Wr)) {
             (2, Some(wr)) if edge_kinds.contains(&EdgeKind::Realtime) => {
                 let (writer, reader) = (wr.from + 1, wr.to + 1);
-                let value = text(&wr.value);
+                let value = format_value(&wr.value);
                 format!(
                     "T{reader} polled {value} from key {} and finished before its sender, \
                      T{writer}, began",
-                    text(&wr.key)
+                    format_value(&wr.key)
                 )
             }
             (count, _) => {
@@ -112,11 +121,11 @@ impl Reporter<'_, '_> {
         Anomaly::new(cycle.class, title, ops.collect()).with_edges(edges).with_details(details)
     }
 
-    fn edge(&self, (from, a): (usize, u32), (to, b): (usize, u32), kind: EdgeKind) -> Edge {
+    fn build_edge(&self, (from, a): (usize, u32), (to, b): (usize, u32), kind: EdgeKind) -> Edge {
         let (a_name, b_name) = (format!("T{}", from + 1), format!("T{}", to + 1));
         let columns = self.columns;
         let sent = |op: u32, message: u32| {
-            let mut steps = columns.steps_of(op).iter();
+            let mut steps = columns.op_steps(op).iter();
             steps.find(|step| step.is_send && step.message == message).map(|step| step.mop)
         };
         let mut edge = Edge {
@@ -132,7 +141,7 @@ impl Reporter<'_, '_> {
         match kind {
             EdgeKind::Wr | EdgeKind::Rw => {
                 let is_it = |message: u32| columns.messages[message as usize].writer == a;
-                let mut steps = columns.steps_of(b).iter();
+                let mut steps = columns.op_steps(b).iter();
                 let polled = steps.find(|step| !step.is_send && is_it(step.message));
                 if let Some(polled) = polled {
                     let (key, value) = self.key_and_value(polled.message);
@@ -150,10 +159,10 @@ impl Reporter<'_, '_> {
                 let before = |message: u32| {
                     let key = columns.messages[message as usize].key;
                     let index = self.orders.first_index(message)?.checked_sub(1)?;
-                    let before = self.orders.at(key, index)[0].message;
+                    let before = self.orders.entries_at(key, index)[0].message;
                     (columns.messages[before as usize].writer == a).then_some(before)
                 };
-                let mut steps = columns.steps_of(b).iter().filter(|step| step.is_send);
+                let mut steps = columns.op_steps(b).iter().filter(|step| step.is_send);
                 let pair = steps.find_map(|step| Some((before(step.message)?, step)));
                 if let Some((before, step)) = pair {
                     let (key, value) = self.key_and_value(before);
@@ -179,7 +188,7 @@ impl Reporter<'_, '_> {
     }
 }
 
-fn step(edge: &Edge) -> Value {
+fn edge_to_value(edge: &Edge) -> Value {
     let mop = |mop: Option<u32>| mop.map(|mop| Value::uint(mop.into()));
     let known = [
         ("type", Some(Value::keyword(edge.kind.as_str()))),
@@ -191,6 +200,6 @@ fn step(edge: &Edge) -> Value {
     Value::record(known.into_iter().filter_map(|(name, value)| Some((name, value?))))
 }
 
-fn text(value: &Option<Value>) -> String {
+fn format_value(value: &Option<Value>) -> String {
     value.as_ref().map_or_else(String::new, Value::to_edn)
 }

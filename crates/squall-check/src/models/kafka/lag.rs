@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use squall_history::{Process, Value};
 
-use super::columns::{Act, Columns};
-use super::walks::assigned;
+use super::columns::{Columns, OpKind};
+use super::jumps::parse_assignment;
 use crate::base::sort;
-use crate::engines::isolation::Fate;
+use crate::engines::isolation::TxnOutcome;
 
 /// The worst lag in a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,14 +26,14 @@ pub(super) struct Lag {
 
 /// For each key, pairs of a time and the highest offset known to exist by then. Both are strictly
 /// increasing.
-struct Known(Vec<Vec<(u64, u64)>>);
+struct HighWatermarks(Vec<Vec<(u64, u64)>>);
 
-impl Known {
-    fn of(columns: &Columns<'_>) -> Self {
-        let mut known: Vec<Vec<(u64, u64)>> = vec![Vec::new(); columns.keys_count()];
+impl HighWatermarks {
+    fn from_columns(columns: &Columns<'_>) -> Self {
+        let mut known: Vec<Vec<(u64, u64)>> = vec![Vec::new(); columns.key_count()];
         for (op, step) in columns.all_steps() {
             let completion = columns.ops[op as usize].completion;
-            if columns.fates[op as usize] != Fate::Failed
+            if columns.fates[op as usize] != TxnOutcome::Failed
                 && let (Some(completion), Some(offset)) = (completion, step.offset)
             {
                 let key = columns.messages[step.message as usize].key;
@@ -53,7 +53,7 @@ impl Known {
     }
 
     /// Returns the earliest time at which an offset higher than `seen` was known to exist.
-    fn expired(&self, key: u32, seen: Option<u64>) -> Option<u64> {
+    fn superseded_at(&self, key: u32, seen: Option<u64>) -> Option<u64> {
         let high_water_marks = &self.0[key as usize];
         let place = high_water_marks.partition_point(|&(_, offset)| Some(offset) <= seen);
         high_water_marks.get(place).map(|&(time, _)| time)
@@ -61,19 +61,19 @@ impl Known {
 }
 
 /// The highest offset that a process has seen on each key.
-type Seen = BTreeMap<u32, Option<u64>>;
+type SeenOffsets = BTreeMap<u32, Option<u64>>;
 
 #[derive(Default)]
 struct Reader {
-    seen: Seen,
+    seen: SeenOffsets,
     /// Invocation time of the process's last successful poll.
     polled_ns: Option<u64>,
 }
 
 /// Returns the worst lag of all polls, or `None` if no process polled a key assigned to it.
-pub(super) fn worst(columns: &Columns<'_>) -> Option<Lag> {
+pub(super) fn worst_lag(columns: &Columns<'_>) -> Option<Lag> {
     let mut worst: Option<Lag> = None;
-    each(columns, &mut |behind| {
+    for_each_lag(columns, &mut |behind| {
         if worst.as_ref().is_none_or(|worst| worst.lag_ns < behind.lag_ns) {
             let PollLag { lag_ns, time_ns, process, key } = behind;
             worst = Some(Lag { lag_ns, time_ns, process: process.to_value(), key });
@@ -83,8 +83,8 @@ pub(super) fn worst(columns: &Columns<'_>) -> Option<Lag> {
 }
 
 /// Reports the lag of the last poll before each new message.
-pub(super) fn each(columns: &Columns<'_>, emit: &mut dyn FnMut(PollLag<'_>)) {
-    let mut lags = Lags { known: Known::of(columns), emit };
+pub(super) fn for_each_lag(columns: &Columns<'_>, emit: &mut dyn FnMut(PollLag<'_>)) {
+    let mut lags = LagEmitter { watermarks: HighWatermarks::from_columns(columns), emit };
     let mut readers: BTreeMap<&Process, Reader> = BTreeMap::new();
     for (op, act) in (0..).zip(&columns.acts) {
         let operation = &columns.ops[op as usize];
@@ -92,8 +92,8 @@ pub(super) fn each(columns: &Columns<'_>, emit: &mut dyn FnMut(PollLag<'_>)) {
         let process = &operation.invocation.process;
         let reader = readers.entry(process).or_default();
         match act {
-            Act::Moves if fate == Fate::Ok => {
-                let polled = columns.steps_of(op).iter().filter(|step| !step.is_send);
+            OpKind::Moves if fate == TxnOutcome::Ok => {
+                let polled = columns.op_steps(op).iter().filter(|step| !step.is_send);
                 for step in polled {
                     let key = columns.messages[step.message as usize].key;
                     let seen = reader.seen.get(&key).copied().flatten();
@@ -111,17 +111,17 @@ pub(super) fn each(columns: &Columns<'_>, emit: &mut dyn FnMut(PollLag<'_>)) {
                     reader.polled_ns = Some(operation.invocation.time);
                 }
             }
-            Act::Assigns if fate != Fate::Failed => {
+            OpKind::Assigns if fate != TxnOutcome::Failed => {
                 for key in reader.seen.keys() {
                     lags.emit(process, *key, reader);
                 }
-                let (keys, goes_back) = assigned(columns, operation);
+                let (keys, goes_back) = parse_assignment(columns, operation);
                 let seen = |key: u32| reader.seen.get(&key).copied().flatten();
                 let seen = |key: u32| (key, if goes_back { None } else { seen(key) });
                 let seen = keys.into_iter().map(seen).collect();
                 *reader = Reader { seen, polled_ns: None };
             }
-            Act::Moves | Act::Assigns | Act::Other => {}
+            OpKind::Moves | OpKind::Assigns | OpKind::Other => {}
         }
     }
     for (process, reader) in &readers {
@@ -141,19 +141,19 @@ pub(super) struct PollLag<'p> {
     pub key: u32,
 }
 
-struct Lags<'t> {
-    known: Known,
+struct LagEmitter<'t> {
+    watermarks: HighWatermarks,
     emit: &'t mut dyn FnMut(PollLag<'_>),
 }
 
-impl Lags<'_> {
+impl LagEmitter<'_> {
     /// Reports the lag of the reader's last poll, which returned nothing beyond its current
     /// position on `key`.
     fn emit(&mut self, process: &Process, key: u32, reader: &Reader) {
         let (Some(polled_ns), Some(&seen)) = (reader.polled_ns, reader.seen.get(&key)) else {
             return;
         };
-        let expired = self.known.expired(key, seen);
+        let expired = self.watermarks.superseded_at(key, seen);
         let lag_ns = expired.map_or(0, |expired| polled_ns.saturating_sub(expired));
         (self.emit)(PollLag { lag_ns, time_ns: polled_ns, process, key });
     }

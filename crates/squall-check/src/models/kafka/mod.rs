@@ -22,9 +22,9 @@
 //! | `int-nonmonotonic-send`, `int-send-skip` | a lower offset or a gap in one operation | 2 |
 //! | `G1c`, `G1c-process`, `G1c-realtime` | cycles of sends and polls (`cycles.rs`) | 3 |
 //! | `G0`, `G0-process`, `G0-realtime` | cycles of sends, with [`Options::ww_deps`] | 4 |
-//! | `unseen` | acknowledged, but never polled | 5 |
-//! | `committed-regression` | a committed offset is forgotten (`committed.rs`) | |
-//! | `committed-phantom` | a listed offset is ahead of every commit (`committed.rs`) | |
+//! | `summarize_unpolled` | acknowledged, but never polled | 5 |
+//! | `committed-regression` | a committed offset is forgotten (`committed_offsets.rs`) | |
+//! | `committed-phantom` | a listed offset is ahead of every commit (`committed_offsets.rs`) | |
 //!
 //! Notes: (1) Reported but allowed if any process subscribed, because keys may then be reassigned.
 //! (2) A gap within a send is reported but allowed. (3) Reported but allowed if
@@ -49,19 +49,19 @@ mod orders;
 
 mod findings;
 
-mod walks;
+mod jumps;
 
 mod cycles;
 
-mod committed;
+mod committed_offsets;
 
 mod lag;
 
-mod course;
+mod stats;
 
 mod report;
 
-mod ties;
+mod dependencies;
 
 use std::collections::BTreeSet;
 
@@ -73,13 +73,15 @@ use crate::base::anomaly::{
 };
 use crate::base::sort;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
-use crate::engines::isolation::Fate;
-use columns::{Act, Columns, DuplicateSend};
-use orders::Orders;
+use crate::engines::isolation::TxnOutcome;
+use columns::{Columns, DuplicateSend, OpKind};
+pub(crate) use dependencies::data_flow;
+use orders::OffsetOrders;
 use report::{Findings, Reporter};
-pub(crate) use ties::traffic;
 
-pub use course::{Behind, Course, Log, Sight, course, logs, suspects};
+pub use stats::{
+    DeliveryStats, LagSample, Log, ObservedMessage, anomalous_keys, delivery_stats, logs,
+};
 
 /// Maximum number of entries in `:info-txn-causes`.
 const CAUSES_MAX: usize = 32;
@@ -112,27 +114,27 @@ impl Default for Options {
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
-    let mut columns = Columns::of(&operations.list);
+    let mut columns = Columns::from_operations(&operations.list);
     let mut problems = operations.problems;
     problems.append(&mut columns.problems);
-    judge(&columns, options, history.is_whole()).capped_by(problems)
+    check_columns(&columns, options, history.is_complete()).with_problems(problems)
 }
 
-fn judge(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
+fn check_columns(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
     if let Some(twice) = &columns.twice {
-        return undecided(values_not_unique(columns, twice));
+        return unknown_outcome(duplicate_send_reason(columns, twice));
     }
-    let orders = Orders::of(columns);
+    let orders = OffsetOrders::from_columns(columns);
     let mut found = Findings::default();
-    findings::find(columns, &orders, &mut found);
-    let Some(cycles) = cycles::find(columns, &orders, options) else {
-        return undecided(too_many_edges(options));
+    findings::find_anomalies(columns, &orders, &mut found);
+    let Some(cycles) = cycles::find_cycles(columns, &orders, options) else {
+        return unknown_outcome(too_many_edges_reason(options));
     };
     let reporter = Reporter { columns, orders: &orders };
     let classes: BTreeSet<&str> = cycles.list.iter().map(|cycle| cycle.class.name).collect();
     for name in classes {
         let list: Vec<_> = cycles.list.iter().filter(|cycle| cycle.class.name == name).collect();
-        found.add_cases(list[0].class, &list, |cycle| reporter.cycle(cycle));
+        found.add_cases(list[0].class, &list, |cycle| reporter.cycle_anomaly(cycle));
     }
     let has_end = columns.ops.iter().any(squall_history::Operation::is_final);
     let is_subscribed = columns.ops.iter().any(|op| op.f() == "subscribe");
@@ -149,15 +151,15 @@ fn judge(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
     let is_broken = found.rows.iter().any(|(class, ..)| is_bad(class));
     let (verdict, reason) = if is_broken {
         (Verdict::Broken, None)
-    } else if let Some(reason) = idle(columns) {
+    } else if let Some(reason) = not_exercised_reason(columns) {
         (Verdict::NotExercised, Some(reason))
     } else if cycles.is_exhausted {
-        (Verdict::Unknown, Some(exhausted(options)))
+        (Verdict::Unknown, Some(budget_exhausted_reason(options)))
     } else if !is_whole {
         let text = "the run ended early, so the missing messages might still have arrived";
         let how = "let the run finish, or shorten its time limit";
         (Verdict::Unknown, Some(Reason::new(ReasonCode::Undecided, text, how)))
-    } else if found.has(&UNSEEN) {
+    } else if found.contains(&UNSEEN) {
         let text =
             "some acknowledged messages were never polled, and the history has no final phase";
         let how =
@@ -166,7 +168,7 @@ fn judge(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
     } else {
         (Verdict::Held, None)
     };
-    let pairs = pairs(columns, &found, is_bad);
+    let pairs = result_fields(columns, &found, is_bad);
     let mut outcome = Outcome::new(verdict, pairs);
     outcome.anomalies = found.anomalies.into_vec();
     for anomaly in &mut outcome.anomalies {
@@ -178,10 +180,12 @@ fn judge(columns: &Columns<'_>, options: &Options, is_whole: bool) -> Outcome {
 }
 
 /// Returns the reason why the history exercises nothing, if that is the case.
-fn idle(columns: &Columns<'_>) -> Option<Reason> {
+fn not_exercised_reason(columns: &Columns<'_>) -> Option<Reason> {
     let has = |is_send: bool| {
         let mut steps = columns.all_steps();
-        steps.any(|(op, step)| step.is_send == is_send && columns.fates[op as usize] == Fate::Ok)
+        steps.any(|(op, step)| {
+            step.is_send == is_send && columns.fates[op as usize] == TxnOutcome::Ok
+        })
     };
     let text = match (has(true), has(false)) {
         (true, true) => return None,
@@ -191,7 +195,7 @@ fn idle(columns: &Columns<'_>) -> Option<Reason> {
     Some(Reason::new(ReasonCode::Empty, text, Remedy::FewerFaults))
 }
 
-fn pairs<'f>(
+fn result_fields<'f>(
     columns: &Columns<'_>,
     found: &'f Findings,
     is_bad: impl Fn(&Class) -> bool,
@@ -204,20 +208,20 @@ fn pairs<'f>(
     let mut pairs = vec![
         ("error-types", names(&|_| true)),
         ("bad-error-types", names(&|class| is_bad(class))),
-        ("info-txn-causes", causes(columns)),
+        ("info-txn-causes", distinct_errors(columns)),
     ];
-    if let Some(lag) = lag::worst(columns) {
+    if let Some(lag) = lag::worst_lag(columns) {
         let lag = Value::record([
-            ("time", seconds(lag.time_ns)),
+            ("time", seconds_value(lag.time_ns)),
             ("process", lag.process),
             ("key", columns.key_name(lag.key).clone()),
-            ("lag", seconds(lag.lag_ns)),
+            ("lag", seconds_value(lag.lag_ns)),
         ]);
         pairs.push(("worst-realtime-lag", lag));
     }
     for (class, count, errs) in &found.rows {
         let cases = if *class == &UNSEEN {
-            unseen(columns, errs)
+            summarize_unpolled(columns, errs)
         } else {
             let count = ("count", Value::uint(*count as u64));
             Value::record([count, ("errs", Value::from(errs.clone()))])
@@ -228,40 +232,43 @@ fn pairs<'f>(
 }
 
 /// Returns the distinct errors of sends and polls with unknown outcomes.
-fn causes(columns: &Columns<'_>) -> Value {
+fn distinct_errors(columns: &Columns<'_>) -> Value {
     let ends = columns.acts.iter().zip(&columns.fates);
-    let open =
-        columns.ops.iter().zip(ends).filter(|(_, end)| *end == (&Act::Moves, &Fate::Unknown));
+    let open = columns
+        .ops
+        .iter()
+        .zip(ends)
+        .filter(|(_, end)| *end == (&OpKind::Moves, &TxnOutcome::Unknown));
     let errors: BTreeSet<&Value> = open.filter_map(|(op, _)| op.error()).collect();
-    errors.into_iter().take(CAUSES_MAX).map(squall_history::named_error).collect()
+    errors.into_iter().take(CAUSES_MAX).map(squall_history::keywordize_error).collect()
 }
 
 /// Summarizes the messages that were never polled, by key.
-fn unseen(columns: &Columns<'_>, errs: &[Value]) -> Value {
+fn summarize_unpolled(columns: &Columns<'_>, errs: &[Value]) -> Value {
     let by_key = |name: &'static str| {
         let pair = |err: &Value| Some((err.get("key")?.clone(), err.get(name)?.clone()));
         Value::map(errs.iter().filter_map(pair))
     };
     let time = columns.ops.iter().map(|op| op.last_event().time).max();
     Value::record([
-        ("time", seconds(time.unwrap_or_default())),
+        ("time", seconds_value(time.unwrap_or_default())),
         ("unseen", by_key("count")),
         ("messages", by_key("messages")),
     ])
 }
 
-fn seconds(ns: u64) -> Value {
+fn seconds_value(ns: u64) -> Value {
     let text = format!("{}.{:09}", ns / 1_000_000_000, ns % 1_000_000_000);
     Value::number(&text).unwrap_or_default()
 }
 
-fn undecided(reason: Reason) -> Outcome {
+fn unknown_outcome(reason: Reason) -> Outcome {
     let mut outcome = Outcome::new(Verdict::Unknown, [("reason", reason.to_value())]);
     outcome.reason = Some(reason);
     outcome
 }
 
-fn values_not_unique(columns: &Columns<'_>, twice: &DuplicateSend) -> Reason {
+fn duplicate_send_reason(columns: &Columns<'_>, twice: &DuplicateSend) -> Reason {
     let message = &columns.messages[twice.message as usize];
     let index = |op: u32| columns.ops[op as usize].last_event().index;
     let text = format!(
@@ -278,7 +285,7 @@ fn values_not_unique(columns: &Columns<'_>, twice: &DuplicateSend) -> Reason {
     reason
 }
 
-fn too_many_edges(options: &Options) -> Reason {
+fn too_many_edges_reason(options: &Options) -> Reason {
     let text = "the graph of sends and polls exceeds the edge limit";
     let how = "check a shorter run, or raise the edge limit";
     let mut reason = Reason::new(ReasonCode::BudgetMemory, text, how);
@@ -286,7 +293,7 @@ fn too_many_edges(options: &Options) -> Reason {
     reason
 }
 
-fn exhausted(options: &Options) -> Reason {
+fn budget_exhausted_reason(options: &Options) -> Reason {
     let text = "the history has cycles, but the step budget ran out before the checker could \
          determine whether any violates the guarantee";
     let how = "check a shorter run, or raise the step budget";
@@ -294,3 +301,11 @@ fn exhausted(options: &Options) -> Reason {
     reason.numbers = vec![("steps-max", options.steps_max)];
     reason
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{
+    DeliveryStats as Course, LagSample as Behind, ObservedMessage as Sight,
+    anomalous_keys as suspects, delivery_stats as course,
+};

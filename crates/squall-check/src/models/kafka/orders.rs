@@ -1,7 +1,7 @@
 //! Orders each key's messages by offset, and ranks the offsets in use.
 
 use super::columns::Columns;
-use crate::engines::isolation::{NONE, number};
+use crate::engines::isolation::{NONE, to_u32};
 
 /// An observation of a message at an offset, with the operation that made it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,7 +16,7 @@ pub(super) struct Entry {
 ///
 /// Offsets may have arbitrary gaps. The **index** of an offset is its rank among the key's offsets
 /// that are known to hold a message.
-pub(super) struct Orders {
+pub(super) struct OffsetOrders {
     /// One entry per distinct key, offset and message, sorted in that order. Each names the first
     /// operation that observed it.
     entries: Vec<Entry>,
@@ -29,15 +29,15 @@ pub(super) struct Orders {
     spans: Vec<(u32, u32)>,
 }
 
-impl Orders {
+impl OffsetOrders {
     /// Builds the logs from the sends that definitely took effect and from all polls, regardless of
     /// their outcome.
-    pub(super) fn of(columns: &Columns<'_>) -> Self {
+    pub(super) fn from_columns(columns: &Columns<'_>) -> Self {
         let mut entries = Vec::new();
         let mut proven = (NONE, false);
         for (op, step) in columns.all_steps() {
             if op != proven.0 {
-                proven = (op, columns.is_proven(op));
+                proven = (op, columns.has_taken_effect(op));
             }
             if let Some(offset) = step.offset.filter(|_| !step.is_send || proven.1) {
                 let message = step.message;
@@ -50,40 +50,40 @@ impl Orders {
         entries.dedup_by(|later, first| what(later) == what(first));
         let mut orders = Self {
             offsets: Vec::new(),
-            keys: Vec::with_capacity(columns.keys_count() + 1),
+            keys: Vec::with_capacity(columns.key_count() + 1),
             spans: vec![(NONE, NONE); columns.messages.len()],
             entries,
         };
         for at in 0..orders.entries.len() {
-            orders.place(at);
+            orders.assign_index(at);
         }
-        let end = number(orders.offsets.len());
-        orders.keys.resize(columns.keys_count() + 1, end);
-        orders.offsets.push(number(orders.entries.len()));
+        let end = to_u32(orders.offsets.len());
+        orders.keys.resize(columns.key_count() + 1, end);
+        orders.offsets.push(to_u32(orders.entries.len()));
         orders
     }
 
     /// Assigns an index to the entry at position `at`.
-    fn place(&mut self, at: usize) {
+    fn assign_index(&mut self, at: usize) {
         let entry = self.entries[at];
         let before = at.checked_sub(1).map(|before| self.entries[before]);
         if before.is_none_or(|before| (before.key, before.offset) != (entry.key, entry.offset)) {
-            let first = number(self.offsets.len());
+            let first = to_u32(self.offsets.len());
             self.keys.resize((entry.key as usize + 1).max(self.keys.len()), first);
-            self.offsets.push(number(at));
+            self.offsets.push(to_u32(at));
         }
-        let index = number(self.offsets.len() - 1) - self.keys[entry.key as usize];
+        let index = to_u32(self.offsets.len() - 1) - self.keys[entry.key as usize];
         let span = &mut self.spans[entry.message as usize];
         *span = (span.0.min(index), index);
     }
 
     /// Returns the number of offsets in use for a key.
-    pub(super) fn len(&self, key: u32) -> u32 {
+    pub(super) fn offset_count(&self, key: u32) -> u32 {
         self.keys[key as usize + 1] - self.keys[key as usize]
     }
 
     /// Returns the entries at an index of a key.
-    pub(super) fn at(&self, key: u32, index: u32) -> &[Entry] {
+    pub(super) fn entries_at(&self, key: u32, index: u32) -> &[Entry] {
         let place = (self.keys[key as usize] + index) as usize;
         &self.entries[self.offsets[place] as usize..self.offsets[place + 1] as usize]
     }
@@ -101,10 +101,10 @@ impl Orders {
     }
 
     /// Returns an entry for every offset at which a message was observed.
-    pub(super) fn offsets_of(&self, key: u32, message: u32) -> impl Iterator<Item = Entry> {
+    pub(super) fn message_entries(&self, key: u32, message: u32) -> impl Iterator<Item = Entry> {
         let (first, last) = self.spans[message as usize];
         let indices = if first == NONE { 0..0 } else { first..last + 1 };
-        let entries = indices.flat_map(move |index| self.at(key, index));
+        let entries = indices.flat_map(move |index| self.entries_at(key, index));
         entries.filter(move |entry| entry.message == message).copied()
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use squall_history::Value;
 
 use super::columns::Columns;
-use super::orders::Orders;
+use super::orders::OffsetOrders;
 use crate::base::anomaly::{Anomalies, Anomaly, Class, OpRef};
 
 /// Default limit on the number of cases listed per class.
@@ -15,46 +15,46 @@ const SHOWN_MAX: usize = 8;
 #[derive(Clone, Copy)]
 pub(super) struct Reporter<'a, 'h> {
     pub columns: &'a Columns<'h>,
-    pub orders: &'a Orders,
+    pub orders: &'a OffsetOrders,
 }
 
 impl Reporter<'_, '_> {
-    pub(super) fn op(&self, op: u32) -> OpRef {
-        OpRef::of(&self.columns.ops[op as usize])
+    pub(super) fn op_ref(&self, op: u32) -> OpRef {
+        OpRef::from_operation(&self.columns.ops[op as usize])
     }
 
-    pub(super) fn client(&self, op: u32) -> String {
+    pub(super) fn format_client(&self, op: u32) -> String {
         self.columns.ops[op as usize].invocation.process.to_value().to_edn()
     }
 
-    pub(super) fn value(&self, message: u32) -> Value {
+    pub(super) fn message_value(&self, message: u32) -> Value {
         self.columns.messages[message as usize].value.clone()
     }
 
     pub(super) fn key_and_value(&self, message: u32) -> (Value, Value) {
         let key = self.columns.messages[message as usize].key;
-        (self.columns.key_name(key).clone(), self.value(message))
+        (self.columns.key_name(key).clone(), self.message_value(message))
     }
 
     /// Formats a message's key and offset, preferring the offset that `op` observed.
-    pub(super) fn place(&self, message: u32, op: u32) -> String {
+    pub(super) fn format_location(&self, message: u32, op: u32) -> String {
         let key = self.key_and_value(message).0;
-        format!("key {}{}", key.to_edn(), self.at_offset(message, op).replace(" at", ","))
+        format!("key {}{}", key.to_edn(), self.format_offset(message, op).replace(" at", ","))
     }
 
     /// Formats a message's offset as ` at offset 3`, or as an empty string if it is unknown.
-    pub(super) fn at_offset(&self, message: u32, op: u32) -> String {
+    pub(super) fn format_offset(&self, message: u32, op: u32) -> String {
         let key = self.columns.messages[message as usize].key;
         let mut steps = match self.columns.ops.get(op as usize) {
-            Some(_) => self.columns.steps_of(op).iter(),
+            Some(_) => self.columns.op_steps(op).iter(),
             None => [].iter(),
         };
         let own = steps.find(|step| step.message == message).and_then(|step| step.offset);
-        let any = || self.orders.offsets_of(key, message).next().map(|entry| entry.offset);
+        let any = || self.orders.message_entries(key, message).next().map(|entry| entry.offset);
         own.or_else(any).map_or_else(String::new, |offset| format!(" at offset {offset}"))
     }
 
-    pub(super) fn about(
+    pub(super) fn build_anomaly(
         &self,
         class: &'static Class,
         title: String,
@@ -63,11 +63,11 @@ impl Reporter<'_, '_> {
     ) -> Anomaly {
         let ops: BTreeSet<u32> = ops.into_iter().collect();
         let details = Value::record(details.iter().cloned());
-        let ops = ops.into_iter().map(|op| self.op(op)).collect();
+        let ops = ops.into_iter().map(|op| self.op_ref(op)).collect();
         Anomaly::new(class, title, ops).with_details(details)
     }
 
-    pub(super) fn about_message(
+    pub(super) fn message_anomaly(
         &self,
         class: &'static Class,
         title: String,
@@ -78,7 +78,7 @@ impl Reporter<'_, '_> {
         let (key, value) = self.key_and_value(message);
         let known = [("key", key), ("value", value)];
         let details: Vec<_> = known.into_iter().chain(more.iter().cloned()).collect();
-        self.about(class, title, ops, &details)
+        self.build_anomaly(class, title, ops, &details)
     }
 }
 
@@ -119,7 +119,7 @@ impl Findings {
         }
     }
 
-    pub(super) fn has(&self, class: &Class) -> bool {
+    pub(super) fn contains(&self, class: &Class) -> bool {
         self.rows.iter().any(|(found, ..)| *found == class)
     }
 }

@@ -11,10 +11,10 @@ pub(super) struct Jobs<'h> {
     pub(super) by_value: BTreeMap<&'h Value, Job<'h>>,
     /// Dequeues that got no response, in order of invocation. Each may have taken a job.
     pub(super) unanswered: Vec<&'h Operation<'h>>,
-    /// Final-phase dequeues that found no job (`idle`), and final-phase dead-letter listings
-    /// (`lists`).
-    pub(super) idle: Vec<&'h Operation<'h>>,
-    pub(super) lists: Vec<&'h Operation<'h>>,
+    /// Final-phase dequeues that found no job (`empty_dequeues`), and final-phase dead-letter
+    /// listings (`dead_letter_listings`).
+    pub(super) empty_dequeues: Vec<&'h Operation<'h>>,
+    pub(super) dead_letter_listings: Vec<&'h Operation<'h>>,
     /// Requests that failed because the queue was full or the lease had expired.
     pub(super) refused: Vec<&'h Operation<'h>>,
     /// The start of the final phase, in nanoseconds.
@@ -29,9 +29,9 @@ pub(super) struct Jobs<'h> {
 #[derive(Default)]
 pub(super) struct Job<'h> {
     /// Enqueues that succeeded or may have, in order of invocation.
-    pub(super) puts: Vec<Put<'h>>,
+    pub(super) enqueues: Vec<Enqueue<'h>>,
     /// Successful deliveries, in order of invocation.
-    pub(super) grants: Vec<Grant<'h>>,
+    pub(super) deliveries: Vec<Delivery<'h>>,
     /// Workers' updates that were not rejected, each with its token.
     pub(super) updates: Vec<(Update, i64, &'h Operation<'h>)>,
     /// Whether the job was listed as a dead letter.
@@ -40,7 +40,7 @@ pub(super) struct Job<'h> {
 
 /// An `enqueue` of a job.
 #[derive(Clone, Copy)]
-pub(super) struct Put<'h> {
+pub(super) struct Enqueue<'h> {
     pub(super) op: &'h Operation<'h>,
     pub(super) priority: i64,
     pub(super) delay_ns: u64,
@@ -52,7 +52,7 @@ pub(super) struct Put<'h> {
 
 /// The delivery of a job to a worker.
 #[derive(Clone, Copy)]
-pub(super) struct Grant<'h> {
+pub(super) struct Delivery<'h> {
     pub(super) op: &'h Operation<'h>,
     pub(super) id: &'h Value,
     pub(super) token: i64,
@@ -73,13 +73,13 @@ const EXPECTED: &str = "expected {\"job\":\"a\"}, plus \"id\":1 in the response;
 
 impl<'h> Jobs<'h> {
     /// Groups `operations`, which must be in order of invocation.
-    pub(super) fn of(operations: &'h [Operation<'h>]) -> Self {
+    pub(super) fn from_operations(operations: &'h [Operation<'h>]) -> Self {
         let is_final = |op: &&Operation<'_>| op.is_final();
         let mut jobs = Self {
             by_value: BTreeMap::new(),
             unanswered: Vec::new(),
-            idle: Vec::new(),
-            lists: Vec::new(),
+            empty_dequeues: Vec::new(),
+            dead_letter_listings: Vec::new(),
             refused: Vec::new(),
             final_ns: operations.iter().find(is_final).map(|op| op.invocation.time),
             lease_ns: 0,
@@ -87,11 +87,11 @@ impl<'h> Jobs<'h> {
             problems: Vec::new(),
         };
         for op in operations {
-            if jobs.read(op).is_none() {
-                jobs.problems.push(op.misfit(EXPECTED));
+            if jobs.record(op).is_none() {
+                jobs.problems.push(op.shape_problem(EXPECTED));
             }
         }
-        for op in jobs.lists.clone() {
+        for op in jobs.dead_letter_listings.clone() {
             for value in op.value().as_list().unwrap_or_default() {
                 if let Some(job) = jobs.by_value.get_mut(value) {
                     job.is_dead = true;
@@ -102,17 +102,17 @@ impl<'h> Jobs<'h> {
     }
 
     /// Records one operation. Returns `None` if a required field is missing.
-    fn read(&mut self, op: &'h Operation<'h>) -> Option<()> {
+    fn record(&mut self, op: &'h Operation<'h>) -> Option<()> {
         let value = op.value();
         let number = |name: &str| value.get(name).and_then(Value::as_int);
         let amount = |name: &str| number(name).and_then(|number| u64::try_from(number).ok());
         let outcome = op.outcome();
-        if outcome == Kind::Fail && error(op) == Some("precondition-failed") {
+        if outcome == Kind::Fail && error_name(op) == Some("precondition-failed") {
             self.refused.push(op);
         }
         match op.f() {
             "enqueue" if outcome != Kind::Fail => {
-                let put = Put {
+                let put = Enqueue {
                     op,
                     priority: number("priority").unwrap_or(0),
                     delay_ns: amount("delay_ms").unwrap_or(0).saturating_mul(NS_PER_MS),
@@ -120,18 +120,18 @@ impl<'h> Jobs<'h> {
                     key: value.get("key").filter(|key| !key.is_nil()),
                     limit: amount("limit"),
                 };
-                self.by_value.entry(value.get("job")?).or_default().puts.push(put);
+                self.by_value.entry(value.get("job")?).or_default().enqueues.push(put);
             }
             "dequeue" => {
                 let lease_ns = amount("lease_ms").unwrap_or(0).saturating_mul(NS_PER_MS);
                 match outcome {
                     Kind::Ok => {
                         let (id, token) = (value.get("id")?, number("token")?);
-                        let grant = Grant { op, id, token, lease_ns };
-                        self.by_value.entry(value.get("job")?).or_default().grants.push(grant);
+                        let grant = Delivery { op, id, token, lease_ns };
+                        self.by_value.entry(value.get("job")?).or_default().deliveries.push(grant);
                     }
-                    Kind::Fail if op.is_final() && error(op) == Some("not-yet") => {
-                        self.idle.push(op);
+                    Kind::Fail if op.is_final() && error_name(op) == Some("not-yet") => {
+                        self.empty_dequeues.push(op);
                     }
                     Kind::Fail => {}
                     Kind::Info | Kind::Invoke => {
@@ -142,7 +142,7 @@ impl<'h> Jobs<'h> {
             }
             "dead_letters" if outcome == Kind::Ok && op.is_final() => {
                 value.as_list()?;
-                self.lists.push(op);
+                self.dead_letter_listings.push(op);
             }
             f @ ("complete" | "fail" | "heartbeat") => {
                 let update = match f {
@@ -151,7 +151,7 @@ impl<'h> Jobs<'h> {
                     _ => Update::Heartbeat,
                 };
                 if outcome == Kind::Fail {
-                    self.late_count += u64::from(error(op) == Some("precondition-failed"));
+                    self.late_count += u64::from(error_name(op) == Some("precondition-failed"));
                     return Some(());
                 }
                 let job = self.by_value.entry(value.get("job")?).or_default();
@@ -163,13 +163,13 @@ impl<'h> Jobs<'h> {
     }
 
     /// Returns the number of dequeues that began before `place` and got no response.
-    pub(super) fn unanswered_before(&self, place: usize) -> usize {
+    pub(super) fn count_unanswered_before(&self, place: usize) -> usize {
         self.unanswered.partition_point(|op| op.start < place)
     }
 }
 
 /// Returns the name of an operation's error.
-fn error<'h>(op: &Operation<'h>) -> Option<&'h str> {
+fn error_name<'h>(op: &Operation<'h>) -> Option<&'h str> {
     let error = op.error()?;
     error.as_list().and_then(<[Value]>::first).unwrap_or(error).as_text()
 }
@@ -177,7 +177,7 @@ fn error<'h>(op: &Operation<'h>) -> Option<&'h str> {
 impl<'h> Job<'h> {
     /// Returns whether any enqueue of the job was acknowledged.
     pub(super) fn is_accepted(&self) -> bool {
-        self.puts.iter().any(|put| put.op.outcome() == Kind::Ok)
+        self.enqueues.iter().any(|put| put.op.outcome() == Kind::Ok)
     }
 
     /// Returns the workers' updates of this kind, including those that got no response.
@@ -204,6 +204,6 @@ pub(super) fn end_ns(op: &Operation<'_>) -> u64 {
 
 /// Returns the minimum real duration of `time_ns` on a clock that may run 10% fast and counts whole
 /// milliseconds.
-pub(super) const fn certain(time_ns: u64) -> u64 {
+pub(super) const fn min_real_duration_ns(time_ns: u64) -> u64 {
     (time_ns - time_ns / 10).saturating_sub(2 * NS_PER_MS)
 }

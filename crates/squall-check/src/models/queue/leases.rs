@@ -2,41 +2,44 @@
 
 use squall_history::{Kind, Operation, Value};
 
-use super::about;
-use super::jobs::{Grant, Job, Update, certain, end_ns};
+use super::build_anomaly;
+use super::jobs::{Delivery, Job, Update, end_ns, min_real_duration_ns};
 use crate::base::anomaly::{
-    Anomalies, LATE_WORKER, TOKEN_NOT_INCREASING, TOKEN_REUSED, TOO_EARLY, TWO_WORKERS, client,
+    Anomalies, LATE_WORKER, TOKEN_NOT_INCREASING, TOKEN_REUSED, TOO_EARLY, TWO_WORKERS,
+    format_client,
 };
 use crate::base::sort;
 
 /// Checks that later leases have higher tokens. Returns whether the tokens are unique.
-pub(super) fn tokens(value: &Value, job: &Job<'_>, found: &mut Anomalies) -> bool {
-    let mut by_token: Vec<&Grant<'_>> = job.grants.iter().collect();
+pub(super) fn check_tokens(value: &Value, job: &Job<'_>, found: &mut Anomalies) -> bool {
+    let mut by_token: Vec<&Delivery<'_>> = job.deliveries.iter().collect();
     sort::by_key(&mut by_token[..], |grant| grant.token);
     if let Some(same) = by_token.windows(2).find(|pair| pair[0].token == pair[1].token) {
         let (a, b) = (same[0], same[1]);
         found.add(&TOKEN_REUSED, || {
-            let (one, other, token) = (client(a.op), client(b.op), a.token);
-            let title =
-                format!("{one} and {other} both received token {token} for job {}", edn(value));
-            about(&TOKEN_REUSED, title, value, [a.op, b.op])
+            let (one, other, token) = (format_client(a.op), format_client(b.op), a.token);
+            let title = format!(
+                "{one} and {other} both received token {token} for job {}",
+                format_edn(value)
+            );
+            build_anomaly(&TOKEN_REUSED, title, value, [a.op, b.op])
         });
         return false;
     }
     // Compare each token with the highest one issued before it was requested.
-    for next in &job.grants {
-        let before = job.grants.iter().filter(|it| it.op.end < Some(next.op.start));
+    for next in &job.deliveries {
+        let before = job.deliveries.iter().filter(|it| it.op.end < Some(next.op.start));
         if let Some(first) = before.max_by_key(|it| it.token).filter(|it| it.token > next.token) {
             found.add(&TOKEN_NOT_INCREASING, || {
                 let title = format!(
                     "{} received job {} with token {} after {} had received it with token {}",
-                    client(next.op),
-                    edn(value),
+                    format_client(next.op),
+                    format_edn(value),
                     next.token,
-                    client(first.op),
+                    format_client(first.op),
                     first.token
                 );
-                about(&TOKEN_NOT_INCREASING, title, value, [first.op, next.op])
+                build_anomaly(&TOKEN_NOT_INCREASING, title, value, [first.op, next.op])
             });
         }
     }
@@ -45,12 +48,12 @@ pub(super) fn tokens(value: &Value, job: &Job<'_>, found: &mut Anomalies) -> boo
 
 /// Reports a job that was delivered while another worker definitely held it. The order of two
 /// leases need not be known if each began before the other could have ended.
-pub(super) fn holders(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
-    let mut grants: Vec<&Grant<'_>> = job.grants.iter().collect();
+pub(super) fn check_exclusive_holder(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
+    let mut grants: Vec<&Delivery<'_>> = job.deliveries.iter().collect();
     sort::by_key(&mut grants[..], |grant| grant.token);
     for pair in grants.windows(2) {
         let (one, other) = (pair[0], pair[1]);
-        let is_inside = |next: &Grant<'_>, first: &Grant<'_>| {
+        let is_inside = |next: &Delivery<'_>, first: &Delivery<'_>| {
             held_until(job, first, next).is_some_and(|until_ns| end_ns(next.op) < until_ns)
         };
         let is_first = one.op.end < Some(other.op.start);
@@ -58,11 +61,11 @@ pub(super) fn holders(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
             found.add(&TWO_WORKERS, || {
                 let title = format!(
                     "{} received job {} while {} still held its lease",
-                    client(other.op),
-                    edn(value),
-                    client(one.op)
+                    format_client(other.op),
+                    format_edn(value),
+                    format_client(one.op)
                 );
-                about(&TWO_WORKERS, title, value, [one.op, other.op])
+                build_anomaly(&TWO_WORKERS, title, value, [one.op, other.op])
             });
         }
     }
@@ -70,7 +73,7 @@ pub(super) fn holders(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
 
 /// Returns the time until which `grant` is definitely valid, or `None` if the worker may have
 /// released the job before `next` completed.
-fn held_until(job: &Job<'_>, grant: &Grant<'_>, next: &Grant<'_>) -> Option<u64> {
+fn held_until(job: &Job<'_>, grant: &Delivery<'_>, next: &Delivery<'_>) -> Option<u64> {
     let mut since_ns = grant.op.invocation.time;
     for (update, op) in job.updates_with_token(grant.token) {
         let may_be_before = Some(op.start) < next.op.end;
@@ -82,14 +85,14 @@ fn held_until(job: &Job<'_>, grant: &Grant<'_>, next: &Grant<'_>) -> Option<u64>
             Update::Complete | Update::Fail | Update::Heartbeat => {}
         }
     }
-    Some(since_ns + certain(grant.lease_ns))
+    Some(since_ns + min_real_duration_ns(grant.lease_ns))
 }
 
 /// Finds workers' updates that were accepted after another worker had received the job.
-pub(super) fn late_workers(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
-    for grant in &job.grants {
-        let is_later = |next: &&Grant<'_>| grant.op.end < Some(next.op.start);
-        let next = job.grants.iter().filter(is_later).min_by_key(|next| next.op.end);
+pub(super) fn find_stale_updates(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
+    for grant in &job.deliveries {
+        let is_later = |next: &&Delivery<'_>| grant.op.end < Some(next.op.start);
+        let next = job.deliveries.iter().filter(is_later).min_by_key(|next| next.op.end);
         let Some(next) = next else { continue };
         let obeyed = job
             .updates_with_token(grant.token)
@@ -103,37 +106,39 @@ pub(super) fn late_workers(value: &Value, job: &Job<'_>, found: &mut Anomalies) 
                 };
                 let title = format!(
                     "{} {what} job {} although {} had already received it",
-                    client(late),
-                    edn(value),
-                    client(next.op)
+                    format_client(late),
+                    format_edn(value),
+                    format_client(next.op)
                 );
-                about(&LATE_WORKER, title, value, [grant.op, next.op, late])
+                build_anomaly(&LATE_WORKER, title, value, [grant.op, next.op, late])
             });
         }
     }
 }
 
 /// Reports a job that was delivered before its delay had elapsed.
-pub(super) fn early(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
-    let due = |put: &super::jobs::Put<'_>| put.op.invocation.time + certain(put.delay_ns);
-    let Some(put) = job.puts.iter().min_by_key(|put| due(put)) else { return };
+pub(super) fn check_delay(value: &Value, job: &Job<'_>, found: &mut Anomalies) {
+    let due = |put: &super::jobs::Enqueue<'_>| {
+        put.op.invocation.time + min_real_duration_ns(put.delay_ns)
+    };
+    let Some(put) = job.enqueues.iter().min_by_key(|put| due(put)) else { return };
     let is_early = |op: &&Operation<'_>| end_ns(op) < due(put);
     if put.delay_ns > 0
-        && let Some(op) = job.grants.iter().map(|grant| grant.op).find(is_early)
+        && let Some(op) = job.deliveries.iter().map(|grant| grant.op).find(is_early)
     {
         found.add(&TOO_EARLY, || {
             let after_ms = end_ns(op).saturating_sub(put.op.invocation.time) / 1_000_000;
             let title = format!(
                 "{} received job {} after {after_ms} ms, although its delay was {} ms",
-                client(op),
-                edn(value),
+                format_client(op),
+                format_edn(value),
                 put.delay_ns / 1_000_000
             );
-            about(&TOO_EARLY, title, value, [put.op, op])
+            build_anomaly(&TOO_EARLY, title, value, [put.op, op])
         });
     }
 }
 
-fn edn(value: &Value) -> String {
+fn format_edn(value: &Value) -> String {
     value.to_edn()
 }

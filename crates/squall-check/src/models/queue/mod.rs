@@ -5,7 +5,7 @@
 //! | `enqueue` | `job`, `priority`, `delay_ms`, `attempts`, `key`, `limit` | `id` |
 //! | `dequeue` | `lease_ms` | `job`, `id`, `token` |
 //! | `complete`, `fail`, `heartbeat` | `job`, `id`, `token` | |
-//! | `dead_letters` | | a list of jobs |
+//! | `check_dead_letters` | | a list of jobs |
 //!
 //! A job is identified by its value, so enqueueing the same value again is a retry. Only `job` is
 //! required in `enqueue`: the priority defaults to 0, and other omitted fields impose no
@@ -37,9 +37,9 @@
 //! `:dead-count`, `:attempt-count`, `:late-count` (requests rejected because the lease had
 //! expired).
 
-mod ends;
 mod jobs;
 mod leases;
+mod lifecycle;
 mod refusals;
 mod waiting;
 
@@ -50,9 +50,9 @@ use crate::base::anomaly::{
     Anomalies, Anomaly, Class, LOST_JOB, ORDER, OVERFULL, TOO_EARLY, TWO_WORKERS, WRONG_PRIORITY,
     WRONGLY_REFUSED,
 };
-use crate::base::phrases;
+use crate::base::describe;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
-use crate::engines::ties::{Rules, Traffic};
+use crate::engines::dependencies::{DataFlow, DependencyOptions};
 
 /// Grace period for a lease or delay to expire in the absence of faults, including the backoff
 /// before the next attempt.
@@ -65,13 +65,13 @@ const TIMED: [&Class; 7] =
 /// Checks a history of producers and workers.
 #[must_use]
 pub fn check(history: &History) -> Outcome {
-    let mut outcome = judge(history);
-    phrases::shorten_all(&mut outcome, history, SHOWN);
+    let mut outcome = find_anomalies(history);
+    describe::shorten_descriptions(&mut outcome, history, SHOWN);
     outcome
 }
 
 /// The fields by which reports describe each function.
-pub(crate) const SHOWN: phrases::Shown = &[
+pub(crate) const SHOWN: describe::DisplayFields = &[
     ("enqueue", &["job"]),
     ("dequeue", &["job", "token"]),
     ("complete", &["job", "token"]),
@@ -79,33 +79,33 @@ pub(crate) const SHOWN: phrases::Shown = &[
     ("heartbeat", &["job", "token"]),
 ];
 
-fn judge(history: &History) -> Outcome {
+fn find_anomalies(history: &History) -> Outcome {
     let operations = history.operations();
-    let mut jobs = Jobs::of(&operations.list);
+    let mut jobs = Jobs::from_operations(&operations.list);
     let mut anomalies = Anomalies::default();
     let mut undecided = 0_u64;
     for (value, job) in &jobs.by_value {
         // The remaining rules identify leases by their tokens, which must therefore be unique.
-        if !leases::tokens(value, job, &mut anomalies) {
+        if !leases::check_tokens(value, job, &mut anomalies) {
             continue;
         }
-        leases::holders(value, job, &mut anomalies);
-        leases::late_workers(value, job, &mut anomalies);
-        leases::early(value, job, &mut anomalies);
-        ends::sources(value, job, &mut anomalies);
-        ends::duplicates(value, job, &mut anomalies);
-        ends::attempts(value, job, &jobs, &mut anomalies);
-        undecided += u64::from(!ends::is_accounted_for(value, job, &jobs, &mut anomalies));
+        leases::check_exclusive_holder(value, job, &mut anomalies);
+        leases::find_stale_updates(value, job, &mut anomalies);
+        leases::check_delay(value, job, &mut anomalies);
+        lifecycle::check_source(value, job, &mut anomalies);
+        lifecycle::check_duplicates(value, job, &mut anomalies);
+        lifecycle::check_attempts(value, job, &jobs, &mut anomalies);
+        undecided += u64::from(!lifecycle::is_accounted_for(value, job, &jobs, &mut anomalies));
     }
-    waiting::sweep(&jobs, &mut anomalies);
-    ends::dead_letters(&jobs, &mut anomalies);
+    waiting::check_order_and_capacity(&jobs, &mut anomalies);
+    lifecycle::check_dead_letters(&jobs, &mut anomalies);
     let first_fault = history.events.iter().find(|event| !event.process.is_client());
     refusals::check(&jobs, first_fault.map_or(u64::MAX, |event| event.time), &mut anomalies);
     let is_done = |job: &&Job<'_>| job.updates(Update::Complete).any(|op| op.outcome() == Kind::Ok);
     let count = |is_meant: &dyn Fn(&&Job<'_>) -> bool| {
         Value::uint(jobs.by_value.values().filter(is_meant).count() as u64)
     };
-    let attempts = jobs.by_value.values().map(|job| job.grants.len() as u64).sum();
+    let attempts = jobs.by_value.values().map(|job| job.deliveries.len() as u64).sum();
     let pairs = [
         ("job-count", count(&|_| true)),
         ("accepted-count", count(&|job| job.is_accepted())),
@@ -142,15 +142,15 @@ fn judge(history: &History) -> Outcome {
     let mut problems = std::mem::take(&mut jobs.problems);
     problems.truncate(PROBLEMS_MAX);
     problems.extend(operations.problems);
-    outcome.capped_by(problems)
+    outcome.with_problems(problems)
 }
 
 /// Returns the dependencies for minimization. All operations on a job are kept or removed together,
 /// and every operation depends on the dequeues that got no response.
-pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
+pub(crate) fn data_flow(operations: &[Operation<'_>], _: DependencyOptions) -> Vec<DataFlow> {
     let all = Value::Nil;
     let traffic = |op: &Operation<'_>| {
-        let mut traffic = Traffic::default();
+        let mut traffic = DataFlow::default();
         traffic.observe(&all, &all);
         match (op.f(), op.value().get("job")) {
             (f, Some(job)) => {
@@ -176,11 +176,11 @@ pub(crate) fn traffic(operations: &[Operation<'_>], _: Rules) -> Vec<Traffic> {
 }
 
 /// Creates an anomaly about a job.
-fn about<'h>(
+fn build_anomaly<'h>(
     class: &'static Class,
     title: String,
     job: &Value,
     ops: impl IntoIterator<Item = &'h Operation<'h>>,
 ) -> Anomaly {
-    Anomaly::about(class, title, ("job", job), ops)
+    Anomaly::with_subject(class, title, ("job", job), ops)
 }

@@ -7,71 +7,73 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Kind, Operation, Value};
 
-use super::about;
-use super::jobs::{Job, Jobs, Put};
-use crate::base::anomaly::{Anomalies, ORDER, OVERFULL, WRONG_PRIORITY, client};
+use super::build_anomaly;
+use super::jobs::{Enqueue, Job, Jobs};
+use crate::base::anomaly::{Anomalies, ORDER, OVERFULL, WRONG_PRIORITY, format_client};
 use crate::base::sort;
 
 /// An event in the pass over the history.
 #[derive(Clone, Copy)]
-enum Moment<'j, 'h> {
+enum SweepEvent<'j, 'h> {
     /// A job is acknowledged and definitely starts waiting.
-    Accepted(&'h Value, &'j Put<'h>),
+    Accepted(&'h Value, &'j Enqueue<'h>),
     /// The dequeue that returns the job begins, so the job may no longer be waiting.
-    Asked(&'j Put<'h>),
+    Asked(&'j Enqueue<'h>),
     /// A worker receives a job.
     Got(&'h Value, &'j Job<'h>, &'h Operation<'h>),
     /// A new job is accepted.
-    Put(&'h Value, &'j Put<'h>),
+    Put(&'h Value, &'j Enqueue<'h>),
 }
 
 /// The waiting jobs, ordered by priority and by the position of their acknowledgement.
 #[derive(Default)]
-struct Waiting<'j, 'h> {
-    ready: BTreeMap<(i64, usize), (&'h Value, &'j Put<'h>)>,
+struct WaitingJobs<'j, 'h> {
+    ready: BTreeMap<(i64, usize), (&'h Value, &'j Enqueue<'h>)>,
     /// The acknowledgement positions of all waiting jobs, including delayed ones.
     all: BTreeSet<usize>,
 }
 
-pub(super) fn sweep(jobs: &Jobs<'_>, found: &mut Anomalies) {
+pub(super) fn check_order_and_capacity(jobs: &Jobs<'_>, found: &mut Anomalies) {
     let mut moments = Vec::new();
     for (&value, job) in &jobs.by_value {
         // If a job was enqueued twice, it is unknown which enqueue took effect.
-        let [put] = &job.puts[..] else { continue };
+        let [put] = &job.enqueues[..] else { continue };
         let Some(accepted) = put.op.end else { continue };
-        let asked = job.grants.iter().map(|grant| grant.op.start).min();
+        let asked = job.deliveries.iter().map(|grant| grant.op.start).min();
         // A worker may have requested the job before its enqueue was acknowledged.
         if asked.is_none_or(|asked| accepted < asked) {
-            moments.push((accepted, Moment::Accepted(value, put)));
-            moments.extend(asked.map(|asked| (asked, Moment::Asked(put))));
+            moments.push((accepted, SweepEvent::Accepted(value, put)));
+            moments.extend(asked.map(|asked| (asked, SweepEvent::Asked(put))));
         }
-        moments.push((accepted, Moment::Put(value, put)));
+        moments.push((accepted, SweepEvent::Put(value, put)));
     }
     for (&value, job) in &jobs.by_value {
-        let got = job.grants.iter().filter_map(|grant| Some((grant.op.end?, grant.op)));
-        moments.extend(got.map(|(end, op)| (end, Moment::Got(value, job, op))));
+        let got = job.deliveries.iter().filter_map(|grant| Some((grant.op.end?, grant.op)));
+        moments.extend(got.map(|(end, op)| (end, SweepEvent::Got(value, job, op))));
     }
     sort::by_key(&mut moments[..], |(place, _)| *place);
-    let mut waiting = Waiting::default();
+    let mut waiting = WaitingJobs::default();
     for (place, moment) in moments {
         match moment {
-            Moment::Accepted(value, put) => waiting.add(place, value, put),
-            Moment::Asked(put) => waiting.remove(put),
-            Moment::Got(value, job, op) => waiting.passed_over(value, job, op, jobs, found),
-            Moment::Put(value, put) => waiting.overfull(value, put, jobs, found),
+            SweepEvent::Accepted(value, put) => waiting.add(place, value, put),
+            SweepEvent::Asked(put) => waiting.remove(put),
+            SweepEvent::Got(value, job, op) => {
+                waiting.check_delivery_order(value, job, op, jobs, found);
+            }
+            SweepEvent::Put(value, put) => waiting.check_capacity(value, put, jobs, found),
         }
     }
 }
 
-impl<'j, 'h> Waiting<'j, 'h> {
-    fn add(&mut self, place: usize, value: &'h Value, put: &'j Put<'h>) {
+impl<'j, 'h> WaitingJobs<'j, 'h> {
+    fn add(&mut self, place: usize, value: &'h Value, put: &'j Enqueue<'h>) {
         self.all.insert(place);
         if put.delay_ns == 0 {
             self.ready.insert((put.priority, place), (value, put));
         }
     }
 
-    fn remove(&mut self, put: &Put<'_>) {
+    fn remove(&mut self, put: &Enqueue<'_>) {
         if let Some(place) = put.op.end {
             self.all.remove(&place);
             self.ready.remove(&(put.priority, place));
@@ -80,7 +82,7 @@ impl<'j, 'h> Waiting<'j, 'h> {
 
     /// Reports a delivery if a more urgent or older job was waiting throughout it. Each dequeue
     /// that got no response may account for one such job.
-    fn passed_over(
+    fn check_delivery_order(
         &self,
         value: &Value,
         job: &Job<'_>,
@@ -88,15 +90,15 @@ impl<'j, 'h> Waiting<'j, 'h> {
         jobs: &Jobs<'_>,
         found: &mut Anomalies,
     ) {
-        let [put] = &job.puts[..] else { return };
-        let hidden = op.end.map_or(0, |end| jobs.unanswered_before(end));
+        let [put] = &job.enqueues[..] else { return };
+        let hidden = op.end.map_or(0, |end| jobs.count_unanswered_before(end));
         let better = self.ready.range(..(put.priority, 0)).map(|(_, it)| it);
         let mut better = better.filter(|(_, it)| it.op.end < Some(op.start));
-        let tell = |class, (other, first): &(&Value, &Put<'_>), why: &str| {
-            let (worker, name) = (client(op), value.to_edn());
+        let tell = |class, (other, first): &(&Value, &Enqueue<'_>), why: &str| {
+            let (worker, name) = (format_client(op), value.to_edn());
             let title =
                 format!("{worker} received job {name} ahead of job {}, {why}", other.to_edn());
-            about(class, title, value, [first.op, put.op, op])
+            build_anomaly(class, title, value, [first.op, put.op, op])
         };
         if let Some(passed) = better.nth(hidden) {
             let why = format!("which is more urgent ({} vs. {})", passed.1.priority, put.priority);
@@ -105,7 +107,7 @@ impl<'j, 'h> Waiting<'j, 'h> {
         }
         // A retried or delayed job may be anywhere in the order.
         let is_first = |it: &Operation<'_>| it.start == op.start || Some(it.start) > op.end;
-        let is_first = job.grants.iter().all(|grant| is_first(grant.op));
+        let is_first = job.deliveries.iter().all(|grant| is_first(grant.op));
         if put.delay_ns > 0 || !is_first {
             return;
         }
@@ -117,13 +119,19 @@ impl<'j, 'h> Waiting<'j, 'h> {
     }
 
     /// Reports a job that was accepted while the queue was definitely full.
-    fn overfull(&self, value: &Value, put: &Put<'_>, jobs: &Jobs<'_>, found: &mut Anomalies) {
+    fn check_capacity(
+        &self,
+        value: &Value,
+        put: &Enqueue<'_>,
+        jobs: &Jobs<'_>,
+        found: &mut Anomalies,
+    ) {
         let Some((limit, end)) = put.limit.zip(put.op.end) else { return };
         if put.op.outcome() != Kind::Ok {
             return;
         }
         let during = self.all.range(put.op.start..).count();
-        let certain = (self.all.len() - during).saturating_sub(jobs.unanswered_before(end));
+        let certain = (self.all.len() - during).saturating_sub(jobs.count_unanswered_before(end));
         if certain as u64 >= limit {
             found.add(&OVERFULL, || {
                 let name = value.to_edn();
@@ -131,7 +139,7 @@ impl<'j, 'h> Waiting<'j, 'h> {
                     "job {name} was accepted although {certain} others were waiting and the limit \
                      is {limit}"
                 );
-                about(&OVERFULL, title, value, [put.op])
+                build_anomaly(&OVERFULL, title, value, [put.op])
             });
         }
     }

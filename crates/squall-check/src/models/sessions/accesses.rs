@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use squall_history::{Kind, Operation, PROBLEMS_MAX, Problem, Value};
 
-use super::graph::{Arc, Cause, Graph};
+use super::graph::{Cause, Graph, GraphArc};
 use super::{Failure, proof};
 use crate::base::anomaly::{ABORTED_READ, Anomaly, THIN_AIR_READ};
-use crate::models::store::{found_no_key, parts};
+use crate::models::store::{is_missing_key_failure, split_key};
 
 const NIL: &Value = &Value::Nil;
 
@@ -35,34 +35,37 @@ pub(super) struct Sessions<'h> {
 }
 
 /// Returns the key and the value of a write or a successful read.
-fn pair_of<'h>(op: &'h Operation<'h>, is_keyed: bool) -> Option<Option<(&'h Value, &'h Value)>> {
-    let asked = || parts(&op.invocation.value, is_keyed);
+fn key_and_value<'h>(
+    op: &'h Operation<'h>,
+    is_keyed: bool,
+) -> Option<Option<(&'h Value, &'h Value)>> {
+    let asked = || split_key(&op.invocation.value, is_keyed);
     match op.f() {
-        "read" if op.outcome() == Kind::Ok => Some(parts(op.value(), is_keyed)),
-        "read" if !found_no_key(op) => None,
+        "read" if op.outcome() == Kind::Ok => Some(split_key(op.value(), is_keyed)),
+        "read" if !is_missing_key_failure(op) => None,
         "read" | "delete" => Some(asked().map(|(key, _)| (key, NIL))),
         "write" => Some(asked()),
         _ => None,
     }
 }
 
-fn number<K: Ord>(numbers: &mut BTreeMap<K, usize>, name: K) -> usize {
+fn intern<K: Ord>(numbers: &mut BTreeMap<K, usize>, name: K) -> usize {
     let next = numbers.len();
     *numbers.entry(name).or_insert(next)
 }
 
 impl<'h> Sessions<'h> {
-    pub(super) fn of(
+    pub(super) fn from_operations(
         operations: &'h [Operation<'h>],
         is_keyed: bool,
         problems: &mut Vec<Problem>,
     ) -> Result<Self, Failure> {
         let mut all = Vec::new();
         for op in operations {
-            match pair_of(op, is_keyed) {
+            match key_and_value(op, is_keyed) {
                 Some(Some(pair)) => all.push((op, op.f() != "read", pair)),
                 Some(None) if problems.len() < PROBLEMS_MAX => {
-                    problems.push(op.misfit("expected a [KEY VALUE] pair"));
+                    problems.push(op.shape_problem("expected a [KEY VALUE] pair"));
                 }
                 _ => {}
             }
@@ -80,8 +83,8 @@ impl<'h> Sessions<'h> {
                 if is_write && (pair.1.is_nil() || written.insert(pair, at).is_some()) {
                     return Err(Failure::not_unique(pair.0, pair.1));
                 }
-                let key = number(&mut keys, pair.0);
-                let session = number(&mut processes, op.invocation.process.to_value());
+                let key = intern(&mut keys, pair.0);
+                let session = intern(&mut processes, op.invocation.process.to_value());
                 sessions.push(Access { op, is_write, pair, key, session, rank: 0, source: None });
             }
         }
@@ -89,7 +92,9 @@ impl<'h> Sessions<'h> {
         for read in sessions.accesses.iter_mut().filter(|it| !it.is_write && !it.pair.1.is_nil()) {
             let source = written.get(&read.pair).copied();
             read.source =
-                Some(source.ok_or_else(|| unwritten(read, failed.get(&read.pair).copied()))?);
+                Some(source.ok_or_else(|| {
+                    unwritten_read_failure(read, failed.get(&read.pair).copied())
+                })?);
         }
         Ok(sessions)
     }
@@ -111,18 +116,21 @@ impl<'h> Sessions<'h> {
     pub(super) fn causal_order(&self) -> Graph {
         let mut graph = Graph::new(self.accesses.len());
         for pair in self.members.iter().flat_map(|members| members.windows(2)) {
-            graph.add(Arc { from: pair[0], to: pair[1], cause: Cause::Session });
+            graph.add(GraphArc { from: pair[0], to: pair[1], cause: Cause::Session });
         }
         for (to, access) in self.accesses.iter().enumerate() {
             if let Some(from) = access.source {
-                graph.add(Arc { from, to, cause: Cause::ReadsFrom });
+                graph.add(GraphArc { from, to, cause: Cause::ReadsFrom });
             }
         }
         graph
     }
 
     /// Returns each read together with the writes of `writer` to its key, if there are any.
-    fn reads(&self, writer: usize) -> impl Iterator<Item = (usize, &Access<'h>, &[usize])> {
+    fn reads_with_writes(
+        &self,
+        writer: usize,
+    ) -> impl Iterator<Item = (usize, &Access<'h>, &[usize])> {
         let reads = self.accesses.iter().enumerate().filter(|(_, access)| !access.is_write);
         reads.filter_map(move |(at, read)| {
             Some((at, read, &self.writes[writer].get(&read.key)?[..]))
@@ -131,14 +139,19 @@ impl<'h> Sessions<'h> {
 
     /// Returns the new arcs that follow from this rule: if a write of `writer` precedes a read of
     /// its key, then it precedes the write that the read returned. `order` is topological.
-    pub(super) fn overwritten(&self, graph: &Graph, order: &[usize], writer: usize) -> Vec<Arc> {
+    pub(super) fn infer_write_order_arcs(
+        &self,
+        graph: &Graph,
+        order: &[usize],
+        writer: usize,
+    ) -> Vec<GraphArc> {
         if self.writes[writer].is_empty() {
             return Vec::new();
         }
         // For each access, the rank of the writer's last access that does not follow it.
         let mut latest = vec![0; order.len()];
         self.members[writer].iter().for_each(|&at| latest[at] = self.accesses[at].rank);
-        for arc in order.iter().flat_map(|&at| &graph.out[at]) {
+        for arc in order.iter().flat_map(|&at| &graph.outgoing[at]) {
             latest[arc.to] = latest[arc.to].max(latest[arc.from]);
         }
         let infer = |(at, read, writes): (usize, &Access<'_>, &[usize])| {
@@ -146,23 +159,28 @@ impl<'h> Sessions<'h> {
             let seen = *writes[..writes.partition_point(|&it| rank(it) <= latest[at])].last()?;
             match read.source {
                 Some(source) if rank(seen) <= latest[source] => None,
-                Some(to) => Some(Arc { from: seen, to, cause: Cause::Overwrites(at) }),
-                None => Some(Arc { from: at, to: seen, cause: Cause::Misses(at) }),
+                Some(to) => Some(GraphArc { from: seen, to, cause: Cause::Overwrites(at) }),
+                None => Some(GraphArc { from: at, to: seen, cause: Cause::Misses(at) }),
             }
         };
-        self.reads(writer).filter_map(infer).collect()
+        self.reads_with_writes(writer).filter_map(infer).collect()
     }
 
     /// Returns the new arcs that follow from this rule, which holds only in a total order: a read
     /// precedes every write of `writer` to its key that follows the write that it returned.
-    pub(super) fn missed(&self, graph: &Graph, order: &[usize], writer: usize) -> Vec<Arc> {
+    pub(super) fn infer_anti_dependency_arcs(
+        &self,
+        graph: &Graph,
+        order: &[usize],
+        writer: usize,
+    ) -> Vec<GraphArc> {
         if self.writes[writer].is_empty() {
             return Vec::new();
         }
         // For each access, the rank of the writer's first access that does not precede it.
         let mut earliest = vec![usize::MAX; order.len()];
         self.members[writer].iter().for_each(|&at| earliest[at] = self.accesses[at].rank);
-        for arc in order.iter().rev().flat_map(|&at| &graph.out[at]) {
+        for arc in order.iter().rev().flat_map(|&at| &graph.outgoing[at]) {
             earliest[arc.from] = earliest[arc.from].min(earliest[arc.to]);
         }
         let infer = |(at, read, writes): (usize, &Access<'_>, &[usize])| {
@@ -170,18 +188,18 @@ impl<'h> Sessions<'h> {
             let least = read.source.map_or(0, |source| earliest[source]);
             let later = &writes[writes.partition_point(|&it| rank(it) < least)..];
             let to = *later.iter().find(|&&write| Some(write) != read.source)?;
-            (rank(to) < earliest[at]).then_some(Arc { from: at, to, cause: Cause::Misses(at) })
+            (rank(to) < earliest[at]).then_some(GraphArc { from: at, to, cause: Cause::Misses(at) })
         };
-        self.reads(writer).filter_map(infer).collect()
+        self.reads_with_writes(writer).filter_map(infer).collect()
     }
 }
 
-fn unwritten<'h>(read: &Access<'h>, failed: Option<&'h Operation<'h>>) -> Failure {
+fn unwritten_read_failure<'h>(read: &Access<'h>, failed: Option<&'h Operation<'h>>) -> Failure {
     let (class, why) = match failed {
         Some(_) => (&ABORTED_READ, "the write of that value had failed"),
         None => (&THIN_AIR_READ, "that value was never written"),
     };
-    let title = format!("{}, but {why}", proof::told(read));
+    let title = format!("{}, but {why}", proof::describe_read(read));
     let ops = failed.into_iter().chain([read.op]);
-    Failure::Violation(Box::new(Anomaly::about(class, title, ("key", read.pair.0), ops)))
+    Failure::Violation(Box::new(Anomaly::with_subject(class, title, ("key", read.pair.0), ops)))
 }

@@ -17,7 +17,7 @@ pub(super) enum Cause {
 
 impl Cause {
     /// Returns the read from which the constraint was inferred.
-    pub(super) const fn read(self) -> Option<usize> {
+    pub(super) const fn source_read(self) -> Option<usize> {
         match self {
             Self::Session | Self::ReadsFrom => None,
             Self::Overwrites(read) | Self::Misses(read) => Some(read),
@@ -26,39 +26,39 @@ impl Cause {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Arc {
+pub(super) struct GraphArc {
     pub(super) from: usize,
     pub(super) to: usize,
     pub(super) cause: Cause,
 }
 
 pub(super) struct Graph {
-    pub(super) out: Vec<Vec<Arc>>,
+    pub(super) outgoing: Vec<Vec<GraphArc>>,
 }
 
 impl Graph {
     pub(super) fn new(size: usize) -> Self {
-        Self { out: vec![Vec::new(); size] }
+        Self { outgoing: vec![Vec::new(); size] }
     }
 
-    pub(super) fn add(&mut self, arc: Arc) {
-        self.out[arc.from].push(arc);
+    pub(super) fn add(&mut self, arc: GraphArc) {
+        self.outgoing[arc.from].push(arc);
     }
 
     pub(super) fn in_degrees(&self) -> Vec<usize> {
-        let mut degrees = vec![0; self.out.len()];
-        self.out.iter().flatten().for_each(|arc| degrees[arc.to] += 1);
+        let mut degrees = vec![0; self.outgoing.len()];
+        self.outgoing.iter().flatten().for_each(|arc| degrees[arc.to] += 1);
         degrees
     }
 
     /// Returns a topological order, or else a short cycle.
-    pub(super) fn sort(&self) -> Result<Vec<usize>, Vec<Arc>> {
+    pub(super) fn topological_sort(&self) -> Result<Vec<usize>, Vec<GraphArc>> {
         let mut degrees = self.in_degrees();
         let mut order: Vec<usize> = (0..degrees.len()).filter(|&at| degrees[at] == 0).collect();
         let mut done = 0;
         while let Some(&at) = order.get(done) {
             done += 1;
-            for arc in &self.out[at] {
+            for arc in &self.outgoing[at] {
                 degrees[arc.to] -= 1;
                 order.extend((degrees[arc.to] == 0).then_some(arc.to));
             }
@@ -66,36 +66,39 @@ impl Graph {
         let Some(mut at) = degrees.iter().position(|&degree| degree > 0) else { return Ok(order) };
         // Every unsorted access has an unsorted predecessor, so a backward walk ends up on a cycle.
         let mut before = vec![0; degrees.len()];
-        let unsorted = self.out.iter().flatten().filter(|arc| degrees[arc.from] > 0);
+        let unsorted = self.outgoing.iter().flatten().filter(|arc| degrees[arc.from] > 0);
         unsorted.for_each(|arc| before[arc.to] = arc.from);
         (0..degrees.len()).for_each(|_| at = before[at]);
-        let first = self.path(at, at);
-        let cycles = first.iter().take(STARTS_MAX).map(|arc| self.path(arc.to, arc.to));
+        let first = self.shortest_path(at, at);
+        let cycles = first.iter().take(STARTS_MAX).map(|arc| self.shortest_path(arc.to, arc.to));
         Err(cycles.min_by_key(Vec::len).unwrap_or_default())
     }
 
-    /// Like [`Self::sort`], but with additional arcs that are removed afterwards.
-    pub(super) fn sort_with(&mut self, arcs: &[Arc]) -> Result<Vec<usize>, Vec<Arc>> {
+    /// Like [`Self::topological_sort`], but with additional arcs that are removed afterwards.
+    pub(super) fn topological_sort_with(
+        &mut self,
+        arcs: &[GraphArc],
+    ) -> Result<Vec<usize>, Vec<GraphArc>> {
         arcs.iter().for_each(|&arc| self.add(arc));
-        let sorted = self.sort();
-        arcs.iter().for_each(|arc| _ = self.out[arc.from].pop());
+        let sorted = self.topological_sort();
+        arcs.iter().for_each(|arc| _ = self.outgoing[arc.from].pop());
         sorted
     }
 
     /// Returns a shortest non-empty path, or no arcs if there is none.
-    pub(super) fn path(&self, from: usize, to: usize) -> Vec<Arc> {
-        let mut via: Vec<Option<Arc>> = vec![None; self.out.len()];
+    pub(super) fn shortest_path(&self, from: usize, to: usize) -> Vec<GraphArc> {
+        let mut via: Vec<Option<GraphArc>> = vec![None; self.outgoing.len()];
         let mut queue = VecDeque::from([from]);
         while let Some(at) = queue.pop_front().filter(|_| via[to].is_none()) {
-            for &arc in &self.out[at] {
+            for &arc in &self.outgoing[at] {
                 if via[arc.to].is_none() {
                     via[arc.to] = Some(arc);
                     queue.push_back(arc.to);
                 }
             }
         }
-        let back = |arc: &Arc| via[arc.from].filter(|_| arc.from != from);
-        let mut path: Vec<Arc> = std::iter::successors(via[to], back).collect();
+        let back = |arc: &GraphArc| via[arc.from].filter(|_| arc.from != from);
+        let mut path: Vec<GraphArc> = std::iter::successors(via[to], back).collect();
         path.reverse();
         path
     }

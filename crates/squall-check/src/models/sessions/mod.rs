@@ -32,7 +32,7 @@ use std::collections::BTreeMap;
 use squall_history::{History, Value};
 
 use self::accesses::Sessions;
-use self::graph::{Arc, Cause, Graph};
+use self::graph::{Cause, Graph, GraphArc};
 use crate::base::anomaly::Anomaly;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use crate::engines::linear;
@@ -58,7 +58,7 @@ impl Guarantee {
 
     /// Returns the guarantee with this name, ignoring case.
     #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|it| it.name().eq_ignore_ascii_case(name.trim()))
     }
 
@@ -92,8 +92,10 @@ impl Guarantee {
 pub fn check(history: &History, guarantee: Guarantee, options: &linear::Options) -> Outcome {
     let operations = history.operations();
     let mut problems = operations.problems.clone();
-    let judged = Sessions::of(&operations.list, options.is_keyed, &mut problems)
-        .and_then(|sessions| judge(&sessions, guarantee, options.steps_max).map(|()| sessions));
+    let judged = Sessions::from_operations(&operations.list, options.is_keyed, &mut problems)
+        .and_then(|sessions| {
+            check_guarantee(&sessions, guarantee, options.steps_max).map(|()| sessions)
+        });
     let outcome = match judged {
         Ok(sessions) if sessions.accesses.iter().any(|access| access.source.is_some()) => {
             Outcome::new(Verdict::Held, [])
@@ -105,12 +107,12 @@ pub fn check(history: &History, guarantee: Guarantee, options: &linear::Options)
             let reason = Reason::new(ReasonCode::Empty, text, Remedy::MoreReads);
             Outcome { reason: Some(reason), ..Outcome::new(Verdict::NotExercised, []) }
         }
-        Err(Failure::Violation(anomaly)) => Outcome::of(Some(*anomaly), 0),
+        Err(Failure::Violation(anomaly)) => Outcome::from_anomaly(Some(*anomaly), 0),
         Err(Failure::Unknown(reason)) => {
             Outcome { reason: Some(reason), ..Outcome::new(Verdict::Unknown, []) }
         }
     };
-    outcome.capped_by(problems)
+    outcome.with_problems(problems)
 }
 
 /// The reason that a guarantee was not found to hold.
@@ -126,44 +128,52 @@ impl Failure {
         } else {
             format!("set to {} twice", value.to_edn())
         };
-        let text = format!("{} is {what}, so a read does not identify its write", proof::key(key));
+        let text =
+            format!("{} is {what}, so a read does not identify its write", proof::format_key(key));
         let how = "write each value only once per key, and delete nothing";
         Self::Unknown(Reason::new(ReasonCode::ValuesNotUnique, text, how))
     }
 }
 
-fn judge(sessions: &Sessions<'_>, guarantee: Guarantee, steps_max: u64) -> Result<(), Failure> {
-    let violation =
-        |cycle: Vec<Arc>| Failure::Violation(Box::new(proof::of(sessions, guarantee, &cycle)));
+fn check_guarantee(
+    sessions: &Sessions<'_>,
+    guarantee: Guarantee,
+    steps_max: u64,
+) -> Result<(), Failure> {
+    let violation = |cycle: Vec<GraphArc>| {
+        Failure::Violation(Box::new(proof::cycle_anomaly(sessions, guarantee, &cycle)))
+    };
     let (mut graph, constraints) = match guarantee {
         Guarantee::Sequential => return sequential::check(sessions, steps_max),
         Guarantee::Causal => {
             let graph = sessions.causal_order();
-            let order = graph.sort().map_err(violation)?;
+            let order = graph.topological_sort().map_err(violation)?;
             let constraints = (0..sessions.members.len())
-                .flat_map(|writer| sessions.overwritten(&graph, &order, writer))
+                .flat_map(|writer| sessions.infer_write_order_arcs(&graph, &order, writer))
                 .collect();
             (graph, constraints)
         }
-        Guarantee::ReadYourWrites | Guarantee::MonotonicReads => per_key(sessions, guarantee),
+        Guarantee::ReadYourWrites | Guarantee::MonotonicReads => {
+            per_key_constraints(sessions, guarantee)
+        }
     };
     // Usually all sessions agree on one order, which a single pass confirms.
-    if graph.sort_with(&constraints).is_ok() {
+    if graph.topological_sort_with(&constraints).is_ok() {
         return Ok(());
     }
     let mut by_session = vec![Vec::new(); sessions.members.len()];
     for arc in constraints {
-        let reader = arc.cause.read().unwrap_or(arc.to);
+        let reader = arc.cause.source_read().unwrap_or(arc.to);
         by_session[sessions.accesses[reader].session].push(arc);
     }
-    graph.sort().map_err(violation)?;
+    graph.topological_sort().map_err(violation)?;
     let mut constrained = by_session.iter().filter(|arcs| !arcs.is_empty());
-    constrained.try_for_each(|arcs| graph.sort_with(arcs).map(drop)).map_err(violation)
+    constrained.try_for_each(|arcs| graph.topological_sort_with(arcs).map(drop)).map_err(violation)
 }
 
 /// Returns the order of each key's writes that all sessions must respect, and the constraints that
 /// the reads add under a session guarantee.
-fn per_key(sessions: &Sessions<'_>, guarantee: Guarantee) -> (Graph, Vec<Arc>) {
+fn per_key_constraints(sessions: &Sessions<'_>, guarantee: Guarantee) -> (Graph, Vec<GraphArc>) {
     let (mut graph, mut constraints) = (Graph::new(sessions.accesses.len()), Vec::new());
     for members in &sessions.members {
         // For each key: the accesses since the last write, and the access that reads must see.
@@ -174,20 +184,20 @@ fn per_key(sessions: &Sessions<'_>, guarantee: Guarantee) -> (Graph, Vec<Arc>) {
             if access.is_write {
                 recent
                     .drain(..)
-                    .for_each(|from| graph.add(Arc { from, to: at, cause: Cause::Session }));
+                    .for_each(|from| graph.add(GraphArc { from, to: at, cause: Cause::Session }));
             } else if let Some(source) = access.source {
-                graph.add(Arc { from: source, to: at, cause: Cause::ReadsFrom });
+                graph.add(GraphArc { from: source, to: at, cause: Cause::ReadsFrom });
             }
             if let Some(before) = visible.filter(|_| !access.is_write) {
                 let seen = sessions.accesses[before].source.unwrap_or(before);
                 match access.source {
                     Some(source) if source == seen => {}
                     Some(to) => {
-                        constraints.push(Arc { from: seen, to, cause: Cause::Overwrites(at) });
+                        constraints.push(GraphArc { from: seen, to, cause: Cause::Overwrites(at) });
                     }
                     None => constraints.extend([
-                        Arc { from: before, to: at, cause: Cause::Session },
-                        Arc { from: at, to: seen, cause: Cause::Misses(at) },
+                        GraphArc { from: before, to: at, cause: Cause::Session },
+                        GraphArc { from: at, to: seen, cause: Cause::Misses(at) },
                     ]),
                 }
             }

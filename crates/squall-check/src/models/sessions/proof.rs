@@ -4,37 +4,46 @@ use squall_history::Value;
 
 use super::Guarantee;
 use super::accesses::{Access, Sessions};
-use super::graph::{Arc, Cause};
+use super::graph::{Cause, GraphArc};
 use crate::base::anomaly::{
-    Anomaly, MISSED_OWN_WRITE, NOT_CAUSAL, NOT_SEQUENTIAL, OPS_MAX, READ_WENT_BACK, client,
+    Anomaly, MISSED_OWN_WRITE, NOT_CAUSAL, NOT_SEQUENTIAL, OPS_MAX, READ_WENT_BACK, format_client,
 };
-use crate::models::store::shown;
+use crate::models::store::format_value;
 
-pub(super) fn key(name: &Value) -> String {
+pub(super) fn format_key(name: &Value) -> String {
     if name.is_nil() { "the key".to_owned() } else { format!("key {}", name.to_edn()) }
 }
 
 /// Describes a read, such as `client 2 read 7 from key 0`.
-pub(super) fn told(read: &Access<'_>) -> String {
-    format!("{} read {} from {}", client(read.op), shown(read.pair.1), key(read.pair.0))
+pub(super) fn describe_read(read: &Access<'_>) -> String {
+    format!(
+        "{} read {} from {}",
+        format_client(read.op),
+        format_value(read.pair.1),
+        format_key(read.pair.0)
+    )
 }
 
-pub(super) fn of(sessions: &Sessions<'_>, guarantee: Guarantee, cycle: &[Arc]) -> Anomaly {
+pub(super) fn cycle_anomaly(
+    sessions: &Sessions<'_>,
+    guarantee: Guarantee,
+    cycle: &[GraphArc],
+) -> Anomaly {
     let inferred = cycle.iter().filter_map(|arc| match arc.cause {
         Cause::Overwrites(read) => Some((read, arc.from)),
         Cause::Misses(read) => Some((read, arc.to)),
         Cause::Session | Cause::ReadsFrom => None,
     });
-    let mut involved = ends(cycle);
+    let mut involved = segment_endpoints(cycle);
     for (read, write) in inferred.clone() {
         involved.extend([read].into_iter().chain(sessions.accesses[read].source));
-        involved.extend(why_visible(sessions, guarantee, write, read));
+        involved.extend(visibility_proof(sessions, guarantee, write, read));
     }
     let any_read =
         || cycle.iter().find(|arc| arc.cause == Cause::ReadsFrom).map_or(0, |arc| arc.to);
     let culprit = inferred.max();
     let read = &sessions.accesses[culprit.map_or_else(any_read, |(read, _)| read)];
-    let newer = culprit.map(|(_, write)| shown(sessions.accesses[write].pair.1));
+    let newer = culprit.map(|(_, write)| format_value(sessions.accesses[write].pair.1));
     let why = match (guarantee, newer) {
         (_, None) => ", but that value was written as a consequence of this read".to_owned(),
         (Guarantee::Sequential, Some(newer)) => {
@@ -55,19 +64,19 @@ pub(super) fn of(sessions: &Sessions<'_>, guarantee: Guarantee, cycle: &[Arc]) -
         Guarantee::MonotonicReads => &READ_WENT_BACK,
     };
     let ops = involved.into_iter().take(OPS_MAX).map(|at| sessions.accesses[at].op);
-    // Reports omit the subject `key` from each operation, which would mislead in a proof across
-    // keys.
-    Anomaly::about(class, told(read) + &why, ("read-key", read.pair.0), ops)
+    // Reports omit the subject `format_key` from each operation, which would mislead in a proof
+    // across keys.
+    Anomaly::with_subject(class, describe_read(read) + &why, ("read-key", read.pair.0), ops)
 }
 
 /// Returns the accesses on a path, without those in the middle of a stretch of one session.
-fn ends(path: &[Arc]) -> Vec<usize> {
+fn segment_endpoints(path: &[GraphArc]) -> Vec<usize> {
     let crossing = path.iter().filter(|arc| arc.cause != Cause::Session);
     crossing.flat_map(|arc| [arc.from, arc.to]).collect()
 }
 
 /// Returns the accesses that show why a read had to see a write.
-fn why_visible(
+fn visibility_proof(
     sessions: &Sessions<'_>,
     guarantee: Guarantee,
     write: usize,
@@ -82,7 +91,7 @@ fn why_visible(
             earlier.max().into_iter().collect()
         }
         Guarantee::Sequential | Guarantee::Causal => {
-            ends(&sessions.causal_order().path(write, read))
+            segment_endpoints(&sessions.causal_order().shortest_path(write, read))
         }
     }
 }

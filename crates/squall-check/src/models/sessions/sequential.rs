@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::accesses::Sessions;
-use super::graph::{Arc, Graph};
+use super::graph::{Graph, GraphArc};
 use super::{Failure, Guarantee, proof};
 use crate::base::anomaly::{Anomaly, NOT_SEQUENTIAL, OPS_MAX, OpRef};
 use crate::base::verdict::{Reason, ReasonCode};
@@ -16,21 +16,24 @@ use crate::base::verdict::{Reason, ReasonCode};
 const ROUNDS_MAX: usize = 16;
 
 pub(super) fn check(sessions: &Sessions<'_>, steps_max: u64) -> Result<(), Failure> {
-    let violation = |cycle: Vec<Arc>| {
-        Failure::Violation(Box::new(proof::of(sessions, Guarantee::Sequential, &cycle)))
+    let violation = |cycle: Vec<GraphArc>| {
+        Failure::Violation(Box::new(proof::cycle_anomaly(sessions, Guarantee::Sequential, &cycle)))
     };
     let mut graph = sessions.causal_order();
-    let mut order = graph.sort().map_err(violation)?;
+    let mut order = graph.topological_sort().map_err(violation)?;
     for _ in 0..ROUNDS_MAX {
         let infer = |writer| {
-            [sessions.overwritten(&graph, &order, writer), sessions.missed(&graph, &order, writer)]
+            [
+                sessions.infer_write_order_arcs(&graph, &order, writer),
+                sessions.infer_anti_dependency_arcs(&graph, &order, writer),
+            ]
         };
-        let arcs: Vec<Arc> = (0..sessions.members.len()).flat_map(infer).flatten().collect();
+        let arcs: Vec<GraphArc> = (0..sessions.members.len()).flat_map(infer).flatten().collect();
         if arcs.is_empty() {
             break;
         }
         arcs.into_iter().for_each(|arc| graph.add(arc));
-        order = graph.sort().map_err(violation)?;
+        order = graph.topological_sort().map_err(violation)?;
     }
     Search::new(sessions, &graph).run(steps_max)
 }
@@ -64,13 +67,13 @@ impl<'s, 'h> Search<'s, 'h> {
         Self { sessions, graph, blockers, readers, unread, done, order: Vec::new(), steps: 0 }
     }
 
-    fn head(&self, session: usize) -> Option<usize> {
+    fn next_access(&self, session: usize) -> Option<usize> {
         self.sessions.members[session].get(self.done[session]).copied()
     }
 
     /// Returns a session's next access, if it can run now.
-    fn ready(&self, session: usize) -> Option<usize> {
-        let at = self.head(session)?;
+    fn next_ready_access(&self, session: usize) -> Option<usize> {
+        let at = self.next_access(session)?;
         let access = &self.sessions.accesses[at];
         (self.blockers[at] == 0 && (!access.is_write || self.unread[access.key] == 0)).then_some(at)
     }
@@ -79,7 +82,7 @@ impl<'s, 'h> Search<'s, 'h> {
         let access = &self.sessions.accesses[at];
         let unread = &mut self.unread[access.key];
         *unread = if access.is_write { self.readers[at] } else { *unread - 1 };
-        self.graph.out[at].iter().for_each(|arc| self.blockers[arc.to] -= 1);
+        self.graph.outgoing[at].iter().for_each(|arc| self.blockers[arc.to] -= 1);
         self.done[access.session] += 1;
         self.order.push(at);
         self.steps += 1;
@@ -90,23 +93,25 @@ impl<'s, 'h> Search<'s, 'h> {
             let access = &self.sessions.accesses[at];
             let unread = &mut self.unread[access.key];
             *unread = if access.is_write { 0 } else { *unread + 1 };
-            self.graph.out[at].iter().for_each(|arc| self.blockers[arc.to] += 1);
+            self.graph.outgoing[at].iter().for_each(|arc| self.blockers[arc.to] += 1);
             self.done[access.session] -= 1;
         }
     }
 
     /// Runs every access that is not a choice. Returns the choices, with the earliest one last.
-    fn settle(&mut self) -> Vec<usize> {
+    fn run_forced_accesses(&mut self) -> Vec<usize> {
         loop {
             let before = self.order.len();
             for session in 0..self.done.len() {
-                while let Some(at) = self.ready(session).filter(|&at| self.readers[at] == 0) {
+                while let Some(at) =
+                    self.next_ready_access(session).filter(|&at| self.readers[at] == 0)
+                {
                     self.push(at);
                 }
             }
             if self.order.len() == before {
                 let choices: BTreeSet<_> =
-                    (0..self.done.len()).filter_map(|it| self.ready(it)).collect();
+                    (0..self.done.len()).filter_map(|it| self.next_ready_access(it)).collect();
                 return choices.into_iter().rev().collect();
             }
         }
@@ -119,12 +124,12 @@ impl<'s, 'h> Search<'s, 'h> {
         let mut stack: Vec<(usize, Vec<usize>)> = Vec::new();
         let mut furthest = (0, Vec::new());
         loop {
-            let choices = self.settle();
+            let choices = self.run_forced_accesses();
             if self.order.len() == size {
                 return Ok(());
             }
             if choices.is_empty() && self.order.len() >= furthest.0 {
-                let stuck = (0..self.done.len()).filter_map(|session| self.head(session));
+                let stuck = (0..self.done.len()).filter_map(|session| self.next_access(session));
                 furthest = (self.order.len(), stuck.collect());
             }
             // States are remembered only once the first attempt has failed.
@@ -138,7 +143,9 @@ impl<'s, 'h> Search<'s, 'h> {
             while stack.pop_if(|(_, choices)| choices.is_empty()).is_some() {}
             let next =
                 stack.last_mut().and_then(|(length, choices)| Some((*length, choices.pop()?)));
-            let Some((length, write)) = next else { return Err(self.no_order(&furthest.1)) };
+            let Some((length, write)) = next else {
+                return Err(self.no_order_failure(&furthest.1));
+            };
             if self.steps > steps_max.saturating_add(size as u64) {
                 let text = format!("no order was found or ruled out within {steps_max} steps");
                 let how = "check a shorter history, or raise the limit with `squall check --steps`";
@@ -149,10 +156,13 @@ impl<'s, 'h> Search<'s, 'h> {
         }
     }
 
-    fn no_order(&self, stuck: &[usize]) -> Failure {
+    fn no_order_failure(&self, stuck: &[usize]) -> Failure {
         let title = "every order of the operations fails; the longest one cannot continue with any \
                      of these";
-        let ops = stuck.iter().take(OPS_MAX).map(|&at| OpRef::of(self.sessions.accesses[at].op));
+        let ops = stuck
+            .iter()
+            .take(OPS_MAX)
+            .map(|&at| OpRef::from_operation(self.sessions.accesses[at].op));
         Failure::Violation(Box::new(Anomaly::new(&NOT_SEQUENTIAL, title.to_owned(), ops.collect())))
     }
 }

@@ -42,15 +42,15 @@ pub(super) struct Read<'h> {
 }
 
 /// A value that a read should not contain.
-pub(super) struct Unexpected<'h> {
+pub(super) struct UnexpectedValue<'h> {
     pub value: &'h Value,
     pub read: &'h Operation<'h>,
-    pub why: Why<'h>,
+    pub why: UnexpectedReason<'h>,
 }
 
 /// The reason why a read should not contain a value.
 #[derive(Clone, Copy)]
-pub(super) enum Why<'h> {
+pub(super) enum UnexpectedReason<'h> {
     /// The value was never added.
     NeverAdded,
     /// Every add of the value failed, including this one.
@@ -68,7 +68,7 @@ pub(super) struct Elements<'h> {
     /// One add for each element whose adds all failed.
     pub only_failed: Vec<&'h Operation<'h>>,
     /// Values that no read should contain, each with the first read that does.
-    pub intruders: Vec<Unexpected<'h>>,
+    pub intruders: Vec<UnexpectedValue<'h>>,
     /// Elements that some read contains more than once, with the highest multiplicity and that
     /// read.
     pub duplicated: Vec<(&'h Value, u64, &'h Operation<'h>)>,
@@ -83,7 +83,7 @@ pub(super) struct Elements<'h> {
 }
 
 impl<'h> Elements<'h> {
-    pub(super) fn of(operations: &'h [Operation<'h>], options: &Options) -> Self {
+    pub(super) fn from_operations(operations: &'h [Operation<'h>], options: &Options) -> Self {
         let mut all = Self {
             list: Vec::new(),
             reads: Vec::new(),
@@ -97,7 +97,7 @@ impl<'h> Elements<'h> {
         };
         let mut ids = Interner::default();
         all.collect_adds(operations, options, &mut ids);
-        let mut values = Values::of(ids, all.list.len());
+        let mut values = ValueCounter::new(ids, all.list.len());
         for operation in operations.iter().filter(|operation| operation.f() == options.read) {
             if operation.is_final() {
                 all.final_reads_count += 1;
@@ -137,28 +137,28 @@ impl<'h> Elements<'h> {
         let is_add = |operation: &&'h Operation<'h>| operation.f() == options.add;
         let has_failed = |operation: &Operation<'h>| operation.outcome() == Kind::Fail;
         for add in operations.iter().filter(is_add).filter(|add| !has_failed(add)) {
-            let id = ids.id(&add.invocation.value) as usize;
+            let id = ids.intern(&add.invocation.value) as usize;
             if id == self.list.len() {
                 self.list.push(Element { add, known: None, known_end: usize::MAX, added_until: 0 });
             }
             let element = &mut self.list[id];
             element.added_until = element.added_until.max(add.end.unwrap_or(add.start));
             if add.outcome() == Kind::Ok {
-                self.prove(id, add);
+                self.mark_known(id, add);
             }
         }
         for add in operations.iter().filter(is_add).filter(|add| has_failed(add)) {
-            let id = ids.id(&add.invocation.value) as usize;
+            let id = ids.intern(&add.invocation.value) as usize;
             if id == self.list.len() + self.only_failed.len() {
                 self.only_failed.push(add);
             }
         }
     }
 
-    fn collect_read(&mut self, operation: &'h Operation<'h>, values: &mut Values<'h>) {
+    fn collect_read(&mut self, operation: &'h Operation<'h>, values: &mut ValueCounter<'h>) {
         let (Value::List(items) | Value::Set(items)) = operation.value() else {
             if self.problems.len() < PROBLEMS_MAX {
-                self.problems.push(operation.misfit("a read must return a list"));
+                self.problems.push(operation.shape_problem("a read must return a list"));
             }
             return;
         };
@@ -168,7 +168,7 @@ impl<'h> Elements<'h> {
         values.begin_read();
         let mut guess = 0;
         for value in items.iter() {
-            let id = values.ids.id_guessed(guess, value);
+            let id = values.ids.intern_with_hint(guess, value);
             guess = id.wrapping_add(1);
             let id = id as usize;
             if values.record_occurrence(id, value, operation) > 1 {
@@ -179,15 +179,15 @@ impl<'h> Elements<'h> {
                     Some(run) if run.end as usize == id => run.end = guess,
                     _ => self.contents.push(guess - 1..guess),
                 }
-                self.prove(id, operation);
+                self.mark_known(id, operation);
             } else if values.is_newly_unexpected(id) {
                 let failed = id.checked_sub(self.list.len()).and_then(|i| self.only_failed.get(i));
                 let why = match (self.list.get(id), failed) {
-                    (Some(element), _) => Why::AddedLater(element.add),
-                    (None, Some(add)) => Why::OnlyFailed(add),
-                    (None, None) => Why::NeverAdded,
+                    (Some(element), _) => UnexpectedReason::AddedLater(element.add),
+                    (None, Some(add)) => UnexpectedReason::OnlyFailed(add),
+                    (None, None) => UnexpectedReason::NeverAdded,
                 };
-                self.intruders.push(Unexpected { value, read: operation, why });
+                self.intruders.push(UnexpectedValue { value, read: operation, why });
             }
         }
         let contents = start..self.contents.len();
@@ -195,7 +195,7 @@ impl<'h> Elements<'h> {
     }
 
     /// Records that the completion of `operation` proves that the element exists.
-    fn prove(&mut self, id: usize, operation: &'h Operation<'h>) {
+    fn mark_known(&mut self, id: usize, operation: &'h Operation<'h>) {
         let element = &mut self.list[id];
         let Some(end) = operation.end else { return };
         if end < element.known_end {
@@ -205,7 +205,7 @@ impl<'h> Elements<'h> {
 }
 
 /// Every value seen so far, with its multiplicity in the current read.
-struct Values<'h> {
+struct ValueCounter<'h> {
     ids: Interner<'h>,
     read: u32,
     /// For each id, the last read that contains it and its multiplicity there.
@@ -214,8 +214,8 @@ struct Values<'h> {
     duplicated: Vec<Option<(&'h Value, u64, &'h Operation<'h>)>>,
 }
 
-impl<'h> Values<'h> {
-    fn of(ids: Interner<'h>, count: usize) -> Self {
+impl<'h> ValueCounter<'h> {
+    fn new(ids: Interner<'h>, count: usize) -> Self {
         Self {
             ids,
             read: 0,

@@ -41,7 +41,7 @@ use squall_history::{History, Name};
 use crate::base::requests;
 use crate::base::verdict::{Outcome, Reason, ReasonCode, Remedy, Verdict};
 use elements::Elements;
-use passes::Passes;
+use passes::PassResults;
 
 /// Information that the checker needs in addition to the history.
 #[derive(Clone, Debug)]
@@ -80,14 +80,15 @@ impl Options {
 #[must_use]
 pub fn check(history: &History, options: &Options) -> Outcome {
     let operations = history.operations();
-    let mut elements = Elements::of(&operations.list, options);
-    let passes = Passes::over(&mut elements, options);
+    let mut elements = Elements::from_operations(&operations.list, options);
+    let passes = PassResults::run(&mut elements, options);
     let mut problems = operations.problems.clone();
     problems.append(&mut elements.problems);
 
-    let report = report::Report::of(&elements, &passes);
+    let report = report::Report::new(&elements, &passes);
     let has_final_read = elements.reads.iter().any(|read| read.operation.is_final());
-    let (verdict, reason) = if report.has_unexpected() || (options.is_whole && report.lacks()) {
+    let (verdict, reason) = if report.has_unexpected() || (options.is_whole && report.has_missing())
+    {
         (Verdict::Broken, None)
     } else if !options.is_whole {
         let how = "let the run finish, or give it a shorter time limit";
@@ -117,9 +118,9 @@ pub fn check(history: &History, options: &Options) -> Outcome {
     } else {
         (Verdict::Held, None)
     };
-    let mut outcome = Outcome::new(verdict, report.pairs());
+    let mut outcome = Outcome::new(verdict, report.result_fields());
     outcome.anomalies = report.anomalies(options.is_whole);
     outcome.reason = reason;
-    let mismatches = requests::mismatches(&operations.list, &[&*options.add]);
-    outcome.broken_by(mismatches).capped_by(problems)
+    let mismatches = requests::find_mismatches(&operations.list, &[&*options.add]);
+    outcome.with_anomalies(mismatches).with_problems(problems)
 }

@@ -11,7 +11,7 @@ use super::elements::{Elements, Read};
 const NONE: usize = usize::MAX;
 
 /// The results of the passes, indexed by element id.
-pub(super) struct Passes<'h> {
+pub(super) struct PassResults<'h> {
     /// The last-invoked read that contains each element.
     pub last_present: Vec<Option<&'h Operation<'h>>>,
     /// The last-invoked read that lacks each element.
@@ -22,8 +22,8 @@ pub(super) struct Passes<'h> {
     pub differing: BTreeMap<usize, Vec<&'h Operation<'h>>>,
 }
 
-impl<'h> Passes<'h> {
-    pub(super) fn over(elements: &mut Elements<'h>, options: &Options) -> Self {
+impl<'h> PassResults<'h> {
+    pub(super) fn run(elements: &mut Elements<'h>, options: &Options) -> Self {
         let count = elements.list.len();
         let mut passes = Self {
             last_present: vec![None; count],
@@ -31,13 +31,13 @@ impl<'h> Passes<'h> {
             missing: BTreeMap::new(),
             differing: BTreeMap::new(),
         };
-        passes.ascend(elements);
-        passes.descend(elements);
+        passes.scan_forward(elements);
+        passes.scan_backward(elements);
         passes.compare_final_reads(elements, options);
         passes
     }
 
-    fn ascend(&mut self, elements: &Elements<'h>) {
+    fn scan_forward(&mut self, elements: &Elements<'h>) {
         for read in &elements.reads {
             for id in elements.contents(read) {
                 self.last_present[id] = Some(read.operation);
@@ -48,7 +48,7 @@ impl<'h> Passes<'h> {
     /// Computes `last_absent` by scanning the reads backward, visiting only unresolved elements. An
     /// element stays in the list only if the read contains it, so the total work is linear in the
     /// size of all reads.
-    fn descend(&mut self, elements: &Elements<'h>) {
+    fn scan_backward(&mut self, elements: &Elements<'h>) {
         let count = elements.list.len();
         let mut stamps = vec![usize::MAX; count];
         let mut next: Vec<usize> =
@@ -117,7 +117,7 @@ impl<'h> Passes<'h> {
 }
 
 /// Returns a read's target node, or its client if the history names no node.
-pub(super) fn node_of(read: &Operation<'_>) -> Value {
+pub(super) fn target_node(read: &Operation<'_>) -> Value {
     let node = read.last_event().node.as_ref().or(read.invocation.node.as_ref());
     match node {
         Some(node) => Value::str(&**node),

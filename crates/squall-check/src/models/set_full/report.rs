@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 
 use squall_history::{Operation, Value};
 
-use super::elements::{Element, Elements, Why};
-use super::passes::{Passes, node_of};
+use super::elements::{Element, Elements, UnexpectedReason};
+use super::passes::{PassResults, target_node};
 use crate::base::anomaly::{
     ABORTED_READ, Anomalies, Anomaly, DUPLICATED, FUTURE_READ, LOST, NOT_CONVERGED, OpRef, PHANTOM,
-    client,
+    format_client,
 };
 use crate::base::sort;
 
@@ -18,13 +18,13 @@ const NS_PER_MS: u64 = 1_000_000;
 
 /// The final status of an element.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Fate {
+enum ElementStatus {
     Stable,
     Lost,
     NeverRead,
 }
 
-impl Fate {
+impl ElementStatus {
     fn as_str(self) -> &'static str {
         match self {
             Self::Stable => "stable",
@@ -37,14 +37,15 @@ impl Fate {
 /// The classification of all elements, derived from the passes.
 pub(super) struct Report<'a, 'h> {
     elements: &'a Elements<'h>,
-    passes: &'a Passes<'h>,
-    fates: Vec<Fate>,
+    passes: &'a PassResults<'h>,
+    statuses: Vec<ElementStatus>,
 }
 
 impl<'a, 'h> Report<'a, 'h> {
-    pub(super) fn of(elements: &'a Elements<'h>, passes: &'a Passes<'h>) -> Self {
-        let fates = (0..elements.list.len()).map(|id| fate(id, elements, passes)).collect();
-        Self { elements, passes, fates }
+    pub(super) fn new(elements: &'a Elements<'h>, passes: &'a PassResults<'h>) -> Self {
+        let statuses =
+            (0..elements.list.len()).map(|id| classify_element(id, elements, passes)).collect();
+        Self { elements, passes, statuses }
     }
 
     /// Returns whether any read contains a duplicate or unexpected element.
@@ -53,31 +54,31 @@ impl<'a, 'h> Report<'a, 'h> {
     }
 
     /// Returns whether any read lacks an element that it should contain.
-    pub(super) fn lacks(&self) -> bool {
-        self.fates.contains(&Fate::Lost) || self.not_converged().next().is_some()
+    pub(super) fn has_missing(&self) -> bool {
+        self.statuses.contains(&ElementStatus::Lost) || self.unconverged_ids().next().is_some()
     }
 
     pub(super) fn stable_count(&self) -> usize {
-        self.of_fate(Fate::Stable).count()
+        self.ids_with_status(ElementStatus::Stable).count()
     }
 
-    fn of_fate(&self, fate: Fate) -> impl Iterator<Item = usize> + '_ {
-        (0..self.fates.len()).filter(move |&id| self.fates[id] == fate)
+    fn ids_with_status(&self, fate: ElementStatus) -> impl Iterator<Item = usize> + '_ {
+        (0..self.statuses.len()).filter(move |&id| self.statuses[id] == fate)
     }
 
-    fn not_converged(&self) -> impl Iterator<Item = usize> + '_ {
+    fn unconverged_ids(&self) -> impl Iterator<Item = usize> + '_ {
         let is_missing = |id: &usize| {
             self.passes.missing.contains_key(id) || self.passes.differing.contains_key(id)
         };
-        (0..self.fates.len()).filter(is_missing)
+        (0..self.statuses.len()).filter(is_missing)
     }
 
-    fn value(&self, id: usize) -> Value {
+    fn element_value(&self, id: usize) -> Value {
         self.elements.list[id].add.invocation.value.clone()
     }
 
     /// Returns the final reads that lack an element.
-    fn lacking(&self, id: usize) -> impl Iterator<Item = &'h Operation<'h>> + '_ {
+    fn final_reads_missing(&self, id: usize) -> impl Iterator<Item = &'h Operation<'h>> + '_ {
         let lists = self.passes.missing.get(&id).into_iter().chain(self.passes.differing.get(&id));
         lists.flatten().copied()
     }
@@ -91,31 +92,35 @@ impl<'a, 'h> Report<'a, 'h> {
     }
 
     fn stable_latency_ms(&self, id: usize) -> Option<u64> {
-        let is_stable = self.fates[id] == Fate::Stable;
+        let is_stable = self.statuses[id] == ElementStatus::Stable;
         if is_stable { self.latency_ms(id, self.passes.last_absent[id]) } else { None }
     }
 
     fn lost_latency_ms(&self, id: usize) -> Option<u64> {
-        let is_lost = self.fates[id] == Fate::Lost;
+        let is_lost = self.statuses[id] == ElementStatus::Lost;
         if is_lost { self.latency_ms(id, self.passes.last_present[id]) } else { None }
     }
 
     /// Returns the stable elements that were absent for some time after they became known.
-    fn stale(&self) -> Vec<usize> {
+    fn stale_ids(&self) -> Vec<usize> {
         let is_stale = |id: &usize| self.stable_latency_ms(*id).is_some_and(|ms| ms > 0);
-        (0..self.fates.len()).filter(is_stale).collect()
+        (0..self.statuses.len()).filter(is_stale).collect()
     }
 
     /// Returns the entries of the result map that follow `:valid?`.
-    pub(super) fn pairs(&self) -> Vec<(&'static str, Value)> {
+    pub(super) fn result_fields(&self) -> Vec<(&'static str, Value)> {
         let count = |n: usize| Value::uint(n as u64);
-        let list =
-            |ids: Vec<usize>| -> Value { ids.into_iter().map(|id| self.value(id)).collect() };
-        let lost: Vec<usize> = self.of_fate(Fate::Lost).collect();
-        let stale = self.stale();
-        let unread_failures = self.unread_failures();
-        let never_read: Vec<Value> =
-            self.of_fate(Fate::NeverRead).map(|id| self.value(id)).chain(unread_failures).collect();
+        let list = |ids: Vec<usize>| -> Value {
+            ids.into_iter().map(|id| self.element_value(id)).collect()
+        };
+        let lost: Vec<usize> = self.ids_with_status(ElementStatus::Lost).collect();
+        let stale = self.stale_ids();
+        let unread_failures = self.unread_failed_adds();
+        let never_read: Vec<Value> = self
+            .ids_with_status(ElementStatus::NeverRead)
+            .map(|id| self.element_value(id))
+            .chain(unread_failures)
+            .collect();
         let mut pairs = vec![
             ("attempt-count", count(self.elements.attempted_count())),
             ("stable-count", count(self.stable_count())),
@@ -124,7 +129,7 @@ impl<'a, 'h> Report<'a, 'h> {
             ("never-read-count", count(never_read.len())),
             ("never-read", Value::from(never_read)),
             ("stale-count", count(stale.len())),
-            ("worst-stale", self.worst_stale(&stale)),
+            ("worst-stale", self.stalest_elements(&stale)),
             ("stale", list(stale)),
         ];
         for (key, latencies) in [
@@ -133,18 +138,20 @@ impl<'a, 'h> Report<'a, 'h> {
         ] {
             pairs.extend(latencies.map(|latencies| (key, latencies)));
         }
-        pairs.extend(self.pairs_of_unexpected());
+        pairs.extend(self.unexpected_fields());
         pairs
     }
 
-    fn pairs_of_unexpected(&self) -> Vec<(&'static str, Value)> {
+    fn unexpected_fields(&self) -> Vec<(&'static str, Value)> {
         let elements = self.elements;
         let duplicated = &elements.duplicated;
         let multiplicities = duplicated.iter().map(|&(v, n, _)| (v.clone(), Value::uint(n)));
         let phantom = elements.intruders.iter().map(|intruder| intruder.value.clone());
         let not_converged: Vec<(Value, Value)> = self
-            .not_converged()
-            .map(|id| (self.value(id), Value::set(self.lacking(id).map(node_of))))
+            .unconverged_ids()
+            .map(|id| {
+                (self.element_value(id), Value::set(self.final_reads_missing(id).map(target_node)))
+            })
             .collect();
         let ok_count = elements.reads.iter().filter(|read| read.operation.is_final()).count();
         vec![
@@ -160,14 +167,14 @@ impl<'a, 'h> Report<'a, 'h> {
     }
 
     /// Returns the elements whose adds all failed and that, correctly, no read contains.
-    fn unread_failures(&self) -> Vec<Value> {
+    fn unread_failed_adds(&self) -> Vec<Value> {
         let intruders = &self.elements.intruders;
         let read: std::collections::BTreeSet<&Value> = intruders.iter().map(|i| i.value).collect();
         let failures = self.elements.only_failed.iter().map(|add| &add.invocation.value);
         failures.filter(|value| !read.contains(value)).cloned().collect()
     }
 
-    fn worst_stale(&self, stale: &[usize]) -> Value {
+    fn stalest_elements(&self, stale: &[usize]) -> Value {
         let mut worst = stale.to_vec();
         sort::by_key(&mut worst[..], |&id| Reverse(self.stable_latency_ms(id)));
         worst.truncate(WORST_STALE_MAX);
@@ -180,8 +187,8 @@ impl<'a, 'h> Report<'a, 'h> {
             let ms = |latency: Option<u64>| latency.map_or(Value::Nil, Value::uint);
             let known = event(self.elements.list[id].known, true);
             Value::record([
-                ("element", self.value(id)),
-                ("outcome", Value::keyword(self.fates[id].as_str())),
+                ("element", self.element_value(id)),
+                ("outcome", Value::keyword(self.statuses[id].as_str())),
                 ("stable-latency", ms(self.stable_latency_ms(id))),
                 ("lost-latency", ms(self.lost_latency_ms(id))),
                 ("known", without_value(&known)),
@@ -194,7 +201,7 @@ impl<'a, 'h> Report<'a, 'h> {
     /// Returns the latency quantiles `{0 … 0.5 … 0.95 … 0.99 … 1 …}` in milliseconds. Quantile *q*
     /// of *n* sorted values is the one at index min(n−1, floor(n·q)).
     fn quantiles(&self, latency_ms: impl Fn(&Self, usize) -> Option<u64>) -> Option<Value> {
-        let ids = 0..self.fates.len();
+        let ids = 0..self.statuses.len();
         let mut sorted: Vec<u64> = ids.filter_map(|id| latency_ms(self, id)).collect();
         sorted.sort_unstable();
         let last = sorted.len().checked_sub(1)?;
@@ -208,39 +215,40 @@ impl<'a, 'h> Report<'a, 'h> {
     /// Returns the anomalies. Missing elements are reported only if the history is complete.
     pub(super) fn anomalies(&self, is_whole: bool) -> Vec<Anomaly> {
         let mut all = Anomalies::default();
-        for id in self.of_fate(Fate::Lost).filter(|_| is_whole) {
-            if self.is_lost_for_good(id) {
-                all.add(&LOST, || self.lost(id));
+        for id in self.ids_with_status(ElementStatus::Lost).filter(|_| is_whole) {
+            if self.is_lost_on_all_nodes(id) {
+                all.add(&LOST, || self.lost_anomaly(id));
             }
         }
-        let unequal = self.not_converged().filter(|&id| !self.is_lost_for_good(id));
+        let unequal = self.unconverged_ids().filter(|&id| !self.is_lost_on_all_nodes(id));
         for id in unequal.filter(|_| is_whole) {
-            all.add(&NOT_CONVERGED, || self.unequal(id));
+            all.add(&NOT_CONVERGED, || self.not_converged_anomaly(id));
         }
         for &(value, count, read) in &self.elements.duplicated {
             all.add(&DUPLICATED, || {
                 let title = format!(
                     "a single read by {} contains {} {count} times",
-                    client(read),
+                    format_client(read),
                     value.to_edn()
                 );
-                Anomaly::new(&DUPLICATED, title, vec![OpRef::of(read)])
+                Anomaly::new(&DUPLICATED, title, vec![OpRef::from_operation(read)])
             });
         }
         for intruder in &self.elements.intruders {
             let (class, why, add) = match intruder.why {
-                Why::NeverAdded => (&PHANTOM, "which was never added", None),
-                Why::OnlyFailed(add) => {
+                UnexpectedReason::NeverAdded => (&PHANTOM, "which was never added", None),
+                UnexpectedReason::OnlyFailed(add) => {
                     (&ABORTED_READ, "although every attempt to add it failed", Some(add))
                 }
-                Why::AddedLater(add) => {
+                UnexpectedReason::AddedLater(add) => {
                     (&FUTURE_READ, "which was not added until later", Some(add))
                 }
             };
             all.add(class, || {
-                let (who, value) = (client(intruder.read), intruder.value.to_edn());
+                let (who, value) = (format_client(intruder.read), intruder.value.to_edn());
                 let title = format!("{who} read {value}, {why}");
-                let ops = add.into_iter().chain([intruder.read]).map(OpRef::of).collect();
+                let ops =
+                    add.into_iter().chain([intruder.read]).map(OpRef::from_operation).collect();
                 Anomaly::new(class, title, ops)
             });
         }
@@ -249,57 +257,65 @@ impl<'a, 'h> Report<'a, 'h> {
 
     /// Returns whether an element is lost on all nodes. It is not if a final read contains it, even
     /// one that ran before the final reads that lack it.
-    fn is_lost_for_good(&self, id: usize) -> bool {
+    fn is_lost_on_all_nodes(&self, id: usize) -> bool {
         let last = self.passes.last_present[id];
         let is_somewhere =
-            last.is_some_and(Operation::is_final) && self.lacking(id).next().is_some();
-        fate_by_reads(&self.elements.list[id], id, self.passes) == Fate::Lost && !is_somewhere
+            last.is_some_and(Operation::is_final) && self.final_reads_missing(id).next().is_some();
+        classify_by_reads(&self.elements.list[id], id, self.passes) == ElementStatus::Lost
+            && !is_somewhere
     }
 
-    fn lost(&self, id: usize) -> Anomaly {
+    fn lost_anomaly(&self, id: usize) -> Anomaly {
         let element = &self.elements.list[id];
         let last = self.passes.last_absent[id];
-        let value = self.value(id).to_edn();
+        let value = self.element_value(id).to_edn();
         let known = element.known.map(|known| {
             let did = if known.f() == element.add.f() { "added" } else { "read" };
-            format!("{} {did} {value}", client(known))
+            format!("{} {did} {value}", format_client(known))
         });
         // A client may have read the element after it became known.
         let present = self.passes.last_present[id]
             .filter(|read| element.known.is_none_or(|known| known.start < read.start));
         let title = match (known, present) {
             (Some(known), Some(read)) => {
-                format!("{known}, and {} read it, but no later read contains it", client(read))
+                format!(
+                    "{known}, and {} read it, but no later read contains it",
+                    format_client(read)
+                )
             }
             (Some(known), None) => format!("{known}, but no later read contains it"),
             (None, Some(read)) => {
-                format!("{} read {value}, but no later read contains it", client(read))
+                format!("{} read {value}, but no later read contains it", format_client(read))
             }
             (None, None) => format!("no read contains {value}"),
         };
         let ops = [Some(element.add), element.known, present, last].into_iter().flatten();
-        let mut ops: Vec<OpRef> = ops.map(OpRef::of).collect();
+        let mut ops: Vec<OpRef> = ops.map(OpRef::from_operation).collect();
         ops.dedup();
         Anomaly::new(&LOST, title, ops)
     }
 
-    fn unequal(&self, id: usize) -> Anomaly {
+    fn not_converged_anomaly(&self, id: usize) -> Anomaly {
         let element = &self.elements.list[id];
-        let nodes = Value::set(self.lacking(id).map(node_of));
-        let mut names: Vec<String> = self.lacking(id).map(asked).collect();
+        let nodes = Value::set(self.final_reads_missing(id).map(target_node));
+        let mut names: Vec<String> = self.final_reads_missing(id).map(target_name).collect();
         sort::by(&mut names[..], |a, b| (a.len(), a).cmp(&(b.len(), b)));
         names.dedup();
         let (reads, lack) = if names.len() > 1 { ("reads", "lack") } else { ("the read", "lacks") };
-        let (names, value) = (listed(&names), self.value(id).to_edn());
+        let (names, value) = (format_names(&names), self.element_value(id).to_edn());
         let title = format!("at the end of the run, {reads} from {names} {lack} {value}");
-        let ops = [element.add].into_iter().chain(self.lacking(id)).take(64).map(OpRef::of);
-        let details = Value::record([("element", self.value(id)), ("nodes", nodes)]);
+        let ops = [element.add]
+            .into_iter()
+            .chain(self.final_reads_missing(id))
+            .take(64)
+            .map(OpRef::from_operation);
+        let details = Value::record([("element", self.element_value(id)), ("nodes", nodes)]);
         Anomaly::new(&NOT_CONVERGED, title, ops.collect()).with_details(details)
     }
 }
 
 /// Formats names as `n1, n2 and n3`, abbreviating long lists.
-fn listed(names: &[String]) -> String {
+fn format_names(names: &[String]) -> String {
     const NAMED_MAX: usize = 5;
     match names {
         [] => String::new(),
@@ -315,30 +331,30 @@ fn listed(names: &[String]) -> String {
 }
 
 /// Returns the name of a read's target node, or of its client if there is none.
-fn asked(read: &Operation<'_>) -> String {
-    node_of(read).as_text().map_or_else(|| client(read), str::to_owned)
+fn target_name(read: &Operation<'_>) -> String {
+    target_node(read).as_text().map_or_else(|| format_client(read), str::to_owned)
 }
 
 /// Classifies an element by its last reads. It also counts as lost if a final read that must
 /// contain it does not.
-fn fate(id: usize, elements: &Elements<'_>, passes: &Passes<'_>) -> Fate {
+fn classify_element(id: usize, elements: &Elements<'_>, passes: &PassResults<'_>) -> ElementStatus {
     if passes.missing.contains_key(&id) {
-        Fate::Lost
+        ElementStatus::Lost
     } else {
-        fate_by_reads(&elements.list[id], id, passes)
+        classify_by_reads(&elements.list[id], id, passes)
     }
 }
 
-fn fate_by_reads(element: &Element<'_>, id: usize, passes: &Passes<'_>) -> Fate {
+fn classify_by_reads(element: &Element<'_>, id: usize, passes: &PassResults<'_>) -> ElementStatus {
     let place = |read: Option<&Operation<'_>>| read.map(|read| read.start);
     let (present, absent) = (place(passes.last_present[id]), place(passes.last_absent[id]));
     // `None` sorts before every position.
     if present.is_some() && absent < present {
-        Fate::Stable
+        ElementStatus::Stable
     } else if element.known_at().is_some() && present < absent && element.known_at() < absent {
-        Fate::Lost
+        ElementStatus::Lost
     } else {
-        Fate::NeverRead
+        ElementStatus::NeverRead
     }
 }
 

@@ -12,8 +12,8 @@ use super::lock;
 
 pub use self::pace::{Pacer, Slot};
 pub use self::users::{Counts, Tally, User};
-pub use squall_page::of_results;
-pub use squall_view::Tone;
+pub use squall_page::verdict_from_results;
+pub use squall_view::SentenceKind;
 
 /// The number of clients.
 pub const CLIENTS: u64 = 6;
@@ -33,7 +33,7 @@ pub const FINISH_MAX: Duration = Duration::from_secs(20);
 
 /// The load generator of a system. Its clients run until the process exits.
 #[derive(Debug)]
-pub(super) struct Load {
+pub(super) struct LoadGenerator {
     pacer: Arc<Pacer>,
     clients: Arc<dyn Clients>,
 }
@@ -49,39 +49,39 @@ pub trait Clients: std::fmt::Debug + Send + Sync {
 }
 
 /// Starts the clients of a system.
-pub type Begin = fn(Arc<Mutex<Cluster>>, Arc<Pacer>) -> Arc<dyn Clients>;
+pub type StartClients = fn(Arc<Mutex<Cluster>>, Arc<Pacer>) -> Arc<dyn Clients>;
 
-impl Load {
+impl LoadGenerator {
     /// Starts the clients, initially idle.
-    pub(super) fn new(cluster: Arc<Mutex<Cluster>>, begin: Begin) -> Self {
+    pub(super) fn new(cluster: Arc<Mutex<Cluster>>, begin: StartClients) -> Self {
         let pacer = Arc::new(Pacer::new());
         Self { clients: begin(cluster, Arc::clone(&pacer)), pacer }
     }
 
     /// Sets the rate, in requests per second.
-    pub(super) fn set(&self, rate: u64) {
-        self.pacer.change(rate, false);
+    pub(super) fn set_rate(&self, rate: u64) {
+        self.pacer.set_rate(rate, false);
     }
 
     /// Sets a rate that applies only while a page is open, and marks a page as open.
-    pub(super) fn set_while_watched(&self, rate: u64) {
-        self.note_page();
-        self.pacer.change(rate, true);
+    pub(super) fn set_rate_while_watched(&self, rate: u64) {
+        self.record_page_poll();
+        self.pacer.set_rate(rate, true);
     }
 
     /// Records that a page has polled, which resumes a paused load.
-    pub(super) fn note_page(&self) {
-        self.pacer.note_page();
+    pub(super) fn record_page_poll(&self) {
+        self.pacer.record_page_poll();
     }
 
     /// See [`Clients::put`].
-    pub(super) fn put(&self, count: u64) {
+    pub(super) fn enqueue_tasks(&self, count: u64) {
         Arc::clone(&self.clients).put(count);
     }
 
     /// Stops the load and verifies every acknowledged operation; see [`Clients::finish`].
     pub(super) fn finish(&self) -> bool {
-        self.set(0);
+        self.set_rate(0);
         self.clients.finish()
     }
 }
@@ -91,3 +91,8 @@ pub fn now_ms() -> u128 {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     now.map_or(0, |now| now.as_millis())
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{SentenceKind as Tone, StartClients as Begin, verdict_from_results as of_results};

@@ -12,24 +12,24 @@ const UNWATCHED_AFTER: Duration = Duration::from_secs(5);
 /// A rate limiter shared by all clients.
 #[derive(Debug)]
 pub struct Pacer {
-    pace: Mutex<Pace>,
-    has_changed: Condvar,
+    state: Mutex<PacerState>,
+    state_changed: Condvar,
     /// The number of requests started so far.
-    slots: AtomicU64,
+    started_count: AtomicU64,
 }
 
 #[derive(Debug)]
-struct Pace {
+struct PacerState {
     /// The rate, in requests per second.
     rate: u64,
     /// Whether the load pauses while no page is open.
     needs_page: bool,
     /// When a page last polled.
-    watched: Option<Instant>,
+    page_polled_at: Option<Instant>,
     /// When the next unclaimed request is due.
-    next: Instant,
+    next_due: Instant,
     /// The number of times that the rate has changed.
-    changes: u64,
+    rate_change_count: u64,
 }
 
 /// A request that is due.
@@ -41,16 +41,16 @@ pub struct Slot {
     pub rate: u64,
 }
 
-impl Pace {
+impl PacerState {
     /// Returns the effective rate in requests per second, or 0 if the load is idle.
     fn rate_at(&self, now: Instant) -> u64 {
-        let unwatched = self.watched.map(|at| now.saturating_duration_since(at));
-        rate_after(self.rate, self.needs_page, unwatched)
+        let unwatched = self.page_polled_at.map(|at| now.saturating_duration_since(at));
+        effective_rate(self.rate, self.needs_page, unwatched)
     }
 }
 
 /// Returns the effective rate, given the time since a page last polled (`None` if none ever has).
-fn rate_after(rate: u64, needs_page: bool, unwatched: Option<Duration>) -> u64 {
+fn effective_rate(rate: u64, needs_page: bool, unwatched: Option<Duration>) -> u64 {
     let is_watched = unwatched.is_some_and(|time| time < UNWATCHED_AFTER);
     if needs_page && !is_watched { 0 } else { rate }
 }
@@ -58,40 +58,56 @@ fn rate_after(rate: u64, needs_page: bool, unwatched: Option<Duration>) -> u64 {
 impl Pacer {
     /// Creates a pacer with a rate of zero.
     pub(super) fn new() -> Self {
-        let (rate, needs_page, watched, changes) = (0, false, None, 0);
-        let pace = Pace { rate, needs_page, watched, next: Instant::now(), changes };
-        Self { pace: Mutex::new(pace), has_changed: Condvar::new(), slots: AtomicU64::new(0) }
+        let (rate, needs_page, page_polled_at, rate_change_count) = (0, false, None, 0);
+        let pace = PacerState {
+            rate,
+            needs_page,
+            page_polled_at,
+            next_due: Instant::now(),
+            rate_change_count,
+        };
+        Self {
+            state: Mutex::new(pace),
+            state_changed: Condvar::new(),
+            started_count: AtomicU64::new(0),
+        }
     }
 
     /// Sets the rate in requests per second. With `needs_page`, it applies only while a page is
     /// open.
-    pub(super) fn change(&self, rate: u64, needs_page: bool) {
-        let mut pace = lock(&self.pace);
-        let (watched, changes) = (pace.watched, pace.changes + 1);
-        *pace = Pace { rate, needs_page, watched, next: Instant::now(), changes };
+    pub(super) fn set_rate(&self, rate: u64, needs_page: bool) {
+        let mut pace = lock(&self.state);
+        let (page_polled_at, rate_change_count) = (pace.page_polled_at, pace.rate_change_count + 1);
+        *pace = PacerState {
+            rate,
+            needs_page,
+            page_polled_at,
+            next_due: Instant::now(),
+            rate_change_count,
+        };
         drop(pace);
-        self.has_changed.notify_all();
+        self.state_changed.notify_all();
     }
 
     /// Records that a page has polled, which resumes a paused load.
-    pub(super) fn note_page(&self) {
-        let mut pace = lock(&self.pace);
+    pub(super) fn record_page_poll(&self) {
+        let mut pace = lock(&self.state);
         let now = Instant::now();
         let before = pace.rate_at(now);
-        pace.watched = Some(now);
+        pace.page_polled_at = Some(now);
         if pace.rate_at(now) != before {
-            self.has_changed.notify_all();
+            self.state_changed.notify_all();
         }
     }
 
     /// Returns the effective rate, in requests per second.
     pub fn rate(&self) -> u64 {
-        lock(&self.pace).rate_at(Instant::now())
+        lock(&self.state).rate_at(Instant::now())
     }
 
     /// Claims the next request and waits until it is due.
-    pub fn next(&self) -> Slot {
-        let mut pace = lock(&self.pace);
+    pub fn next_slot(&self) -> Slot {
+        let mut pace = lock(&self.state);
         loop {
             let rate = pace.rate_at(Instant::now());
             let every = Duration::from_secs(1).checked_div(u32::try_from(rate).unwrap_or(u32::MAX));
@@ -101,12 +117,12 @@ impl Pacer {
             };
             // Do not catch up on requests that were missed while all clients were waiting for
             // responses.
-            let (due, changes) = (pace.next.max(Instant::now()), pace.changes);
-            pace.next = due + every;
-            while pace.changes == changes {
+            let (due, changes) = (pace.next_due.max(Instant::now()), pace.rate_change_count);
+            pace.next_due = due + every;
+            while pace.rate_change_count == changes {
                 let left = due.saturating_duration_since(Instant::now());
                 if left.is_zero() {
-                    let number = self.slots.fetch_add(1, Ordering::Relaxed);
+                    let number = self.started_count.fetch_add(1, Ordering::Relaxed);
                     return Slot { number, rate };
                 }
                 pace = self.wait(pace, left);
@@ -116,20 +132,24 @@ impl Pacer {
 
     /// Waits up to `most` or, if the load is idle and `may_rest` allows it, until the pace changes.
     /// Returns the configured rate.
-    pub fn rest(&self, most: Duration, may_rest: impl FnOnce() -> bool) -> u64 {
-        let pace = lock(&self.pace);
+    pub fn wait_for_change(&self, most: Duration, may_rest: impl FnOnce() -> bool) -> u64 {
+        let pace = lock(&self.state);
         let is_idle = may_rest() && pace.rate_at(Instant::now()) == 0;
         self.wait(pace, if is_idle { Duration::MAX } else { most }).rate
     }
 
     /// Wakes all waiting threads.
     pub fn wake(&self) {
-        self.has_changed.notify_all();
+        self.state_changed.notify_all();
     }
 
     /// Waits up to `most`, or until the pace changes.
-    fn wait<'p>(&self, pace: MutexGuard<'p, Pace>, most: Duration) -> MutexGuard<'p, Pace> {
-        let woken = self.has_changed.wait_timeout(pace, most);
+    fn wait<'p>(
+        &self,
+        pace: MutexGuard<'p, PacerState>,
+        most: Duration,
+    ) -> MutexGuard<'p, PacerState> {
+        let woken = self.state_changed.wait_timeout(pace, most);
         woken.map_or_else(|error| error.into_inner().0, |(pace, _)| pace)
     }
 }
@@ -140,10 +160,10 @@ mod tests {
 
     #[test]
     fn the_load_of_a_page_pauses_while_no_page_is_open() {
-        assert_eq!(rate_after(12, true, Some(UNWATCHED_AFTER / 2)), 12);
-        assert_eq!(rate_after(12, true, Some(UNWATCHED_AFTER)), 0);
+        assert_eq!(effective_rate(12, true, Some(UNWATCHED_AFTER / 2)), 12);
+        assert_eq!(effective_rate(12, true, Some(UNWATCHED_AFTER)), 0);
         assert_eq!(
-            rate_after(12, false, Some(UNWATCHED_AFTER)),
+            effective_rate(12, false, Some(UNWATCHED_AFTER)),
             12,
             "an explicit load does not pause"
         );

@@ -6,17 +6,17 @@ use std::thread;
 
 use serde_json::{Value, json};
 use squall_check::Verdict;
-use squall_view::Tone;
+use squall_view::SentenceKind;
 use squall_web::client::Client;
 
-use super::super::ask::{Invocation, RequestOutcome, WebRequest};
 use super::super::cluster::Cluster;
+use super::super::request::{Invocation, RequestOutcome, WebRequest};
 use super::pace::Slot;
 use super::{
     CLIENTS, JUDGED_EVERY, KEPT_RATE_MAX, Pacer, RETRY_DELAY, TIMEOUT, TOLD_RATE_MAX, lock,
 };
-use squall_page::of_results;
-use squall_terminal::out::grouped;
+use squall_page::verdict_from_results;
+use squall_terminal::out::format_thousands;
 
 /// The state shared by all clients of a system.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub struct Tally {
     pub pacer: Arc<Pacer>,
     members: Vec<SocketAddr>,
     /// The guarantee that the load checks.
-    promise: &'static str,
+    guarantee: &'static str,
     counts: Mutex<Counts>,
 }
 
@@ -47,9 +47,9 @@ pub struct Counts {
 
 impl Tally {
     /// Creates a tally with all counts at zero.
-    pub fn new(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>, promise: &'static str) -> Self {
+    pub fn new(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>, guarantee: &'static str) -> Self {
         let members = lock(&cluster).addresses();
-        Self { cluster, pacer, members, promise, counts: Mutex::default() }
+        Self { cluster, pacer, members, guarantee, counts: Mutex::default() }
     }
 
     /// Starts the clients. Each calls its own `act` whenever a request is due.
@@ -61,18 +61,18 @@ impl Tally {
             let (mut user, mut act) = (User::new(Arc::clone(self), number), act());
             thread::spawn(move || {
                 loop {
-                    let slot = user.tally.pacer.next();
-                    user.tally.count(|it| it.busy += 1);
+                    let slot = user.tally.pacer.next_slot();
+                    user.tally.with_counts(|it| it.busy += 1);
                     act(&mut user, slot);
-                    user.tally.count(|it| it.busy -= 1);
+                    user.tally.with_counts(|it| it.busy -= 1);
                 }
             });
         }
         let tally = Arc::clone(self);
         thread::spawn(move || {
             loop {
-                let rate = tally.pacer.rest(JUDGED_EVERY, || !tally.is_busy());
-                tally.tell(rate);
+                let rate = tally.pacer.wait_for_change(JUDGED_EVERY, || !tally.is_busy());
+                tally.publish_verdict(rate);
             }
         });
     }
@@ -93,36 +93,36 @@ impl Tally {
     }
 
     /// Reads or updates the counts.
-    pub fn count<T>(&self, change: impl FnOnce(&mut Counts) -> T) -> T {
+    pub fn with_counts<T>(&self, change: impl FnOnce(&mut Counts) -> T) -> T {
         change(&mut lock(&self.counts))
     }
 
     /// Counts and reports losses. `faults` has one sentence per loss, but only the first is shown.
-    pub fn lose(&self, faults: &[String]) {
+    pub fn report_losses(&self, faults: &[String]) {
         let [first, others @ ..] = faults else { return };
-        self.count(|it| it.lost += faults.len() as u64);
+        self.with_counts(|it| it.lost += faults.len() as u64);
         let text = match others.len() as u64 {
             0 => first.clone(),
             1 => format!("{first} 1 more is affected."),
-            count => format!("{first} {} more are affected.", grouped(count)),
+            count => format!("{first} {} more are affected.", format_thousands(count)),
         };
-        lock(&self.cluster).story.say(Tone::Broken, &text);
+        lock(&self.cluster).event_log.add_message(SentenceKind::Broken, &text);
     }
 
     /// Publishes the current verdict to pages.
-    pub fn tell(&self, rate: u64) {
-        let verdict = lock(&self.counts).verdict(self.promise, rate);
+    pub fn publish_verdict(&self, rate: u64) {
+        let verdict = lock(&self.counts).verdict(self.guarantee, rate);
         lock(&self.cluster).verdict = verdict;
     }
 
     /// Publishes the current counts to the page.
-    pub fn tell_now(&self) {
-        self.tell(self.pacer.rate());
+    pub fn publish_counts(&self) {
+        self.publish_verdict(self.pacer.rate());
     }
 }
 
 impl Counts {
-    fn next_event(&mut self) -> u64 {
+    fn next_event_index(&mut self) -> u64 {
         self.events += 1;
         self.events
     }
@@ -134,7 +134,8 @@ impl Counts {
             _ => Verdict::Held,
         };
         let promise = json!({ "name": promise, "verdict": word.as_str(), "anomalies": [] });
-        let mut verdict = of_results(&json!({ "verdict": word.as_str(), "promises": [promise] }));
+        let mut verdict =
+            verdict_from_results(&json!({ "verdict": word.as_str(), "promises": [promise] }));
         verdict["counts"] = json!({
             "acknowledged": self.acknowledged,
             "refused": self.refused,
@@ -161,19 +162,19 @@ impl User {
     }
 
     /// Sends a request to member `at`, modulo the number of members.
-    pub fn ask(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> RequestOutcome {
+    pub fn send(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> RequestOutcome {
         let at = usize::try_from(at).unwrap_or(0) % self.clients.len();
         let asking = Invocation { process: self.process, at, request };
         let is_told = slot.rate <= KEPT_RATE_MAX
             || slot.rate <= TOLD_RATE_MAX && lock(&self.tally.cluster).is_watched();
-        let index = self.tally.count(Counts::next_event);
+        let index = self.tally.with_counts(Counts::next_event_index);
         if is_told {
-            lock(&self.tally.cluster).note_asked(asking, index);
+            lock(&self.tally.cluster).record_invocation(asking, index);
         }
         let known = request.ask_by(&mut self.clients[at], TIMEOUT);
-        let index = self.tally.count(Counts::next_event);
+        let index = self.tally.with_counts(Counts::next_event_index);
         if is_told {
-            lock(&self.tally.cluster).note_known(asking, &known, index);
+            lock(&self.tally.cluster).record_completion(asking, &known, index);
         }
         if !matches!(known, RequestOutcome::Done(_)) {
             thread::sleep(RETRY_DELAY);
@@ -181,10 +182,10 @@ impl User {
         known
     }
 
-    /// Like [`User::ask`], but for writes, whose outcomes are counted.
-    pub fn change(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> RequestOutcome {
-        let known = self.ask(request, at, slot);
-        self.tally.count(|it| match known {
+    /// Like [`User::send`], but for writes, whose outcomes are counted.
+    pub fn send_write(&mut self, request: &impl WebRequest, at: u64, slot: Slot) -> RequestOutcome {
+        let known = self.send(request, at, slot);
+        self.tally.with_counts(|it| match known {
             RequestOutcome::Done(_) => it.acknowledged += 1,
             RequestOutcome::Refused(_) => it.refused += 1,
             RequestOutcome::Unknown(_) => it.unknown += 1,

@@ -40,10 +40,10 @@ impl Writer {
     pub(super) fn create(path: &Path, header: &Header) -> io::Result<Self> {
         let mut writer = Self(BufWriter::new(File::create(path)?));
         writer.0.write_all(&[MAGIC, VERSION].concat())?;
-        writer.record(HEADER, &serde_json::to_vec(header)?).map(|()| writer)
+        writer.write_record(HEADER, &serde_json::to_vec(header)?).map(|()| writer)
     }
 
-    pub(super) fn record(&mut self, kind: u8, payload: &[u8]) -> io::Result<()> {
+    pub(super) fn write_record(&mut self, kind: u8, payload: &[u8]) -> io::Result<()> {
         let length = u32::try_from(payload.len()).map_err(io::Error::other)?;
         let checksum = crc32c::crc32c_append(crc32c::crc32c(&[kind]), payload);
         self.0
@@ -52,8 +52,8 @@ impl Writer {
     }
 
     /// Writes the record that starts a group. It always has the same size.
-    pub(super) fn group(&mut self, last: EntryId) -> io::Result<()> {
-        self.record(GROUP, &[last.term.0, last.index.0].map(u64::to_le_bytes).concat())
+    pub(super) fn write_group(&mut self, last: EntryId) -> io::Result<()> {
+        self.write_record(GROUP, &[last.term.0, last.index.0].map(u64::to_le_bytes).concat())
     }
 
     pub(super) fn position(&mut self) -> io::Result<u64> {
@@ -63,30 +63,32 @@ impl Writer {
     /// Replaces the group record at `position`.
     pub(super) fn update_group(&mut self, position: u64, last: EntryId) -> io::Result<()> {
         self.0.seek(SeekFrom::Start(position))?;
-        self.group(last)?;
+        self.write_group(last)?;
         self.0.seek(SeekFrom::End(0)).map(drop)
     }
 
     /// Discards everything from `position` on.
-    pub(super) fn rewind(&mut self, position: u64) -> io::Result<()> {
+    pub(super) fn truncate(&mut self, position: u64) -> io::Result<()> {
         self.0.seek(SeekFrom::Start(position))?;
         self.0.get_ref().set_len(position)
     }
 
     /// Ends the file, makes it durable and returns its size.
     pub(super) fn finish(mut self) -> io::Result<u64> {
-        self.record(END, &[])?;
+        self.write_record(END, &[])?;
         let size = self.position()?;
         self.0.get_ref().sync_all().map(|()| size)
     }
 }
 
-pub(super) fn damaged(why: &str) -> io::Error {
+pub(super) fn corruption_error(why: &str) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, format!("the backup is damaged: {why}"))
 }
 
 pub(super) fn decode_group(payload: &[u8]) -> io::Result<EntryId> {
-    let (&[term, index], []) = payload.as_chunks() else { return Err(damaged("invalid group")) };
+    let (&[term, index], []) = payload.as_chunks() else {
+        return Err(corruption_error("invalid group"));
+    };
     Ok(EntryId { term: Term(u64::from_le_bytes(term)), index: Index(u64::from_le_bytes(index)) })
 }
 
@@ -99,45 +101,46 @@ pub(super) struct Reader {
 impl Reader {
     pub(super) fn open(path: &Path) -> io::Result<(Self, Header)> {
         let mut reader = Self { file: BufReader::new(File::open(path)?), next: (0, Vec::new()) };
-        if !reader.bytes(MAGIC.len() + VERSION.len())?.ends_with(VERSION) {
+        if !reader.read_bytes(MAGIC.len() + VERSION.len())?.ends_with(VERSION) {
             return Err(io::Error::new(
                 ErrorKind::InvalidData,
                 "a newer version wrote this backup",
             ));
         }
         reader.advance()?;
-        let header = reader.take(HEADER)?.and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        Ok((reader, header.ok_or_else(|| damaged("invalid header"))?))
+        let header =
+            reader.next_if_kind(HEADER)?.and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        Ok((reader, header.ok_or_else(|| corruption_error("invalid header"))?))
     }
 
-    fn bytes(&mut self, count: usize) -> io::Result<Vec<u8>> {
+    fn read_bytes(&mut self, count: usize) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::with_capacity(count);
         self.file.by_ref().take(count as u64).read_to_end(&mut bytes)?;
-        if bytes.len() < count { Err(damaged("it is truncated")) } else { Ok(bytes) }
+        if bytes.len() < count { Err(corruption_error("it is truncated")) } else { Ok(bytes) }
     }
 
     /// Reads the record after the next one, and returns the payload of the next.
     fn advance(&mut self) -> io::Result<Vec<u8>> {
-        let head = self.bytes(9)?;
+        let head = self.read_bytes(9)?;
         let number = |at: usize| head[at..].first_chunk().map_or(0, |it| u32::from_le_bytes(*it));
         if number(1) > RECORD_BYTES_MAX {
-            return Err(damaged("invalid record length"));
+            return Err(corruption_error("invalid record length"));
         }
-        let payload = self.bytes(number(1) as usize)?;
+        let payload = self.read_bytes(number(1) as usize)?;
         if crc32c::crc32c_append(crc32c::crc32c(&head[..1]), &payload) != number(5) {
-            return Err(damaged("checksum mismatch"));
+            return Err(corruption_error("checksum mismatch"));
         }
         Ok(std::mem::replace(&mut self.next, (head[0], payload)).1)
     }
 
     /// Returns the next record if it has this type.
-    pub(super) fn take(&mut self, kind: u8) -> io::Result<Option<Vec<u8>>> {
+    pub(super) fn next_if_kind(&mut self, kind: u8) -> io::Result<Option<Vec<u8>>> {
         (self.next.0 == kind).then(|| self.advance()).transpose()
     }
 
     /// Checks that all records have been read.
-    pub(super) fn end(mut self) -> io::Result<()> {
+    pub(super) fn expect_eof(mut self) -> io::Result<()> {
         let is_over = self.next.0 == END && self.file.read(&mut [0])? == 0;
-        if is_over { Ok(()) } else { Err(damaged("unexpected data at its end")) }
+        if is_over { Ok(()) } else { Err(corruption_error("unexpected data at its end")) }
     }
 }

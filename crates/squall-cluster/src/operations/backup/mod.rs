@@ -13,7 +13,7 @@ pub use self::survivors::{save_stopped, save_survivors};
 use crate::system::Descriptor;
 
 impl Descriptor {
-    fn groups_count(&self) -> u16 {
+    fn group_count(&self) -> u16 {
         self.layout.map_or(1, |layout| layout.groups)
     }
 
@@ -24,7 +24,10 @@ impl Descriptor {
     }
 }
 
-fn find<'d>(systems: &[&'d Descriptor], name: &str) -> Result<&'d Descriptor, crate::Failure> {
+fn find_system<'d>(
+    systems: &[&'d Descriptor],
+    name: &str,
+) -> Result<&'d Descriptor, crate::Failure> {
     let system = systems.iter().find(|system| system.name == name).copied();
     system.ok_or_else(|| crate::Failure::data(format!("this version has no system named {name:?}")))
 }

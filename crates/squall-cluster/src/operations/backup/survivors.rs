@@ -4,16 +4,16 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use squall_node::{ActorId, DiskError};
-use squall_replica::control::archive::{self, Piece};
+use squall_replica::control::archive::{self, ArchiveItem};
 use squall_replica::control::{Index, Term};
 use squall_replica::groups::voting_groups;
-use squall_tcp::Stopped;
+use squall_tcp::StoppedMember;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::remark;
+use squall_terminal::out::print_stderr;
 
 use super::file::{CONTENTS, ENTRY, STATE, Writer};
-use super::find;
-use super::save::create;
+use super::find_system;
+use super::save::create_backup_file;
 use crate::run::member::serve_failure;
 use crate::system::{Descriptor, RescueContents, Survivors};
 
@@ -46,22 +46,23 @@ pub fn save_survivors(
     skips_lost: bool,
     path: &Path,
 ) -> Result<(&'static str, u64), Failure> {
-    let mut members = open_all(directories)?;
-    let system = find(systems, &members[0].files.system)?;
+    let mut members = open_survivors(directories)?;
+    let system = find_system(systems, &members[0].files.system)?;
     let rescue = rescuers.iter().find(|(name, _)| *name == system.name).map(|(_, rescue)| rescue);
     if system.restore.is_some() && rescue.is_none() {
         return Err(Failure::data(format!("back up a running {} cluster with --at", system.name)));
     }
     let unwritable = |error| Failure::cannot_create(format!("{}: {error}", path.display()));
-    let mut file = create(path, system).map_err(unwritable)?;
-    for group in 0..system.groups_count() {
-        let (member, prefix) = (latest(&mut members, system, group)?, system.file_prefix(group));
+    let mut file = create_backup_file(path, system).map_err(unwritable)?;
+    for group in 0..system.group_count() {
+        let (member, prefix) =
+            (most_up_to_date(&mut members, system, group)?, system.file_prefix(group));
         let Some(rescue) = rescue else {
             copy_group(member, &prefix, &mut file)?.map_err(unwritable)?;
             continue;
         };
         let survivors = Survivors { disk: member.files.disk(), prefix: &prefix, directories };
-        let lost = rescue(survivors, &mut |record| file.record(CONTENTS, record));
+        let lost = rescue(survivors, &mut |record| file.write_record(CONTENTS, record));
         report_lost(&lost.map_err(|error| Failure::input_output(error.to_string()))?, skips_lost)?;
     }
     Ok((system.name, file.finish().map_err(unwritable)?))
@@ -69,11 +70,11 @@ pub fn save_survivors(
 
 struct Survivor<'s> {
     directory: &'s Path,
-    files: Stopped,
+    files: StoppedMember,
 }
 
 impl Survivor<'_> {
-    fn unreadable(&self, error: &DiskError) -> Failure {
+    fn read_error(&self, error: &DiskError) -> Failure {
         Failure::data(format!("{}: {error}", self.directory.display()))
     }
 
@@ -86,24 +87,24 @@ impl Survivor<'_> {
         let me = ActorId(u32::try_from(self.files.me).unwrap_or(u32::MAX));
         let mut last = (Term(0), Index::ZERO);
         archive::read(self.files.disk(), &system.file_prefix(group), &mut |piece| match piece {
-            Piece::Start(entry) => last = (entry.term, entry.index),
-            Piece::State(_) => {}
-            Piece::Entry(term, _) => last = (term, last.1.next()),
+            ArchiveItem::Start(entry) => last = (entry.term, entry.index),
+            ArchiveItem::State(_) => {}
+            ArchiveItem::Entry(term, _) => last = (term, last.1.next()),
         })?;
         let is_current = last.1 > Index::ZERO
             && (system.layout.is_none()
-                || self.files.cluster()? == 0
+                || self.files.cluster_id()? == 0
                 || voting_groups(self.files.disk(), me)?.contains(&group));
         Ok(is_current.then_some(last))
     }
 }
 
-fn open_all(directories: &[PathBuf]) -> Result<Vec<Survivor<'_>>, Failure> {
+fn open_survivors(directories: &[PathBuf]) -> Result<Vec<Survivor<'_>>, Failure> {
     let (mut members, mut first) = (Vec::new(), None);
     for directory in directories {
-        let files = Stopped::open(directory).map_err(serve_failure)?;
+        let files = StoppedMember::open(directory).map_err(serve_failure)?;
         let mut member = Survivor { directory, files };
-        let cluster = member.files.cluster().map_err(|error| member.unreadable(&error))?;
+        let cluster = member.files.cluster_id().map_err(|error| member.read_error(&error))?;
         let identity = (member.files.system.clone(), cluster);
         if *first.get_or_insert_with(|| identity.clone()) != identity {
             let [a, b] = [&directories[0], directory].map(|it| it.display());
@@ -115,7 +116,7 @@ fn open_all(directories: &[PathBuf]) -> Result<Vec<Survivor<'_>>, Failure> {
 }
 
 /// Returns the member with the most up-to-date log of a group, as an election would choose it.
-fn latest<'m, 's>(
+fn most_up_to_date<'m, 's>(
     members: &'m mut [Survivor<'s>],
     system: &Descriptor,
     group: u16,
@@ -125,8 +126,8 @@ fn latest<'m, 's>(
         match member.last_entry(system, group) {
             Ok(last) => best = best.max(last.map(|last| (last, at))),
             // An unfinished recovery has acknowledged nothing, so another member will do.
-            Err(error @ DiskError::Failed(_)) => failure = Some(member.unreadable(&error)),
-            Err(error) => return Err(member.unreadable(&error)),
+            Err(error @ DiskError::Failed(_)) => failure = Some(member.read_error(&error)),
+            Err(error) => return Err(member.read_error(&error)),
         }
     }
     let Some((_, at)) = best else {
@@ -141,7 +142,9 @@ fn latest<'m, 's>(
         }));
     };
     if members[at].files.has_left && group == 0 {
-        remark("warning: this member was removed from its cluster, so it lacks all later writes");
+        print_stderr(
+            "warning: this member was removed from its cluster, so it lacks all later writes",
+        );
     }
     Ok(&mut members[at])
 }
@@ -153,25 +156,25 @@ fn copy_group(
     file: &mut Writer,
 ) -> Result<io::Result<()>, Failure> {
     let mut written = Ok(());
-    let mut sink = |piece: Piece<'_>| {
+    let mut sink = |piece: ArchiveItem<'_>| {
         if written.is_ok() {
             written = match piece {
-                Piece::Start(last) => file.group(last),
-                Piece::State(bytes) => file.record(STATE, bytes),
-                Piece::Entry(term, command) => {
+                ArchiveItem::Start(last) => file.write_group(last),
+                ArchiveItem::State(bytes) => file.write_record(STATE, bytes),
+                ArchiveItem::Entry(term, command) => {
                     let command = command.unwrap_or_default();
-                    file.record(ENTRY, &[&term.0.to_le_bytes(), command].concat())
+                    file.write_record(ENTRY, &[&term.0.to_le_bytes(), command].concat())
                 }
             };
         }
     };
     let read = archive::read(member.files.disk(), prefix, &mut sink);
-    read.map(|()| written).map_err(|error| member.unreadable(&error))
+    read.map(|()| written).map_err(|error| member.read_error(&error))
 }
 
 fn report_lost(lost: &[String], are_skipped: bool) -> Result<(), Failure> {
     if are_skipped || lost.is_empty() {
-        lost.iter().for_each(|name| remark(&format!("warning: the backup omits {name:?}")));
+        lost.iter().for_each(|name| print_stderr(&format!("warning: the backup omits {name:?}")));
         return Ok(());
     }
     let names: String = lost.iter().take(NAMED_MAX).map(|name| format!("\n  {name:?}")).collect();

@@ -78,34 +78,37 @@ impl Comparisons {
 mod tests {
     use super::*;
 
-    fn at(index: u64, value: u64) -> [Digest; 1] {
+    fn digest_at(index: u64, value: u64) -> [Digest; 1] {
         [Digest { group: 0, index, value }]
     }
 
     #[test]
     fn digests_at_different_indexes_prove_nothing() {
         let mut comparisons = Comparisons::default();
-        assert_eq!(comparisons.update(&at(5, 1), &[(1, &at(6, 2))]), []);
+        assert_eq!(comparisons.update(&digest_at(5, 1), &[(1, &digest_at(6, 2))]), []);
         assert_eq!((comparisons.has_mismatch(), comparisons.matches), (false, 0));
     }
 
     #[test]
     fn everyone_reports_a_mismatch_but_only_the_minority_is_outvoted() {
         let (mut majority, mut minority) = (Comparisons::default(), Comparisons::default());
-        let peers = [(1, &at(5, 1)[..]), (2, &at(5, 9)[..])];
-        assert_eq!(majority.update(&at(5, 1), &peers), [Mismatch { peer: 2, group: 0, index: 5 }]);
-        assert_eq!(majority.update(&at(5, 1), &peers), [], "it is reported once");
+        let peers = [(1, &digest_at(5, 1)[..]), (2, &digest_at(5, 9)[..])];
+        assert_eq!(
+            majority.update(&digest_at(5, 1), &peers),
+            [Mismatch { peer: 2, group: 0, index: 5 }]
+        );
+        assert_eq!(majority.update(&digest_at(5, 1), &peers), [], "it is reported once");
         assert!(majority.has_mismatch() && !majority.is_outvoted());
-        minority.update(&at(5, 9), &[(0, &at(5, 1)), (1, &at(5, 1))]);
+        minority.update(&digest_at(5, 9), &[(0, &digest_at(5, 1)), (1, &digest_at(5, 1))]);
         assert!(minority.has_mismatch() && minority.is_outvoted());
-        majority.update(&at(7, 3), &[(1, &at(7, 3)), (2, &[])]);
+        majority.update(&digest_at(7, 3), &[(1, &digest_at(7, 3)), (2, &[])]);
         assert!(!majority.has_mismatch(), "the replica was replaced");
     }
 
     #[test]
     fn a_tie_outvotes_nobody() {
         let mut comparisons = Comparisons::default();
-        comparisons.update(&at(5, 1), &[(1, &at(5, 2))]);
+        comparisons.update(&digest_at(5, 1), &[(1, &digest_at(5, 2))]);
         assert!(comparisons.has_mismatch() && !comparisons.is_outvoted());
     }
 }

@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::inspector::Published;
+use super::inspector::ReplicaHealth;
 
 /// A member whose event loop does not report its status within this time is unhealthy.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -20,7 +20,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 const WAITERS_MAX: usize = 4;
 
 /// A failed check: its status code and its reason.
-pub(super) type Unavailable = (StatusCode, String);
+pub(super) type HealthCheckError = (StatusCode, String);
 
 /// Queries a member from an asynchronous server.
 #[derive(Clone)]
@@ -31,25 +31,25 @@ pub(super) struct Probe {
 
 /// Everything that a member's readiness depends on.
 #[derive(Default)]
-pub(super) struct Vitals {
+pub(super) struct HealthStatus {
     pub(super) status: Status,
     pub(super) disk: DiskCondition,
-    pub(super) replicas: Published,
+    pub(super) replicas: ReplicaHealth,
 }
 
 /// Returns the routes `/healthz` and `/readyz` of a member. They reveal no data.
 pub fn health_routes(handle: Handle) -> Router {
     let probe = Probe::new(handle);
     let other = probe.clone();
-    let live = async move || other.ask(Handle::status).await.map(|_| "ok\n");
+    let live = async move || other.query(Handle::status).await.map(|_| "ok\n");
     let ready = async move || {
-        let obstacle = probe.ask(Vitals::of).await?.obstacle();
-        obstacle.map_or(Ok("ok\n"), |why| Err(unavailable(why)))
+        let obstacle = probe.query(HealthStatus::collect).await?.not_ready_reason();
+        obstacle.map_or(Ok("ok\n"), |why| Err(unavailable_error(why)))
     };
     Router::new().route("/healthz", get(live)).route("/readyz", get(ready))
 }
 
-fn unavailable(why: &str) -> Unavailable {
+fn unavailable_error(why: &str) -> HealthCheckError {
     (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n"))
 }
 
@@ -58,10 +58,10 @@ impl Probe {
         Self { handle, waiters: Arc::new(Semaphore::new(WAITERS_MAX)) }
     }
 
-    pub(super) async fn ask<T: Send + 'static>(
+    pub(super) async fn query<T: Send + 'static>(
         &self,
         question: fn(&Handle) -> Option<T>,
-    ) -> Result<T, Unavailable> {
+    ) -> Result<T, HealthCheckError> {
         let ask = async {
             let permit = Arc::clone(&self.waiters).acquire_owned().await.ok()?;
             let handle = self.handle.clone();
@@ -69,15 +69,15 @@ impl Probe {
             spawn_blocking(move || (question(&handle), permit).0).await.ok()?
         };
         let status = timeout(STATUS_TIMEOUT, ask).await.ok().flatten();
-        status.ok_or_else(|| unavailable("the member is not responding"))
+        status.ok_or_else(|| unavailable_error("the member is not responding"))
     }
 }
 
-impl Vitals {
-    pub(super) fn of(handle: &Handle) -> Option<Self> {
-        let (me, roll_call) = (handle.overview()?.me, handle.roll_call()?);
+impl HealthStatus {
+    pub(super) fn collect(handle: &Handle) -> Option<Self> {
+        let (me, roll_call) = (handle.overview()?.me, handle.cluster_health()?);
         let own = roll_call.members.get(me)?;
-        let replicas = Published::of(own).unwrap_or_default();
+        let replicas = ReplicaHealth::from_peer_report(own).unwrap_or_default();
         let mut status = handle.status()?;
         // The node counts only the members that it cannot reach.
         for (name, field) in &mut status.node.fields {
@@ -90,18 +90,18 @@ impl Vitals {
 
     /// Returns the reason why the member is not ready, if there is one. The text is public, so it
     /// names no member.
-    pub(super) fn obstacle(&self) -> Option<&'static str> {
+    pub(super) fn not_ready_reason(&self) -> Option<&'static str> {
         if self.disk == DiskCondition::Stalled {
             Some("the member's disk has stopped responding")
         } else if self.replicas.is_outvoted {
             Some("the member's data differs from that of the majority")
         } else {
-            obstacle(&self.status.node)
+            node_not_ready_reason(&self.status.node)
         }
     }
 }
 
-fn obstacle(node: &View) -> Option<&'static str> {
+fn node_not_ready_reason(node: &View) -> Option<&'static str> {
     let field = |name: &str| node.fields.iter().find(|(it, _)| it == name).map(|(_, field)| field);
     let text = |name| match field(name) {
         Some(Field::Text(text)) => Some(text.as_str()),

@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use squall_node::FEATURE_LEVEL;
 use squall_replica::control::Inspection;
-use squall_tcp::{Handle, Overview, PeerReport};
+use squall_tcp::{ClusterOverview, Handle, PeerReport};
 
 use super::divergence::{Comparisons, Digest, Mismatch};
-use super::recovery::Recovery;
+use super::recovery::RecoveryView;
 use crate::operations::status;
 
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -21,7 +21,7 @@ const ADVICE_DELAY: Duration = Duration::from_secs(5);
 
 /// The condition of a member's replicas.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Published {
+pub(crate) struct ReplicaHealth {
     pub(crate) is_recovering: bool,
     /// The groups whose replicas are recovering, if the member has several and knows them.
     pub(super) recovering_groups: Vec<u16>,
@@ -37,9 +37,9 @@ pub(crate) struct Published {
     digests: Vec<Digest>,
 }
 
-impl Published {
+impl ReplicaHealth {
     /// Returns `None` for a member that is starting, unreachable or older.
-    pub(crate) fn of(member: &PeerReport) -> Option<Self> {
+    pub(crate) fn from_peer_report(member: &PeerReport) -> Option<Self> {
         Self::deserialize(&member.published).ok()
     }
 }
@@ -87,8 +87,9 @@ impl Inspector {
         let digests: Vec<_> = digests
             .map(|it| Digest { group: it.group, index: it.index, value: it.value })
             .collect();
-        let (overview, roll_call) = (self.handle.overview()?, self.handle.roll_call()?);
-        let published: Vec<_> = roll_call.members.iter().map(Published::of).collect();
+        let (overview, roll_call) = (self.handle.overview()?, self.handle.cluster_health()?);
+        let published: Vec<_> =
+            roll_call.members.iter().map(ReplicaHealth::from_peer_report).collect();
         let peers = published.iter().enumerate().filter(|(at, _)| *at != overview.me);
         let peers = peers.filter_map(|(at, peer)| {
             Some((at, &peer.as_ref().filter(|peer| peer.release == release)?.digests[..]))
@@ -102,7 +103,7 @@ impl Inspector {
             ));
         }
         let groups_without_majority = self.watch_recoveries(inspection, &overview, &published);
-        self.handle.publish(json!(Published {
+        self.handle.publish(json!(ReplicaHealth {
             is_recovering: inspection.is_recovering,
             recovering_groups: inspection.recovering_groups.clone(),
             groups_without_majority,
@@ -120,12 +121,12 @@ impl Inspector {
     fn watch_recoveries(
         &mut self,
         inspection: &Inspection,
-        overview: &Overview,
-        published: &[Option<Published>],
+        overview: &ClusterOverview,
+        replica_health: &[Option<ReplicaHealth>],
     ) -> u64 {
-        let is_any = published.iter().flatten().any(|member| member.is_recovering);
+        let is_any = replica_health.iter().flatten().any(|member| member.is_recovering);
         let status = is_any.then(|| status(&self.handle)).flatten().unwrap_or_default();
-        let recovery = Recovery { overview, published, groups: &status.groups };
+        let recovery = RecoveryView { overview, replica_health, groups: &status.groups };
         let advice = inspection.is_recovering.then(|| recovery.advice()).flatten();
         match &mut self.advice {
             Some((text, since)) if Some(&*text) == advice.as_ref() => {

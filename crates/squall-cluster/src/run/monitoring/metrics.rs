@@ -5,8 +5,8 @@ use std::fs;
 
 use squall_node::Field;
 
-use super::Subject;
-use super::health::Vitals;
+use super::MemberResources;
+use super::health::HealthStatus;
 use crate::system::Gauge;
 
 /// The text fields that become labels. Each distinct value creates a time series, so they must have
@@ -34,8 +34,12 @@ const FIELDS: &[(&str, &str)] = &[
 
 /// Formats the metrics. Numeric fields become gauges, and the fields in [`LABELS`] become labels of
 /// an info metric that is always 1.
-pub(super) fn text(vitals: &Vitals, peers: &[(String, Option<u64>)], subject: &Subject) -> String {
-    let Vitals { status, replicas, .. } = vitals;
+pub(super) fn format_metrics(
+    vitals: &HealthStatus,
+    peers: &[(String, Option<u64>)],
+    subject: &MemberResources,
+) -> String {
+    let HealthStatus { status, replicas, .. } = vitals;
     let (mut out, mut labels) = (String::new(), Vec::new());
     for (name, field) in &status.node.fields {
         let number = match field {
@@ -50,17 +54,17 @@ pub(super) fn text(vitals: &Vitals, peers: &[(String, Option<u64>)], subject: &S
         };
         let help = FIELDS.iter().find(|(known, _)| known == name);
         let help = help.map_or("A field of the member's status.", |(_, help)| help);
-        gauge(&mut out, &format!("squall_{name}"), help, number);
+        write_gauge(&mut out, &format!("squall_{name}"), help, number);
     }
     let info = format!("squall_member_info{{{}}}", labels.join(","));
-    gauge(&mut out, &info, "The member's role, and the leader that it knows.", 1);
-    let is_ready = vitals.obstacle().is_none();
-    gauge(&mut out, "squall_ready", "Whether /readyz succeeds.", u8::from(is_ready));
+    write_gauge(&mut out, &info, "The member's role, and the leader that it knows.", 1);
+    let is_ready = vitals.not_ready_reason().is_none();
+    write_gauge(&mut out, "squall_ready", "Whether /readyz succeeds.", u8::from(is_ready));
     let help = "Whether the member's state differs from that of another member.";
-    gauge(&mut out, "squall_diverged", help, u8::from(replicas.has_mismatch));
+    write_gauge(&mut out, "squall_diverged", help, u8::from(replicas.has_mismatch));
     let help = "Comparisons with other members' states that have found no difference.";
-    gauge(&mut out, "squall_state_comparisons", help, replicas.matches);
-    resources(&mut out, subject);
+    write_gauge(&mut out, "squall_state_comparisons", help, replicas.matches);
+    write_resource_metrics(&mut out, subject);
     let name = "squall_messages_sent_total";
     writeln!(out, "# HELP {name} Messages sent to each member.\n# TYPE {name} counter").ok();
     for ((member, _), count) in peers.iter().zip(&status.sent) {
@@ -76,15 +80,15 @@ pub(super) fn text(vitals: &Vitals, peers: &[(String, Option<u64>)], subject: &S
 }
 
 /// Formats the metrics of a member's [`Contents`](crate::Contents).
-pub(super) fn gauges(all: &[Gauge]) -> String {
+pub(super) fn format_gauges(all: &[Gauge]) -> String {
     let mut out = String::new();
-    all.iter().for_each(|it| gauge(&mut out, it.name, it.help, it.value));
+    all.iter().for_each(|it| write_gauge(&mut out, it.name, it.help, it.value));
     out
 }
 
 /// Appends the metrics of disk and memory, except those that the platform does not report.
-fn resources(out: &mut String, subject: &Subject) {
-    let disk = rustix::fs::statvfs(&subject.data).ok();
+fn write_resource_metrics(out: &mut String, subject: &MemberResources) {
+    let disk = rustix::fs::statvfs(&subject.data_dir).ok();
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let resident = status.split_once("VmRSS:").and_then(|(_, rest)| rest.split_whitespace().next());
     for (name, help, bytes) in [
@@ -105,11 +109,11 @@ fn resources(out: &mut String, subject: &Subject) {
             resident.and_then(|kibibytes| kibibytes.parse::<u64>().ok()?.checked_mul(1_024)),
         ),
     ] {
-        bytes.into_iter().for_each(|bytes| gauge(out, name, help, bytes));
+        bytes.into_iter().for_each(|bytes| write_gauge(out, name, help, bytes));
     }
 }
 
-fn gauge(out: &mut String, series: &str, help: &str, value: impl Display) {
+fn write_gauge(out: &mut String, series: &str, help: &str, value: impl Display) {
     let name = series.split('{').next().unwrap_or(series);
     writeln!(out, "# HELP {name} {help}\n# TYPE {name} gauge\n{series} {value}").ok();
 }
@@ -128,9 +132,10 @@ mod tests {
         node.set("leads", "3 of 12");
         node.set("term", 7_u64);
         let peers = [("n1".to_owned(), None), ("n2".to_owned(), Some(5))];
-        let subject = Subject { data: "/nonexistent".into(), memory_limit: Some(9) };
-        let vitals = Vitals { status: Status { node, sent: vec![0, 3] }, ..Vitals::default() };
-        let text = text(&vitals, &peers, &subject);
+        let subject = MemberResources { data_dir: "/nonexistent".into(), memory_limit: Some(9) };
+        let vitals =
+            HealthStatus { status: Status { node, sent: vec![0, 3] }, ..HealthStatus::default() };
+        let text = format_metrics(&vitals, &peers, &subject);
         let samples: Vec<_> = text.lines().filter(|line| line.starts_with("squall_")).collect();
         let expected = [
             "squall_term 7",

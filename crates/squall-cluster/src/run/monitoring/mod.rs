@@ -14,53 +14,56 @@ use axum::Router;
 use axum::extract::State;
 use axum::routing::get;
 use squall_tcp::Handle;
-use squall_web::{Entry, Limits, Running, start_api_with_public};
+use squall_web::{AccessControl, Limits, ServerHandle, start_api_with_public};
 use tokio::task::spawn_blocking;
 
 pub use self::health::health_routes;
-use self::health::{Probe, Unavailable, Vitals};
+use self::health::{HealthCheckError, HealthStatus, Probe};
 use crate::system::Contents;
 
 /// The facts about a member that its status lacks.
-pub(super) struct Subject {
-    pub(super) data: PathBuf,
+pub(super) struct MemberResources {
+    pub(super) data_dir: PathBuf,
     pub(super) memory_limit: Option<u64>,
 }
 
 /// The listener and settings of the monitoring endpoints.
 pub(super) struct Monitor {
     pub(super) listener: TcpListener,
-    pub(super) entry: Entry,
-    pub(super) subject: Subject,
+    pub(super) entry: AccessControl,
+    pub(super) resources: MemberResources,
     pub(super) contents: Arc<OnceLock<Box<dyn Contents>>>,
 }
 
-struct Watched {
+struct MetricsState {
     probe: Probe,
-    subject: Subject,
+    resources: MemberResources,
     contents: Arc<OnceLock<Box<dyn Contents>>>,
 }
 
 impl Monitor {
     /// Serves the endpoints until the returned value is dropped.
-    pub(super) fn serve(self, handle: Handle) -> std::io::Result<Running> {
-        let Self { listener, entry, subject, contents } = self;
-        let watched = Arc::new(Watched { probe: Probe::new(handle.clone()), subject, contents });
+    pub(super) fn serve(self, handle: Handle) -> std::io::Result<ServerHandle> {
+        let Self { listener, entry, resources, contents } = self;
+        let watched =
+            Arc::new(MetricsState { probe: Probe::new(handle.clone()), resources, contents });
         let private = Router::new().route("/metrics", get(scrape)).with_state(watched);
         start_api_with_public(listener, (private, health_routes(handle)), Limits::default(), entry)
     }
 }
 
-async fn scrape(State(watched): State<Arc<Watched>>) -> Result<String, Unavailable> {
-    let (vitals, peers) = watched.probe.ask(|it| Some((Vitals::of(it)?, peers(it)?))).await?;
+async fn scrape(State(watched): State<Arc<MetricsState>>) -> Result<String, HealthCheckError> {
+    let (vitals, peers) =
+        watched.probe.query(|it| Some((HealthStatus::collect(it)?, peer_lags(it)?))).await?;
     let contents = Arc::clone(&watched.contents);
     let gauges = spawn_blocking(move || contents.get().map(|it| it.gauges())).await;
     let gauges = gauges.ok().flatten().unwrap_or_default();
-    Ok(metrics::text(&vitals, &peers, &watched.subject) + &metrics::gauges(&gauges))
+    Ok(metrics::format_metrics(&vitals, &peers, &watched.resources)
+        + &metrics::format_gauges(&gauges))
 }
 
 /// Returns each member's name and, if it follows this member in some group, its lag.
-fn peers(handle: &Handle) -> Option<Vec<(String, Option<u64>)>> {
+fn peer_lags(handle: &Handle) -> Option<Vec<(String, Option<u64>)>> {
     let members = handle.overview()?.list.members.into_iter();
     let mut peers: Vec<_> = members.map(|member| (member.name, None)).collect();
     let groups = crate::operations::status(handle).unwrap_or_default().groups;

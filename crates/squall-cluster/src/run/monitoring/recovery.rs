@@ -1,25 +1,25 @@
 //! Detects groups that lack a majority because members are recovering from a lost disk.
 
 use squall_replica::control::GroupStatus;
-use squall_tcp::{Overview, Standing};
+use squall_tcp::{ClusterOverview, MembershipState};
 
-use super::inspector::Published;
+use super::inspector::ReplicaHealth;
 
 /// One member's view of a cluster in which some member is recovering.
-pub(super) struct Recovery<'a> {
-    pub(super) overview: &'a Overview,
-    pub(super) published: &'a [Option<Published>],
+pub(super) struct RecoveryView<'a> {
+    pub(super) overview: &'a ClusterOverview,
+    pub(super) replica_health: &'a [Option<ReplicaHealth>],
     pub(super) groups: &'a [GroupStatus],
 }
 
-impl Recovery<'_> {
+impl RecoveryView<'_> {
     fn can_vote(&self, member: usize, group: u16) -> bool {
-        let is_recovering = |it: &Published| {
+        let is_recovering = |it: &ReplicaHealth| {
             it.is_recovering
                 && (it.recovering_groups.is_empty() || it.recovering_groups.contains(&group))
         };
         self.overview.is_connected.get(member) == Some(&true)
-            && !self.published.get(member).and_then(Option::as_ref).is_some_and(is_recovering)
+            && !self.replica_health.get(member).and_then(Option::as_ref).is_some_and(is_recovering)
     }
 
     /// Returns the number of groups without a majority of replicas that can vote. It is 0 for a
@@ -36,9 +36,9 @@ impl Recovery<'_> {
 
     /// Explains why this member's own recovery is stuck, if the operator needs to act.
     pub(super) fn advice(&self) -> Option<String> {
-        let Overview { list, me, is_connected, .. } = self.overview;
+        let ClusterOverview { list, me, is_connected, .. } = self.overview;
         let members = list.members.iter().enumerate();
-        let others = members.filter(|(at, it)| at != me && it.standing == Standing::Active);
+        let others = members.filter(|(at, it)| at != me && it.standing == MembershipState::Active);
         let absent = others.clone().filter(|(at, _)| is_connected.get(*at) != Some(&true));
         let absent: Vec<_> = absent.map(|(_, member)| member.name.as_str()).collect();
         if !absent.is_empty() {

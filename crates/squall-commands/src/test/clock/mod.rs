@@ -10,30 +10,32 @@ mod programs;
 
 use std::sync::Arc;
 
-use squall_workbench::{Clock, Judged, NodeChoice, Settings, Talk, listen, plan_with, shim};
+use squall_workbench::{
+    CheckedRun, Clock, NodeChoice, Settings, TrafficSummary, observe_traffic, plan_with, shim,
+};
 use squall_world::{End, Finding, OWN_TIME, Plan, Probe, Report};
 
 pub(crate) use self::programs::Programs;
-use super::Request;
-use super::running::{is_suspect, run_once};
+use super::TestRequest;
+use super::execution::{needs_confirmation, run_once};
 use squall_terminal::exit::Failure;
-use squall_terminal::names::unknown;
 use squall_terminal::stop;
+use squall_terminal::suggestions::unknown_name_message;
 
 /// A run's clock, and the reason for using real time if that was not requested.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Timing {
+pub(crate) struct ClockChoice {
     pub(crate) clock: Clock,
-    pub(crate) why: Option<String>,
+    pub(crate) real_time_reason: Option<String>,
     /// The messages observed between nodes, which faults can target.
-    pub(crate) talk: Talk,
+    pub(crate) traffic: TrafficSummary,
     pub(crate) has_shims: bool,
-    policy: Policy,
+    policy: ClockPolicy,
 }
 
 /// The purpose of the runs, which determines what `--clock auto` selects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum RunPurpose {
     /// `squall test`, in which only Go source gets a shim by default.
     #[default]
     Test,
@@ -44,12 +46,12 @@ pub(crate) enum Purpose {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Policy {
-    purpose: Purpose,
+struct ClockPolicy {
+    purpose: RunPurpose,
     /// Whether shims are allowed, and have not been tried yet.
     may_add_shims: bool,
     /// Whether the user has ruled out real time.
-    is_forced: bool,
+    forbids_real_time: bool,
     /// Whether the user is looking for differences between runs, so they are not an obstacle.
     expects_differences: bool,
 }
@@ -62,84 +64,113 @@ const RUNS_DIFFER: &str = "two runs of one seed differed, so the program depends
     that is not simulated, such as a file or the addresses of its objects; to find it, use squall \
     test --clock virtual --seeds 0..5 --double";
 
-impl Default for Timing {
+impl Default for ClockChoice {
     fn default() -> Self {
-        Self::new(Clock::Wall, Policy::default())
+        Self::new(Clock::Wall, ClockPolicy::default())
     }
 }
 
-impl Timing {
+impl ClockChoice {
     /// Selects the clock according to `--clock`. Programs are started once to check whether they
     /// support virtual time.
-    pub(crate) fn of(word: &str, request: &Request, purpose: Purpose) -> Result<Self, Failure> {
+    pub(crate) fn select(
+        word: &str,
+        request: &TestRequest,
+        purpose: RunPurpose,
+    ) -> Result<Self, Failure> {
         let settings = &request.settings;
-        let is_forced = match word {
+        let forbids_real_time = match word {
             "wall" => return Ok(Self::default()),
             "virtual" | "auto" if !settings.has_program() => {
                 return Self::for_built_in(settings, purpose);
             }
             "virtual" | "auto" => word == "virtual",
-            _ => return Err(Failure::usage(unknown("clock", word, &["auto", "virtual", "wall"]))),
+            _ => {
+                return Err(Failure::usage(unknown_name_message(
+                    "clock",
+                    word,
+                    &["auto", "virtual", "wall"],
+                )));
+            }
         };
-        let programs = Programs::of(settings);
-        let may_add_shims = is_forced || purpose != Purpose::Test || programs.has_go_source();
-        let policy =
-            Policy { purpose, may_add_shims, is_forced, expects_differences: request.is_double };
-        let clock = if is_forced { Clock::Vouched } else { Clock::Virtual };
+        let programs = Programs::from_settings(settings);
+        let may_add_shims =
+            forbids_real_time || purpose != RunPurpose::Test || programs.has_go_source();
+        let policy = ClockPolicy {
+            purpose,
+            may_add_shims,
+            forbids_real_time,
+            expects_differences: request.runs_twice,
+        };
+        let clock = if forbids_real_time { Clock::Vouched } else { Clock::Virtual };
         let native = Self::new(clock, policy);
-        match programs.first_without_turns(is_forced)? {
+        match programs.find_without_turn_protocol(forbids_real_time)? {
             Some((_, Probe::NoTurns)) if may_add_shims => {
-                native.with_shims(settings)?.or_else(|why| native.real(why))
+                native.with_shims(settings)?.or_else(|why| native.real_time(why))
             }
             // A run shows why the program does not respond.
-            Some(_) if is_forced => native.listening(settings),
-            Some((program, probe)) => native.real(programs::why_real_by_default(program, probe)),
-            None => native.listening(settings),
+            Some(_) if forbids_real_time => native.observe_traffic(settings),
+            Some((program, probe)) => {
+                native.real_time(programs::default_real_time_reason(program, probe))
+            }
+            None => native.observe_traffic(settings),
         }
     }
 
-    /// Like [`Self::of`], for a run that cannot be restarted. Sends the programs some requests
+    /// Like [`Self::select`], for a run that cannot be restarted. Sends the programs some requests
     /// first, because a program may use its own clock only inside a handler.
-    pub(crate) fn tried(word: &str, request: &Request) -> Result<Self, Failure> {
-        let (timing, settings) = (Self::of(word, request, Purpose::Test)?, &request.settings);
+    pub(crate) fn select_with_trial(word: &str, request: &TestRequest) -> Result<Self, Failure> {
+        let (timing, settings) =
+            (Self::select(word, request, RunPurpose::Test)?, &request.settings);
         if timing.clock != Clock::Virtual || timing.has_shims || !settings.has_program() {
             return Ok(timing);
         }
-        let (report, _) = timing.trial(&busy(settings))?;
-        Ok(timing.replaced(settings, findings(&report))?.unwrap_or(timing))
+        let (report, _) = timing.run_trial(&with_trial_rate(settings))?;
+        Ok(timing.fallback_for_findings(settings, findings(&report))?.unwrap_or(timing))
     }
 
-    fn new(clock: Clock, policy: Policy) -> Self {
-        Self { clock, why: None, talk: Talk::default(), has_shims: false, policy }
+    fn new(clock: Clock, policy: ClockPolicy) -> Self {
+        Self {
+            clock,
+            real_time_reason: None,
+            traffic: TrafficSummary::default(),
+            has_shims: false,
+            policy,
+        }
     }
 
     /// Selects virtual time for built-in nodes. Faults target their leaders, if any. Their other
     /// guarantees to each other are known without a trial run.
-    fn for_built_in(settings: &Settings, purpose: Purpose) -> Result<Self, Failure> {
-        let timing = Self::new(Clock::Virtual, Policy { purpose, ..Policy::default() });
+    fn for_built_in(settings: &Settings, purpose: RunPurpose) -> Result<Self, Failure> {
+        let timing = Self::new(Clock::Virtual, ClockPolicy { purpose, ..ClockPolicy::default() });
         let is_aimed = settings.fault_interval_ms == Settings::NO_FAULT_INTERVAL;
         match &settings.node {
             NodeChoice::Embedded(node) if is_aimed && !node.promises.is_empty() => {
-                let heard = timing.clone().listening(settings)?;
-                Ok(Self { talk: Talk { words: Vec::new(), ..heard.talk }, ..timing })
+                let heard = timing.clone().observe_traffic(settings)?;
+                Ok(Self {
+                    traffic: TrafficSummary { words: Vec::new(), ..heard.traffic },
+                    ..timing
+                })
             }
             _ => Ok(timing),
         }
     }
 
     /// Observes the messages between programs, if there are faults to target them.
-    fn listening(self, settings: &Settings) -> Result<Self, Failure> {
+    fn observe_traffic(self, settings: &Settings) -> Result<Self, Failure> {
         let has_targets = !settings.faults.is_empty() && settings.nodes.len() > 1;
-        if !has_targets || self.policy.purpose == Purpose::Hunt {
+        if !has_targets || self.policy.purpose == RunPurpose::Hunt {
             return Ok(self);
         }
-        let (report, talk) = self.trial(settings)?;
-        Ok(self.replaced(settings, findings(&report))?.unwrap_or(Self { talk, ..self }))
+        let (report, traffic) = self.run_trial(settings)?;
+        Ok(self
+            .fallback_for_findings(settings, findings(&report))?
+            .unwrap_or(Self { traffic, ..self }))
     }
 
     /// Makes a short, fault-free run. It is always the same, so that a seed always yields the same
     /// plan.
-    fn trial(&self, settings: &Settings) -> Result<(Report, Talk), Failure> {
+    fn run_trial(&self, settings: &Settings) -> Result<(Report, TrafficSummary), Failure> {
         let calm = Settings {
             faults: Vec::new(),
             time_limit_ms: LISTEN_MS,
@@ -148,46 +179,50 @@ impl Timing {
             ..self.apply(settings)
         };
         let plan = Arc::new(plan_with(&calm, 0, self.clock, &[]));
-        let first = listen(&plan)?;
-        Ok(if is_suspect(&first.0) { listen(&plan)? } else { first })
+        let first = observe_traffic(&plan)?;
+        Ok(if needs_confirmation(&first.0) { observe_traffic(&plan)? } else { first })
     }
 
     /// Selects virtual time with shims, or returns the reason why that is impossible.
     fn with_shims(&self, settings: &Settings) -> Result<Result<Self, String>, Failure> {
-        if let Some(why) = Programs::of(settings).obstacle_to_shims()? {
+        if let Some(why) = Programs::from_settings(settings).shim_incompatibility()? {
             return Ok(Err(why));
         }
-        let policy = Policy { may_add_shims: false, ..self.policy };
+        let policy = ClockPolicy { may_add_shims: false, ..self.policy };
         let timing = Self { has_shims: true, ..Self::new(Clock::Virtual, policy) };
-        if policy.purpose == Purpose::Hunt {
+        if policy.purpose == RunPurpose::Hunt {
             return Ok(Ok(timing));
         }
-        let (report, talk) = timing.trial(&busy(settings))?;
-        if let Some(why) = own_time(findings(&report)) {
+        let (report, traffic) = timing.run_trial(&with_trial_rate(settings))?;
+        if let Some(why) = describe_real_clock_use(findings(&report)) {
             return Ok(Err(why));
         }
         // A message storm is slow to repeat, and will be the verdict anyway.
         let is_repeatable = policy.expects_differences
             || report.end == End::EventStorm
-            || timing.trial(&busy(settings))?.0.hash == report.hash;
-        Ok(match is_repeatable || stop::is_asked() {
-            true => Ok(Self { talk, ..timing }),
+            || timing.run_trial(&with_trial_rate(settings))?.0.hash == report.hash;
+        Ok(match is_repeatable || stop::is_requested() {
+            true => Ok(Self { traffic, ..timing }),
             false => Err(RUNS_DIFFER.to_owned()),
         })
     }
 
     /// Selects real time and records the reason, unless the user has ruled that out.
-    fn real(&self, why: String) -> Result<Self, Failure> {
-        if self.policy.is_forced && !stop::is_asked() {
+    fn real_time(&self, why: String) -> Result<Self, Failure> {
+        if self.policy.forbids_real_time && !stop::is_requested() {
             return Err(Failure::usage(format!("--clock virtual is not possible: {why}")));
         }
-        Ok(Self { why: Some(why), ..Self::default() })
+        Ok(Self { real_time_reason: Some(why), ..Self::default() })
     }
 
     /// Returns the timing to use instead of this one, which cannot run the programs because of
     /// `why`. Returns `None` if the user has vouched for them, and there is no better way.
-    pub(crate) fn next(&self, settings: &Settings, why: String) -> Result<Option<Self>, Failure> {
-        let programs = Programs::of(settings);
+    pub(crate) fn fallback(
+        &self,
+        settings: &Settings,
+        why: String,
+    ) -> Result<Option<Self>, Failure> {
+        let programs = Programs::from_settings(settings);
         if self.policy.may_add_shims
             && programs.may_load_shims()
             && let Ok(timing) = self.with_shims(settings)?
@@ -199,45 +234,46 @@ impl Timing {
         let is_untried =
             !self.policy.may_add_shims && !self.has_shims && programs.are_python_or_node();
         let faster = "; --clock virtual also simulates a program's own threads and timers";
-        self.real(if is_untried { why + faster } else { why }).map(Some)
+        self.real_time(if is_untried { why + faster } else { why }).map(Some)
     }
 
     /// Returns the fallback if a program used its own clock during a run in virtual time.
-    pub(super) fn after(
+    pub(super) fn fallback_after_run(
         &self,
         settings: &Settings,
-        judged: &Judged,
+        judged: &CheckedRun,
     ) -> Result<Option<Self>, Failure> {
-        self.replaced(settings, judged.findings.iter().map(|(finding, _)| finding))
+        self.fallback_for_findings(settings, judged.findings.iter().map(|(finding, _)| finding))
     }
 
-    /// Like [`Self::after`], for a finding that is not confirmed yet. If a second run does not
-    /// confirm it, returns the current timing, with which the run must be repeated.
-    pub(super) fn for_rerun(
+    /// Like [`Self::fallback_after_run`], for a finding that is not confirmed yet. If a second run
+    /// does not confirm it, returns the current timing, with which the run must be repeated.
+    pub(super) fn fallback_for_rerun(
         &self,
         settings: &Settings,
         plan: &Arc<Plan>,
-        judged: &Judged,
+        judged: &CheckedRun,
     ) -> Result<Option<Self>, Failure> {
-        let is_suspect = judged.findings.iter().any(|(finding, _)| finding.may_be_a_stall());
-        if is_suspect && own_time(findings(&run_once(plan, None)?)).is_none() {
+        let is_suspect =
+            judged.findings.iter().any(|(finding, _)| finding.may_be_caused_by_stall());
+        if is_suspect && describe_real_clock_use(findings(&run_once(plan, None)?)).is_none() {
             return Ok((self.clock == Clock::Virtual).then(|| self.clone()));
         }
-        self.after(settings, judged)
+        self.fallback_after_run(settings, judged)
     }
 
     /// Returns the reason why a plan cannot run in virtual time, if its run revealed one.
-    pub(crate) fn why_real(judged: &Judged) -> Option<String> {
-        let why = own_time(judged.findings.iter().map(|(finding, _)| finding));
+    pub(crate) fn real_time_reason(judged: &CheckedRun) -> Option<String> {
+        let why = describe_real_clock_use(judged.findings.iter().map(|(finding, _)| finding));
         why.filter(|_| judged.end == End::Interrupted)
     }
 
-    fn replaced<'f>(
+    fn fallback_for_findings<'f>(
         &self,
         settings: &Settings,
         findings: impl Iterator<Item = &'f Finding>,
     ) -> Result<Option<Self>, Failure> {
-        own_time(findings).map_or(Ok(None), |why| self.next(settings, why))
+        describe_real_clock_use(findings).map_or(Ok(None), |why| self.fallback(settings, why))
     }
 
     /// Returns the settings from which the plans for this timing are generated.
@@ -252,7 +288,7 @@ impl Timing {
     }
 }
 
-fn busy(settings: &Settings) -> Settings {
+fn with_trial_rate(settings: &Settings) -> Settings {
     let rate_millionths = settings.rate_millionths.max(TRIAL_RATE_MILLIONTHS);
     Settings { rate_millionths, ..settings.clone() }
 }
@@ -262,7 +298,7 @@ fn findings(report: &Report) -> impl Iterator<Item = &Finding> {
 }
 
 /// Describes the first program that was found to use its own clock.
-fn own_time<'f>(mut findings: impl Iterator<Item = &'f Finding>) -> Option<String> {
+fn describe_real_clock_use<'f>(mut findings: impl Iterator<Item = &'f Finding>) -> Option<String> {
     let found = findings.find(|finding| finding.code == OWN_TIME)?;
     Some(format!("{} {}", found.node, found.what.trim_start_matches("the node ")))
 }

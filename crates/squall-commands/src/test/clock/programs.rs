@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use squall_terminal::exit::Failure;
 use squall_workbench::shim::{self, Mode, ProgramError};
-use squall_workbench::{NodeChoice, Settings, timer_is_here};
+use squall_workbench::{NodeChoice, Settings, timer_service_env_var};
 use squall_world::{Plan, Probe, ProcessSpec};
 
-use crate::test::running::create_temp_dir;
+use crate::test::execution::create_temp_dir;
 
 /// The text at the start of every Go binary's build information.
 const GO_MAGIC: &[u8] = b"\xff Go buildinf:";
@@ -27,7 +27,7 @@ pub(crate) struct Programs {
 }
 
 impl Programs {
-    pub(super) fn of(settings: &Settings) -> Self {
+    pub(super) fn from_settings(settings: &Settings) -> Self {
         let mut paths: BTreeSet<_> = settings.mixed.iter().map(|(_, file)| file.clone()).collect();
         if let NodeChoice::Program(program) = &settings.node {
             paths.insert(program.clone());
@@ -36,7 +36,7 @@ impl Programs {
         Self { paths, args, directory: settings.node_cwd.clone() }
     }
 
-    pub(crate) fn of_plan(plan: &Plan) -> Self {
+    pub(crate) fn from_plan(plan: &Plan) -> Self {
         let mixed = plan.knobs.get("bins").and_then(Value::as_object).into_iter().flatten();
         let paths = mixed.filter_map(|(_, path)| path.as_str()).chain(plan.text_knob("bin"));
         let args = plan.knobs.get("args").and_then(Value::as_array).into_iter().flatten();
@@ -68,7 +68,7 @@ impl Programs {
 
     /// Returns the first program that does not follow the turn protocol by itself, and what it does
     /// instead. If `is_trusted` is set, a program may also respond before it reports a turn.
-    pub(crate) fn first_without_turns(
+    pub(crate) fn find_without_turn_protocol(
         &self,
         is_trusted: bool,
     ) -> Result<Option<(&Path, Probe)>, Failure> {
@@ -87,7 +87,7 @@ impl Programs {
 
     /// Returns the reason why the programs cannot run with shims, if one shows before their first
     /// message.
-    pub(crate) fn obstacle_to_shims(&self) -> Result<Option<String>, Failure> {
+    pub(crate) fn shim_incompatibility(&self) -> Result<Option<String>, Failure> {
         for program in &self.paths {
             let found = match shim::is_go_source(program) {
                 true => shim::executable(program, Mode::Shim).map(|_| Probe::Turns),
@@ -108,7 +108,7 @@ impl Programs {
                 Err(ProgramError::NeedsRealTime(why)) => &format!(" cannot be simulated: {why}"),
                 Err(error) => return Err(error.into()),
             };
-            return Ok(Some(name(program) + why));
+            return Ok(Some(program_name(program) + why));
         }
         Ok(None)
     }
@@ -119,23 +119,23 @@ impl Programs {
         mode: Mode,
         awaits_late_turn: bool,
     ) -> Result<Result<Probe, ProgramError>, Failure> {
-        let folder = create_temp_dir()?;
+        let dir = create_temp_dir()?;
         let spec = ProcessSpec {
             program: program.to_owned(),
             args: self.args.clone(),
             directory: self.directory.clone(),
-            data: folder.join("data"),
+            data: dir.join("data"),
             seed: 0,
-            env: vec![timer_is_here()],
+            env: vec![timer_service_env_var()],
         };
         let found = shim::prepare(spec, mode).map(|spec| spec.probe(awaits_late_turn));
-        fs::remove_dir_all(&folder).ok();
+        fs::remove_dir_all(&dir).ok();
         Ok(found)
     }
 }
 
 /// Returns why a program runs in real time unless the user asks otherwise, and the faster way.
-pub(super) fn why_real_by_default(program: &Path, probe: Probe) -> String {
+pub(super) fn default_real_time_reason(program: &Path, probe: Probe) -> String {
     let faster = if probe != Probe::NoTurns {
         ""
     } else if shim::is_python_or_node(program) {
@@ -147,7 +147,10 @@ pub(super) fn why_real_by_default(program: &Path, probe: Probe) -> String {
     } else {
         ""
     };
-    format!("{} does not use a squall library that supports virtual time{faster}", name(program))
+    format!(
+        "{} does not use a squall library that supports virtual time{faster}",
+        program_name(program)
+    )
 }
 
 fn is_go_binary(program: &Path) -> bool {
@@ -157,7 +160,7 @@ fn is_go_binary(program: &Path) -> bool {
     is_small && fs::read(program).is_ok_and(has_magic)
 }
 
-fn name(program: &Path) -> String {
+fn program_name(program: &Path) -> String {
     let name = program.file_name().unwrap_or(program.as_os_str());
     name.to_string_lossy().into_owned()
 }

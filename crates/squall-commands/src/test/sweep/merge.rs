@@ -7,18 +7,18 @@ use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{plain, say};
-use squall_workbench::{Kept, Store, workloads};
+use squall_terminal::out::{escape_for_display, print_stdout};
+use squall_workbench::{SavedRunDir, Store, workloads};
 
 use super::SAVED_MAX;
-use super::report::{Report, SavedRun};
-use super::shard::{FILE, FORMAT, Header};
-use super::tally::{Entry, Tally};
+use super::report::{SavedRun, SweepReport};
+use super::shard::{FILE, FORMAT, ShardHeader};
+use super::tally::{SeedEntry, SweepTally};
 use crate::cli::MergeArgs;
 use crate::hunt;
-use crate::test::junit::Junit;
-use crate::test::stamp;
-use crate::test::typed::CommandLine;
+use crate::test::command_line::CommandLine;
+use crate::test::junit::JunitReport;
+use crate::test::run_dir_name;
 
 /// How deep to search below each directory.
 const DEPTH_MAX: usize = 6;
@@ -32,7 +32,7 @@ pub fn merge(args: &MergeArgs) -> Result<u8, Failure> {
         let before = paths.len();
         let unreadable =
             |error| Failure::no_input(format!("cannot read {}: {error}", dir.display()));
-        find(dir, DEPTH_MAX, &mut paths).map_err(unreadable)?;
+        find_shard_files(dir, DEPTH_MAX, &mut paths).map_err(unreadable)?;
         if paths.len() == before {
             return Err(Failure::no_input(format!(
                 "{} contains no finished shard; run one with squall test --seeds A..B --shard I/N",
@@ -53,31 +53,32 @@ pub fn merge(args: &MergeArgs) -> Result<u8, Failure> {
         (Some(_), None) => return hunt::merge(args, &hunts),
         (None, _) => {}
     }
-    let (header, paths) = arrange(&paths)?;
+    let (header, paths) = validate_and_sort(&paths)?;
     let unknown =
         || Failure::data(format!("the shards have the unknown workload {:?}", header.workload));
     let workload = workloads::find(&header.workload).ok_or_else(unknown)?.name;
-    let junit = args.junit.as_deref().map(Junit::create).transpose()?;
+    let junit = args.junit.as_deref().map(JunitReport::create).transpose()?;
     let store = Store::new(&args.store);
-    let kept = store.begin(workload, &stamp())?;
-    let (tally, mut runs) = read_all(&paths, &kept.path, junit).inspect_err(|_| kept.abandon())?;
-    collect(&store, workload, &mut runs)?;
+    let kept = store.create_run(workload, &run_dir_name())?;
+    let (tally, mut runs) =
+        read_shards(&paths, &kept.path, junit).inspect_err(|_| kept.abandon())?;
+    import_runs(&store, workload, &mut runs)?;
     if args.json {
-        say(&plain(&header.start))?;
+        print_stdout(&escape_for_display(&header.start))?;
     }
-    let Header { seeds, command, .. } = header;
-    Report { workload, seeds, shard: None, command, hunt: None, tally, runs }.print(args.json)
+    let ShardHeader { seeds, command, .. } = header;
+    SweepReport { workload, seeds, shard: None, command, hunt: None, tally, runs }.print(args.json)
 }
 
 /// Collects the shard files below a directory. Symbolic links such as `latest` are not followed.
-fn find(dir: &Path, depth: usize, paths: &mut Vec<PathBuf>) -> io::Result<()> {
+fn find_shard_files(dir: &Path, depth: usize, paths: &mut Vec<PathBuf>) -> io::Result<()> {
     let mut entries = fs::read_dir(dir)?.collect::<io::Result<Vec<_>>>()?;
     entries.sort_by_key(fs::DirEntry::file_name);
     for entry in entries {
         if entry.file_name() == FILE || entry.file_name() == hunt::SHARD_FILE {
             paths.push(entry.path());
         } else if depth > 0 && entry.file_type()?.is_dir() {
-            find(&entry.path(), depth - 1, paths)?;
+            find_shard_files(&entry.path(), depth - 1, paths)?;
         }
     }
     Ok(())
@@ -85,13 +86,13 @@ fn find(dir: &Path, depth: usize, paths: &mut Vec<PathBuf>) -> io::Result<()> {
 
 /// Checks that the files are exactly the shards of one sweep. Returns one header, and the files in
 /// the order of their seeds.
-fn arrange(paths: &[PathBuf]) -> Result<(Header, Vec<PathBuf>), Failure> {
-    let (_, first) = Reader::open(&paths[0])?;
+fn validate_and_sort(paths: &[PathBuf]) -> Result<(ShardHeader, Vec<PathBuf>), Failure> {
+    let (_, first) = ShardReader::open(&paths[0])?;
     let mut shards = BTreeMap::new();
     for path in paths {
-        let (_, header) = Reader::open(path)?;
+        let (_, header) = ShardReader::open(path)?;
         let both = |other: &Path| format!("{} and {}", other.display(), path.display());
-        if let Some(why) = mismatch(&first, &header) {
+        if let Some(why) = describe_mismatch(&first, &header) {
             return Err(Failure::data(format!(
                 "{} are from different sweeps: {why}",
                 both(&paths[0])
@@ -124,10 +125,10 @@ pub(crate) fn check_complete<T>(shards: &BTreeMap<u64, T>, count: u64) -> Result
 }
 
 /// Describes the first difference between the sweeps of two shards.
-fn mismatch(a: &Header, b: &Header) -> Option<String> {
-    let line = |it: &Header| it.command.as_ref().map(CommandLine::line).unwrap_or_default();
+fn describe_mismatch(a: &ShardHeader, b: &ShardHeader) -> Option<String> {
+    let line = |it: &ShardHeader| it.command.as_ref().map(CommandLine::to_line).unwrap_or_default();
     Some(
-        plain(&if a.squall != b.squall {
+        escape_for_display(&if a.squall != b.squall {
             format!("they were run by squall {} and {}", a.squall, b.squall)
         } else if a.shard.count != b.shard.count {
             format!("they are shards {} and {}", a.shard, b.shard)
@@ -145,18 +146,18 @@ fn mismatch(a: &Header, b: &Header) -> Option<String> {
 }
 
 /// Adds every seed to a new tally. Also returns the saved runs of the worst seeds.
-fn read_all(
+fn read_shards(
     paths: &[PathBuf],
-    folder: &Path,
-    junit: Option<Junit>,
-) -> Result<(Tally, Vec<SavedRun>), Failure> {
-    let (mut tally, mut saved) = (Tally::create(folder, junit)?, BTreeMap::new());
+    dir: &Path,
+    junit: Option<JunitReport>,
+) -> Result<(SweepTally, Vec<SavedRun>), Failure> {
+    let (mut tally, mut saved) = (SweepTally::create(dir, junit)?, BTreeMap::new());
     for path in paths {
-        let (mut reader, header) = Reader::open(path)?;
+        let (mut reader, header) = ShardReader::open(path)?;
         for seed in header.shard.seeds(&header.seeds) {
-            let entry: Entry = reader.next()?;
+            let entry: SeedEntry = reader.read_next()?;
             if entry.seed != seed {
-                return Err(reader.damaged(&format!("expected seed 0x{seed:x}")));
+                return Err(reader.corruption_error(&format!("expected seed 0x{seed:x}")));
             }
             tally.add(entry);
         }
@@ -166,44 +167,46 @@ fn read_all(
         } else {
             siblings.join("..")
         };
-        for run in reader.next::<Vec<SavedRun>>()? {
-            let folder = siblings.join(run.folder.file_name().unwrap_or_default());
-            saved.insert(run.seed, SavedRun { folder, ..run });
+        for run in reader.read_next::<Vec<SavedRun>>()? {
+            let dir = siblings.join(run.folder.file_name().unwrap_or_default());
+            saved.insert(run.seed, SavedRun { folder: dir, ..run });
         }
     }
     tally.finish()?;
     // The worst seeds of the sweep are also among the worst of their shards.
-    let runs =
-        tally.bad.iter().take(SAVED_MAX).map_while(|(seed, ..)| saved.remove(seed)).collect();
+    let runs = tally
+        .failed_seeds
+        .iter()
+        .take(SAVED_MAX)
+        .map_while(|(seed, ..)| saved.remove(seed))
+        .collect();
     Ok((tally, runs))
 }
 
 /// Copies the saved runs into the store, as if the sweep had run here. The worst becomes `latest`.
-fn collect(store: &Store, workload: &str, runs: &mut [SavedRun]) -> Result<(), Failure> {
+fn import_runs(store: &Store, workload: &str, runs: &mut [SavedRun]) -> Result<(), Failure> {
     let mut worst = None;
     for run in runs {
-        let kept = store.begin(workload, &stamp())?;
-        copy(&run.folder, &kept.path).map_err(|error| {
+        let kept = store.create_run(workload, &run_dir_name())?;
+        copy_dir(&run.folder, &kept.path).map_err(|error| {
             kept.abandon();
-            let (seed, folder) = (run.seed, run.folder.display());
-            Failure::no_input(format!(
-                "cannot copy the run of seed 0x{seed:x} from {folder}: {error}"
-            ))
+            let (seed, dir) = (run.seed, run.folder.display());
+            Failure::no_input(format!("cannot copy the run of seed 0x{seed:x} from {dir}: {error}"))
         })?;
         run.folder.clone_from(&kept.path);
         worst.get_or_insert(kept);
     }
-    Ok(worst.iter().try_for_each(Kept::link)?)
+    Ok(worst.iter().try_for_each(SavedRunDir::mark_latest)?)
 }
 
 /// Copies a run's directory.
-pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<()> {
+pub(crate) fn copy_dir(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let (kind, target) = (entry.file_type()?, to.join(entry.file_name()));
         if kind.is_dir() {
-            copy(&entry.path(), &target)?;
+            copy_dir(&entry.path(), &target)?;
         } else if kind.is_file() {
             fs::copy(entry.path(), target)?;
         }
@@ -212,42 +215,43 @@ pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 /// Reads the lines of a shard's file.
-struct Reader<'p> {
+struct ShardReader<'p> {
     path: &'p Path,
     lines: Lines<BufReader<File>>,
-    number: u64,
+    line_number: u64,
 }
 
-impl<'p> Reader<'p> {
-    fn open(path: &'p Path) -> Result<(Self, Header), Failure> {
+impl<'p> ShardReader<'p> {
+    fn open(path: &'p Path) -> Result<(Self, ShardHeader), Failure> {
         let file = File::open(path).map_err(|error| {
             Failure::no_input(format!("cannot read {}: {error}", path.display()))
         })?;
-        let mut reader = Self { path, lines: BufReader::new(file).lines(), number: 0 };
-        let header: serde_json::Value = reader.next()?;
+        let mut reader = Self { path, lines: BufReader::new(file).lines(), line_number: 0 };
+        let header: serde_json::Value = reader.read_next()?;
         if header["v"].as_u64() > Some(FORMAT) {
             return Err(Failure::data(format!(
                 "{} needs a newer version of squall",
                 path.display()
             )));
         }
-        let header: Header =
-            serde_json::from_value(header).map_err(|it| reader.damaged(&it.to_string()))?;
+        let header: ShardHeader = serde_json::from_value(header)
+            .map_err(|it| reader.corruption_error(&it.to_string()))?;
         if header.shard.index >= header.shard.count || header.seeds.is_empty() {
-            return Err(reader.damaged("the shard has no seeds"));
+            return Err(reader.corruption_error("the shard has no seeds"));
         }
         Ok((reader, header))
     }
 
-    fn next<T: DeserializeOwned>(&mut self) -> Result<T, Failure> {
-        self.number += 1;
-        let line = self.lines.next().ok_or_else(|| self.damaged("the file ends too early"))?;
-        let line = line.map_err(|error| self.damaged(&error.to_string()))?;
-        serde_json::from_str(&line).map_err(|error| self.damaged(&error.to_string()))
+    fn read_next<T: DeserializeOwned>(&mut self) -> Result<T, Failure> {
+        self.line_number += 1;
+        let line =
+            self.lines.next().ok_or_else(|| self.corruption_error("the file ends too early"))?;
+        let line = line.map_err(|error| self.corruption_error(&error.to_string()))?;
+        serde_json::from_str(&line).map_err(|error| self.corruption_error(&error.to_string()))
     }
 
-    fn damaged(&self, why: &str) -> Failure {
-        let (path, number) = (self.path.display(), self.number);
+    fn corruption_error(&self, why: &str) -> Failure {
+        let (path, number) = (self.path.display(), self.line_number);
         Failure::data(format!("{path}, line {number}: {why}; copy or run this shard again"))
     }
 }

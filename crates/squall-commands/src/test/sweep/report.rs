@@ -5,18 +5,21 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use squall_history::wrapped;
+use squall_history::wrap_text;
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{COLUMNS, Paint, grouped, paragraph, plain, say, shell_word};
+use squall_terminal::out::{
+    COLUMNS, Painter, escape_for_display, format_thousands, print_stdout, shell_quote,
+    write_paragraph,
+};
 use squall_terminal::stop;
-use squall_workbench::{TWICE_EVERY, Word};
+use squall_workbench::{RunVerdict, TWICE_EVERY};
 
-use super::tally::Tally;
+use super::tally::SweepTally;
 use super::{SAVED_MAX, Shard};
-use crate::needed::Description;
-use crate::test::report::meaning;
-use crate::test::series::more_seeds;
-use crate::test::typed::CommandLine;
+use crate::minimal_plan::MinimalPlanSummary;
+use crate::test::command_line::CommandLine;
+use crate::test::report::verdict_explanation;
+use crate::test::series::next_seeds_command;
 
 /// Maximum number of lines for a failing seed. A longer reason is cut to one line.
 const REASON_LINES_MAX: usize = 4;
@@ -26,52 +29,56 @@ const REASON_LINES_MAX: usize = 4;
 pub(super) struct SavedRun {
     pub(super) seed: u64,
     pub(super) folder: PathBuf,
-    pub(super) minimal: Option<Description>,
+    pub(super) minimal: Option<MinimalPlanSummary>,
 }
 
-pub(super) struct Report<'r> {
+pub(super) struct SweepReport<'r> {
     pub(super) workload: &'r str,
     pub(super) seeds: Range<u64>,
     pub(super) shard: Option<Shard>,
     pub(super) command: Option<CommandLine>,
     /// The hunt to suggest if no seed fails.
     pub(super) hunt: Option<CommandLine>,
-    pub(super) tally: Tally,
+    pub(super) tally: SweepTally,
     /// The runs of the worst seeds, in the order of `tally.bad`.
     pub(super) runs: Vec<SavedRun>,
 }
 
-impl Report<'_> {
+impl SweepReport<'_> {
     /// Prints the report, writes the JUnit file, and returns the exit code.
     pub(super) fn print(&self, is_json: bool) -> Result<u8, Failure> {
-        let is_cut = stop::is_asked() && self.tally.summary.total() < self.asked();
+        let is_cut = stop::is_requested() && self.tally.summary.total() < self.seed_count();
         // An interrupted sweep cannot pass, because the skipped seeds might have failed.
-        let word = match self.tally.summary.word() {
-            Word::Held if is_cut => Word::Unknown,
+        let word = match self.tally.summary.verdict() {
+            RunVerdict::Held if is_cut => RunVerdict::Unknown,
             word => word,
         };
         if let Some(junit) = &self.tally.junit {
             junit.write(self.workload, word)?;
         }
-        let exit = if stop::is_asked() { INTERRUPTED } else { word.exit() };
+        let exit = if stop::is_requested() { INTERRUPTED } else { word.exit_code() };
         let path = self.tally.lines.path.display().to_string();
-        let text =
-            if is_json { self.json(word, exit, &path) } else { self.text(word, is_cut, &path) };
-        say(&text).map(|()| exit)
+        let text = if is_json {
+            self.to_json(word, exit, &path)
+        } else {
+            self.to_text(word, is_cut, &path)
+        };
+        print_stdout(&text).map(|()| exit)
     }
 
-    const fn asked(&self) -> u64 {
+    const fn seed_count(&self) -> u64 {
         self.seeds.end - self.seeds.start
     }
 
-    fn json(&self, word: Word, exit: u8, path: &str) -> String {
-        let (mut lines, folders) =
+    fn to_json(&self, word: RunVerdict, exit: u8, path: &str) -> String {
+        let (mut lines, dirs) =
             (String::new(), Vec::from_iter(self.runs.iter().map(|run| &run.folder)));
-        let minimal = self.runs.first().and_then(|it| Some(it.minimal.as_ref()?.json(&it.folder)));
-        for (at, (seed, word, why)) in self.tally.bad.iter().take(SAVED_MAX).enumerate() {
+        let minimal =
+            self.runs.first().and_then(|it| Some(it.minimal.as_ref()?.to_json(&it.folder)));
+        for (at, (seed, word, why)) in self.tally.failed_seeds.iter().take(SAVED_MAX).enumerate() {
             let line = serde_json::json!({
                 "v": 1, "type": "counterexample", "seed": format!("0x{seed:x}"),
-                "verdict": word.as_str(), "why": why, "run": folders.get(at),
+                "verdict": word.as_str(), "why": why, "run": dirs.get(at),
                 "needed": minimal.as_ref().filter(|_| at == 0),
             });
             lines.push_str(&format!("{line}\n"));
@@ -79,10 +86,10 @@ impl Report<'_> {
         let mut words: BTreeMap<&str, u64> =
             self.tally.summary.words.iter().map(|(word, n)| (word.as_str(), *n)).collect();
         words.insert("tried", self.tally.summary.total());
-        words.insert("asked", self.asked());
+        words.insert("asked", self.seed_count());
         let asserts: Vec<_> = self
             .tally
-            .asserted
+            .assertion_counts
             .iter()
             .map(|(text, [held, broken, absent])| {
                 serde_json::json!({
@@ -95,20 +102,24 @@ impl Report<'_> {
             "v": 1, "type": "verdict", "verb": "test", "verdict": word.as_str(), "exit": exit,
             "workload": self.workload, "schedules": words,
             "faults": self.tally.summary.faults, "goals": self.tally.summary.goals,
-            "asserts": asserts, "runs": folders, "warnings": self.tally.warnings.json(),
+            "asserts": asserts, "runs": dirs, "warnings": self.tally.warnings.to_json(),
             "double_runs": { "tried": twins, "differed": different },
-            "figures": self.tally.medians(), "paths": { "sweep": path },
+            "figures": self.tally.metric_summaries(), "paths": { "sweep": path },
         });
         lines.push_str(&verdict.to_string());
         lines
     }
 
-    fn text(&self, word: Word, is_cut: bool, path: &str) -> String {
-        let paint = Paint::stdout();
+    fn to_text(&self, word: RunVerdict, is_cut: bool, path: &str) -> String {
+        let paint = Painter::stdout();
         let head = match word {
-            Word::Held => paint.good("✓ held"),
-            Word::Unknown | Word::NotExercised => paint.doubtful(&format!("? {}", word.as_str())),
-            Word::NodeError | Word::Broken => paint.bad(&format!("✗ {}", word.as_str())),
+            RunVerdict::Held => paint.success("✓ held"),
+            RunVerdict::Unknown | RunVerdict::NotExercised => {
+                paint.warning(&format!("? {}", word.as_str()))
+            }
+            RunVerdict::NodeError | RunVerdict::Broken => {
+                paint.failure(&format!("✗ {}", word.as_str()))
+            }
         };
         let counts: Vec<_> = self
             .tally
@@ -121,44 +132,45 @@ impl Report<'_> {
             Some(shard) => format!("{}  shard {shard}", self.workload),
             None => self.workload.to_owned(),
         };
-        let (total, counts) = (grouped(self.tally.summary.total()), counts.join(", "));
+        let (total, counts) = (format_thousands(self.tally.summary.total()), counts.join(", "));
         let mut text = format!("{head}  {workload}  {total} seeds: {counts}\n\n");
-        if let Some(meaning) = meaning(word) {
-            paragraph(2, meaning, &mut text);
+        if let Some(meaning) = verdict_explanation(word) {
+            write_paragraph(2, meaning, &mut text);
             text.push('\n');
         }
         if is_cut {
-            let asked = grouped(self.asked());
+            let asked = format_thousands(self.seed_count());
             text.push_str(&format!(
                 "  interrupted after {total} of {asked} seeds; the others were not run\n"
             ));
         }
-        for (seed, word, why) in self.tally.bad.iter().take(SAVED_MAX) {
-            let why = plain(why.as_deref().unwrap_or(""));
+        for (seed, word, why) in self.tally.failed_seeds.iter().take(SAVED_MAX) {
+            let why = escape_for_display(why.as_deref().unwrap_or(""));
             let line = format!("  seed 0x{seed:x}  {}  {why}", word.as_str());
             // The end of an assertion's message is the part that names it.
-            let lines = wrapped(line.trim_start(), COLUMNS - 2, "  ");
+            let lines = wrap_text(line.trim_start(), COLUMNS - 2, "  ");
             let is_short = lines.len() <= REASON_LINES_MAX;
-            let lines = if is_short { format!("  {}", lines.join("\n  ")) } else { cut(&line) };
+            let lines =
+                if is_short { format!("  {}", lines.join("\n  ")) } else { truncate_line(&line) };
             text.push_str(&format!("{lines}\n"));
         }
-        let more = self.tally.bad.len().saturating_sub(SAVED_MAX) as u64;
+        let more = self.tally.failed_seeds.len().saturating_sub(SAVED_MAX) as u64;
         if more > 0 {
-            text.push_str(&format!("  … and {} more in sweep.jsonl\n", grouped(more)));
+            text.push_str(&format!("  … and {} more in sweep.jsonl\n", format_thousands(more)));
         }
-        self.statistics(&mut text);
+        self.write_statistics(&mut text);
         text.push_str(&format!("\n  saved in         {path}\n"));
-        self.next(is_cut, &mut text);
+        self.write_next_commands(is_cut, &mut text);
         text.push('\n');
-        text.push_str(word.closing());
+        text.push_str(word.closing_line());
         text
     }
 
     /// Appends the metrics, faults, goals, repeated runs and assertions.
-    fn statistics(&self, text: &mut String) {
-        let paint = Paint::stdout();
-        for (name, figures) in self.tally.medians() {
-            let [min, median, max] = figures.map(rounded);
+    fn write_statistics(&self, text: &mut String) {
+        let paint = Painter::stdout();
+        for (name, figures) in self.tally.metric_summaries() {
+            let [min, median, max] = figures.map(format_rounded);
             text.push_str(&format!("  {name:<16} {min} min, {median} median, {max} max\n"));
         }
         let faults: Vec<_> =
@@ -167,68 +179,73 @@ impl Report<'_> {
         text.push_str(&format!("  faults           {faults}\n"));
         for (name, seeds) in &self.tally.summary.goals {
             let met = match seeds {
-                0 => paint.doubtful("? never reached"),
+                0 => paint.warning("? never reached"),
                 1 => "reached in 1 seed".to_owned(),
-                seeds => format!("reached in {} seeds", grouped(*seeds)),
+                seeds => format!("reached in {} seeds", format_thousands(*seeds)),
             };
-            text.push_str(&format!("  goal             {}: {met}\n", plain(name)));
+            text.push_str(&format!("  goal             {}: {met}\n", escape_for_display(name)));
         }
-        for line in self.tally.warnings.lines("seed") {
-            for (at, part) in wrapped(&line, COLUMNS - 19, "").iter().enumerate() {
-                let label = if at == 0 { paint.doubtful("warning") } else { " ".repeat(7) };
+        for line in self.tally.warnings.to_lines("seed") {
+            for (at, part) in wrap_text(&line, COLUMNS - 19, "").iter().enumerate() {
+                let label = if at == 0 { paint.warning("warning") } else { " ".repeat(7) };
                 text.push_str(&format!("  {label}          {part}\n"));
             }
         }
-        if let Some(seed) = self.tally.warnings.first() {
+        if let Some(seed) = self.tally.warnings.first_run() {
             text.push_str(&format!("{:19}for the stack trace, run --seed 0x{seed:x} alone\n", ""));
         }
         let (twins, different) = self.tally.summary.twins;
         text.push_str(&format!(
             "  run twice        every {TWICE_EVERY}th seed: {different} of {twins} differed\n"
         ));
-        for (assertion, [held, broken, absent]) in &self.tally.asserted {
-            let mark = if broken + absent == 0 { paint.good("✓") } else { paint.bad("✗") };
+        for (assertion, [held, broken, absent]) in &self.tally.assertion_counts {
+            let mark =
+                if broken + absent == 0 { paint.success("✓") } else { paint.failure("✗") };
             let absent = if *absent == 0 { String::new() } else { format!(", no data {absent}") };
             let counts = format!("true {held}, false {broken}{absent}");
             text.push_str(&format!("  {mark} assert {assertion}  {counts}\n"));
         }
-        for (seed, divergence) in &self.tally.different {
+        for (seed, divergence) in &self.tally.diverged_seeds {
             text.push_str(&format!("\n  SQ08 seed 0x{seed:x}: {divergence}"));
         }
     }
 
     /// Appends suggested follow-up commands.
-    fn next(&self, is_cut: bool, text: &mut String) {
-        if let Some(SavedRun { seed, folder, minimal }) = self.runs.first() {
+    fn write_next_commands(&self, is_cut: bool, text: &mut String) {
+        if let Some(SavedRun { seed, folder: dir, minimal }) = self.runs.first() {
             let others = match self.runs.len() - 1 {
                 0 => String::new(),
                 others => format!("  also saved       {others} runs: squall serve lists them\n"),
             };
-            let again = shell_word(&folder.to_string_lossy()).into_owned();
+            let again = shell_quote(&dir.to_string_lossy()).into_owned();
             text.push_str(&format!("  again            squall replay {again}\n"));
-            text.extend(minimal.iter().map(|it| it.lines(folder, 16, usize::MAX)));
-            let alone =
-                self.command.clone().map(|it| it.with("--seed", &format!("0x{seed:x}")).line());
+            text.extend(minimal.iter().map(|it| it.format_rows(dir, 16, usize::MAX)));
+            let alone = self
+                .command
+                .clone()
+                .map(|it| it.with_flag("--seed", &format!("0x{seed:x}")).to_line());
             let alone = alone.unwrap_or_default();
             text.push_str(&format!("  seed 0x{seed:x} alone   {alone}\n{others}"));
         } else if self.shard.is_some() {
             text.push_str("  to combine       squall merge DIR... (each shard's --store)\n");
         } else if let Some(typed) = self.command.as_ref().filter(|_| !is_cut)
-            && let Some(more) = more_seeds(typed, &self.seeds)
+            && let Some(more) = next_seeds_command(typed, &self.seeds)
         {
-            text.push_str(&format!("  more seeds       {}\n", more.line()));
-            text.extend(self.hunt.iter().map(|it| format!("  deeper search    {}\n", it.line())));
+            text.push_str(&format!("  more seeds       {}\n", more.to_line()));
+            text.extend(
+                self.hunt.iter().map(|it| format!("  deeper search    {}\n", it.to_line())),
+            );
         }
     }
 }
 
 /// Formats a number with at most two decimal places.
-fn rounded(figure: f64) -> String {
+fn format_rounded(figure: f64) -> String {
     format!("{figure:.2}").trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
 /// Truncates a line to the terminal width.
-fn cut(line: &str) -> String {
+fn truncate_line(line: &str) -> String {
     match line.char_indices().nth(COLUMNS) {
         Some(_) => line.chars().take(COLUMNS - 1).chain(['…']).collect(),
         None => line.to_owned(),

@@ -1,7 +1,7 @@
 //! `--shard I/N`: selects a part of the seeds, and records its results for `squall merge`.
 //!
-//! The file has a [`Header`], an [`Entry`] for each seed, and the list of saved runs, each as one
-//! line of JSON. It gets its final name only when it is complete.
+//! The file has a [`ShardHeader`], an [`SeedEntry`] for each seed, and the list of saved runs, each
+//! as one line of JSON. It gets its final name only when it is complete.
 
 use std::ops::Range;
 use std::path::Path;
@@ -12,13 +12,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use squall_node::hash_bytes;
 use squall_terminal::exit::Failure;
-use squall_workbench::{NodeChoice, Settings, judge};
+use squall_workbench::{NodeChoice, Settings, check_run};
 
 use super::report::SavedRun;
-use super::tally::{Entry, LineFile, cannot_write};
-use super::{Request, start};
-use crate::test::in_virtual_time;
-use crate::test::typed::CommandLine;
+use super::tally::{LineFile, SeedEntry, write_error};
+use super::{TestRequest, json_start_line};
+use crate::test::command_line::CommandLine;
+use crate::test::run_in_virtual_time;
 
 pub(super) const FILE: &str = "shard.jsonl";
 /// The version of the file's format.
@@ -64,7 +64,7 @@ impl fmt::Display for Shard {
 }
 
 #[derive(Deserialize, Serialize)]
-pub(super) struct Header {
+pub(super) struct ShardHeader {
     pub(super) v: u64,
     pub(super) shard: Shard,
     pub(super) squall: String,
@@ -94,26 +94,26 @@ pub(crate) fn program_checksums(settings: &Settings) -> Vec<u64> {
 pub(super) struct ShardWriter(LineFile);
 
 impl ShardWriter {
-    pub(super) fn create(request: &Request, shard: Shard, folder: &Path) -> Result<Self, Failure> {
+    pub(super) fn create(request: &TestRequest, shard: Shard, dir: &Path) -> Result<Self, Failure> {
         let seeds = request.seeds.clone().unwrap_or(0..0);
-        let plan = Arc::new(request.plan(seeds.start));
-        let header = Header {
+        let plan = Arc::new(request.generate_plan(seeds.start));
+        let header = ShardHeader {
             v: FORMAT,
             shard,
             squall: env!("CARGO_PKG_VERSION").to_owned(),
             workload: plan.workload.clone(),
-            command: CommandLine::now().map(CommandLine::without_local_flags),
-            start: start(request, &seeds),
+            command: CommandLine::current().map(CommandLine::without_local_flags),
+            start: json_start_line(request, &seeds),
             programs: program_checksums(&request.settings),
-            probe: judge(&plan, in_virtual_time(&plan, None)?).hash,
+            probe: check_run(&plan, run_in_virtual_time(&plan, None)?).hash,
             seeds,
         };
-        let mut lines = LineFile::create(folder.join(FILE).with_extension("partial"))?;
+        let mut lines = LineFile::create(dir.join(FILE).with_extension("partial"))?;
         lines.write(&json!(header).to_string());
         Ok(Self(lines))
     }
 
-    pub(super) fn add(&mut self, entry: &Entry) {
+    pub(super) fn add(&mut self, entry: &SeedEntry) {
         self.0.write(&json!(entry).to_string());
     }
 
@@ -126,6 +126,6 @@ impl ShardWriter {
         self.0.write(&json!(runs.iter().map(by_name).collect::<Vec<_>>()).to_string());
         self.0.finish()?;
         let path = self.0.path.with_file_name(FILE);
-        fs::rename(&self.0.path, &path).map_err(|error| cannot_write(&path, &error))
+        fs::rename(&self.0.path, &path).map_err(|error| write_error(&path, &error))
     }
 }

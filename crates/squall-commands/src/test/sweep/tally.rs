@@ -9,21 +9,21 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use squall_check::Verdict;
 use squall_terminal::exit::Failure;
-use squall_workbench::{Row, Summary, Word};
+use squall_workbench::{RunVerdict, SeedResult, Summary};
 
 use super::SAVED_MAX;
 use crate::test::Warnings;
-use crate::test::junit::{Case, Junit};
+use crate::test::junit::{JunitReport, TestCase};
 
 /// The metrics that the report summarizes, because they are the most commonly asserted.
 const FIGURES: [&str; 4] = ["msgs-per-op", "stable-p50", "stable-max", "ok-fraction"];
 
 /// Everything that the report needs to know about one seed.
 #[derive(Deserialize, Serialize)]
-pub(super) struct Entry {
+pub(super) struct SeedEntry {
     pub(super) seed: u64,
-    #[serde(with = "WordName")]
-    verdict: Word,
+    #[serde(with = "VerdictName")]
+    verdict: RunVerdict,
     why: Option<String>,
     /// The seed's line in `sweep.jsonl`.
     line: String,
@@ -40,8 +40,8 @@ pub(super) struct Entry {
 }
 
 #[derive(Deserialize, Serialize)]
-#[serde(remote = "Word", rename_all = "kebab-case")]
-enum WordName {
+#[serde(remote = "RunVerdict", rename_all = "kebab-case")]
+enum VerdictName {
     Held,
     NotExercised,
     Unknown,
@@ -49,9 +49,9 @@ enum WordName {
     Broken,
 }
 
-impl Entry {
-    pub(super) fn of(row: Row, exceptions: Vec<String>) -> Self {
-        let line = row.line();
+impl SeedEntry {
+    pub(super) fn from_row(row: SeedResult, exceptions: Vec<String>) -> Self {
+        let line = row.to_json_line();
         let figures = row.figures.into_iter().filter(|(name, _)| FIGURES.contains(name));
         let has_held = |verdict| match verdict {
             Verdict::Held | Verdict::Broken => Some(verdict == Verdict::Held),
@@ -81,7 +81,7 @@ pub(super) struct LineFile {
 
 impl LineFile {
     pub(super) fn create(path: PathBuf) -> Result<Self, Failure> {
-        let writer = BufWriter::new(File::create(&path).map_err(|it| cannot_write(&path, &it))?);
+        let writer = BufWriter::new(File::create(&path).map_err(|it| write_error(&path, &it))?);
         Ok(Self { path, writer, failure: None })
     }
 
@@ -91,46 +91,56 @@ impl LineFile {
 
     pub(super) fn finish(&mut self) -> Result<(), Failure> {
         let flushed = self.failure.take().map_or_else(|| self.writer.flush(), Err);
-        flushed.map_err(|error| cannot_write(&self.path, &error))
+        flushed.map_err(|error| write_error(&self.path, &error))
     }
 }
 
-pub(super) fn cannot_write(path: &Path, error: &io::Error) -> Failure {
+pub(super) fn write_error(path: &Path, error: &io::Error) -> Failure {
     Failure::input_output(format!("cannot write {}: {error}", path.display()))
 }
 
-pub(super) struct Tally {
+pub(super) struct SweepTally {
     /// `sweep.jsonl`.
     pub(super) lines: LineFile,
-    pub(super) junit: Option<Junit>,
+    pub(super) junit: Option<JunitReport>,
     pub(super) summary: Summary,
     /// The seeds that did not hold. After `finish`, the worst is first.
-    pub(super) bad: Vec<(u64, Word, Option<String>)>,
+    pub(super) failed_seeds: Vec<(u64, RunVerdict, Option<String>)>,
     /// For each assertion, the number of seeds in which it held, failed or lacked its metric.
-    pub(super) asserted: BTreeMap<String, [u64; 3]>,
-    figures: BTreeMap<String, Vec<f64>>,
+    pub(super) assertion_counts: BTreeMap<String, [u64; 3]>,
+    metrics: BTreeMap<String, Vec<f64>>,
     /// The first few seeds that diverged when run twice.
-    pub(super) different: Vec<(u64, String)>,
+    pub(super) diverged_seeds: Vec<(u64, String)>,
     pub(super) warnings: Warnings,
 }
 
-impl Tally {
+impl SweepTally {
     /// Starts a tally that writes `sweep.jsonl` in `folder`.
-    pub(super) fn create(folder: &Path, junit: Option<Junit>) -> Result<Self, Failure> {
-        let (summary, bad, asserted, figures, different, warnings) = Default::default();
-        let lines = LineFile::create(folder.join("sweep.jsonl"))?;
-        Ok(Self { lines, junit, summary, bad, asserted, figures, different, warnings })
+    pub(super) fn create(dir: &Path, junit: Option<JunitReport>) -> Result<Self, Failure> {
+        let (summary, failed_seeds, assertion_counts, metrics, diverged_seeds, warnings) =
+            Default::default();
+        let lines = LineFile::create(dir.join("sweep.jsonl"))?;
+        Ok(Self {
+            lines,
+            junit,
+            summary,
+            failed_seeds,
+            assertion_counts,
+            metrics,
+            diverged_seeds,
+            warnings,
+        })
     }
 
     /// Adds the next seed.
-    pub(super) fn add(&mut self, entry: Entry) {
-        let Entry { seed, verdict: word, why, faults, goals, .. } = entry;
+    pub(super) fn add(&mut self, entry: SeedEntry) {
+        let SeedEntry { seed, verdict, why, faults, goals, .. } = entry;
         self.lines.write(&entry.line);
         self.warnings.add(seed, &entry.exceptions);
         let (hash, figures, asserted, twin) = Default::default();
-        self.summary.add(&Row {
+        self.summary.add(&SeedResult {
             seed,
-            word,
+            word: verdict,
             hash,
             figures,
             faults,
@@ -140,37 +150,46 @@ impl Tally {
             twin,
         });
         if let Some(junit) = &mut self.junit {
-            let again = format!("rerun the command with --seed 0x{seed:x} instead of --seeds");
-            junit.add(Case { seed, word, why: why.clone(), again, seconds: None });
+            let repro_instructions =
+                format!("rerun the command with --seed 0x{seed:x} instead of --seeds");
+            junit.add(TestCase {
+                seed,
+                verdict,
+                reason: why.clone(),
+                repro_instructions,
+                seconds: None,
+            });
         }
         for (text, has_held) in entry.asserted {
-            self.asserted.entry(text).or_default()[has_held.map_or(2, |it| usize::from(!it))] += 1;
+            self.assertion_counts.entry(text).or_default()
+                [has_held.map_or(2, |it| usize::from(!it))] += 1;
         }
         for (name, text) in entry.figures {
             if let Ok(number) = text.parse() {
-                self.figures.entry(name).or_default().push(number);
+                self.metrics.entry(name).or_default().push(number);
             }
         }
-        if word != Word::Held {
-            self.bad.push((seed, word, why));
+        if verdict != RunVerdict::Held {
+            self.failed_seeds.push((seed, verdict, why));
         }
         self.summary.twins.0 += u64::from(entry.twice.is_some());
         if let Some(Err(divergence)) = entry.twice {
             self.summary.twins.1 += 1;
-            self.different.extend((self.different.len() < SAVED_MAX).then_some((seed, divergence)));
+            self.diverged_seeds
+                .extend((self.diverged_seeds.len() < SAVED_MAX).then_some((seed, divergence)));
         }
     }
 
     pub(super) fn finish(&mut self) -> Result<(), Failure> {
         // Sort by severity, so that `not exercised` seeds do not crowd out violations.
-        self.bad.sort_by_key(|(seed, word, _)| (Reverse(*word), *seed));
-        self.figures.values_mut().for_each(|values| values.sort_by(f64::total_cmp));
+        self.failed_seeds.sort_by_key(|(seed, word, _)| (Reverse(*word), *seed));
+        self.metrics.values_mut().for_each(|values| values.sort_by(f64::total_cmp));
         self.lines.finish()
     }
 
     /// Returns the minimum, median and maximum of each metric, after `finish`.
-    pub(super) fn medians(&self) -> BTreeMap<&str, [f64; 3]> {
+    pub(super) fn metric_summaries(&self) -> BTreeMap<&str, [f64; 3]> {
         let spread = |values: &[f64]| [0, values.len() / 2, values.len() - 1].map(|at| values[at]);
-        self.figures.iter().map(|(name, values)| (name.as_str(), spread(values))).collect()
+        self.metrics.iter().map(|(name, values)| (name.as_str(), spread(values))).collect()
     }
 }

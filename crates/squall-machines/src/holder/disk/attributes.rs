@@ -11,12 +11,12 @@ use nix::libc::{XATTR_CREATE, XATTR_REPLACE};
 const BYTES_MAX: usize = 4_096;
 
 #[derive(Debug, Default)]
-pub(super) struct Attributes {
+pub(super) struct ExtendedAttributes {
     current: BTreeMap<OsString, Vec<u8>>,
     durable: BTreeMap<OsString, Vec<u8>>,
 }
 
-impl Attributes {
+impl ExtendedAttributes {
     pub(super) fn get(&self, name: &OsStr) -> Result<Vec<u8>, Errno> {
         self.current.get(name).cloned().ok_or(Errno::ENODATA)
     }

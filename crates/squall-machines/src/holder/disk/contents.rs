@@ -14,7 +14,7 @@ type Page = Box<[u8]>;
 
 /// A sparse file. Bytes beyond its length are always zero.
 #[derive(Debug, Default)]
-pub(super) struct Contents {
+pub(super) struct FileContents {
     pages: BTreeMap<u64, Page>,
     length: u64,
     /// The durable version of each page that has changed since the last sync; `None` for a hole.
@@ -25,7 +25,7 @@ pub(super) struct Contents {
 }
 
 /// Splits a range of bytes into pieces: a page number and a range within that page.
-fn pieces(from: u64, to: u64) -> impl Iterator<Item = (u64, std::ops::Range<usize>)> {
+fn split_into_pages(from: u64, to: u64) -> impl Iterator<Item = (u64, std::ops::Range<usize>)> {
     let pages = if from < to { from / PAGE_BYTES..to.div_ceil(PAGE_BYTES) } else { 0..0 };
     pages.map(move |page| {
         let within = |at: u64| at.saturating_sub(page * PAGE_BYTES).min(PAGE_BYTES) as usize;
@@ -33,19 +33,20 @@ fn pieces(from: u64, to: u64) -> impl Iterator<Item = (u64, std::ops::Range<usiz
     })
 }
 
-impl Contents {
+impl FileContents {
     pub(super) const fn length(&self) -> u64 {
         self.length
     }
 
     /// Returns the number of bytes that are stored, which excludes holes.
-    pub(super) fn stored(&self) -> u64 {
+    pub(super) fn stored_bytes(&self) -> u64 {
         self.pages.len() as u64 * PAGE_BYTES
     }
 
     pub(super) fn read(&self, offset: u64, count: u64) -> Vec<u8> {
         let mut bytes = Vec::new();
-        for (page, range) in pieces(offset, offset.saturating_add(count).min(self.length)) {
+        for (page, range) in split_into_pages(offset, offset.saturating_add(count).min(self.length))
+        {
             match self.pages.get(&page) {
                 Some(page) => bytes.extend_from_slice(&page[range]),
                 None => bytes.extend_from_slice(&ZEROS[range]),
@@ -56,7 +57,7 @@ impl Contents {
 
     pub(super) fn write(&mut self, offset: u64, mut bytes: &[u8]) {
         let end = offset + bytes.len() as u64;
-        for (page, range) in pieces(offset, end) {
+        for (page, range) in split_into_pages(offset, end) {
             let (piece, rest) = bytes.split_at(range.len());
             self.undo.entry(page).or_insert_with(|| self.pages.get(&page).cloned());
             let empty = || ZEROS.into();
@@ -72,7 +73,7 @@ impl Contents {
             // The new length must be saved for the bytes to be found again.
             return self.sync();
         }
-        for (page, range) in pieces(from, to) {
+        for (page, range) in split_into_pages(from, to) {
             if let (Some(durable), Some(current)) =
                 (self.undo.get_mut(&page), self.pages.get(&page))
             {
@@ -106,7 +107,7 @@ impl Contents {
 
     /// Keeps a part of the changes since the last sync: a truncation, some overwritten sectors, and
     /// a prefix of the appended bytes.
-    pub(super) fn tear(&mut self, random: &mut Random) {
+    pub(super) fn apply_torn_write(&mut self, random: &mut Random) {
         let base = self.shrunk_to.unwrap_or(self.synced_length);
         let end = base + random.below((self.length - base).max(1));
         let per_page = PAGE_BYTES / SECTOR_BYTES;
@@ -141,7 +142,7 @@ mod tests {
 
     #[test]
     fn a_synchronous_write_saves_only_its_own_bytes() {
-        let mut file = Contents::default();
+        let mut file = FileContents::default();
         file.write(0, b"record");
         file.write(8, b"head");
         file.sync_range(8, 12);
@@ -154,11 +155,11 @@ mod tests {
     fn a_tear_keeps_whole_overwritten_sectors_and_a_prefix_of_an_append() {
         let mut mixtures = 0;
         for seed in 0..50 {
-            let mut file = Contents::default();
+            let mut file = FileContents::default();
             file.write(0, &[1; 2_048]);
             file.sync();
             file.write(0, &[2; 2_148]);
-            file.tear(&mut Random::new(seed));
+            file.apply_torn_write(&mut Random::new(seed));
             let bytes = file.read(0, u64::MAX);
             let (old, appended) = bytes.split_at(2_048);
             assert!(old.chunks(512).all(|it| it == [1; 512] || it == [2; 512]));
@@ -170,12 +171,12 @@ mod tests {
 
     #[test]
     fn a_file_that_is_truncated_and_rewritten_can_be_torn() {
-        let mut file = Contents::default();
+        let mut file = FileContents::default();
         file.write(0, &[1; 600]);
         file.sync();
         file.resize(0);
         file.write(0, &[2; 700]);
-        file.tear(&mut Random::new(1));
+        file.apply_torn_write(&mut Random::new(1));
         let bytes = file.read(0, u64::MAX);
         assert!(bytes.len() < 700 && bytes.iter().all(|byte| *byte == 2));
     }
@@ -184,7 +185,8 @@ mod tests {
     fn a_file_behaves_like_a_vector_that_is_copied_at_each_sync() {
         for seed in 0..100 {
             let mut random = Random::new(seed);
-            let (mut file, mut model, mut synced) = (Contents::default(), Vec::new(), Vec::new());
+            let (mut file, mut model, mut synced) =
+                (FileContents::default(), Vec::new(), Vec::new());
             for step in 1..=60_u8 {
                 let at = random.below(5) * PAGE_BYTES + random.below(2) * random.below(PAGE_BYTES);
                 let (start, count) = (usize::try_from(at).unwrap(), usize::from(step) * 150);

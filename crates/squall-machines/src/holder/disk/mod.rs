@@ -32,8 +32,8 @@ use nix::unistd::Pid;
 
 use self::contents::PAGE_BYTES;
 use self::tree::Tree;
-use super::linux::cannot;
-use super::{Power, PowerSwitch};
+use super::linux::error_context;
+use super::{PowerSwitch, VolatileDisk};
 
 /// The capacity of a machine's disk. Further writes fail with `ENOSPC`.
 pub(super) const BYTES_MAX: u64 = 4 << 30;
@@ -43,106 +43,106 @@ const TTL: &Duration = &Duration::ZERO;
 #[derive(Clone)]
 struct Disk {
     tree: Arc<Mutex<Tree>>,
-    activity: Arc<Mutex<Activity>>,
+    activity: Arc<Mutex<WriteActivity>>,
     power: PowerSwitch,
 }
 
 #[derive(Default)]
-struct Activity {
+struct WriteActivity {
     /// Whether anything has been written since the load began.
-    is_used: bool,
+    has_writes: bool,
     /// Whether the next write cuts the power.
     is_armed: bool,
     /// The file that was being written when the power was cut.
-    torn: Option<INodeNo>,
+    torn_inode: Option<INodeNo>,
 }
 
 /// Mounts an empty disk, and serves it on a new thread. Only process 1 of a machine's own PID
 /// namespace may call this, because a torn write stops every other process in it.
-pub(super) fn mount(at: &Path, power: PowerSwitch) -> io::Result<Box<dyn Power + Send>> {
+pub(super) fn mount(at: &Path, power: PowerSwitch) -> io::Result<Box<dyn VolatileDisk + Send>> {
     let device = File::options().read(true).write(true).open("/dev/fuse");
-    let device = device.map_err(cannot("open /dev/fuse"))?;
+    let device = device.map_err(error_context("open /dev/fuse"))?;
     let options =
         format!("fd={},rootmode=40000,user_id=0,group_id=0,allow_other", device.as_raw_fd());
     let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
     nix::mount::mount(Some("squall"), at, Some("fuse"), flags, Some(options.as_str()))
-        .map_err(cannot("mount a FUSE file system"))?;
+        .map_err(error_context("mount a FUSE file system"))?;
     let disk = Disk { tree: Arc::new(Mutex::new(Tree::new())), activity: Arc::default(), power };
     let session =
         Session::from_fd(disk.clone(), device.into(), SessionACL::All, Config::default())?;
     thread::spawn(move || session.run());
     let shared = disk.clone();
     syncfs::intercept(at.to_owned(), move || shared.persist(Tree::sync_all).unwrap_or_default())
-        .map_err(cannot("intercept syncfs"))?;
+        .map_err(error_context("intercept syncfs"))?;
     Ok(Box::new(disk))
 }
 
 impl Disk {
-    fn tree(&self) -> MutexGuard<'_, Tree> {
+    fn lock_tree(&self) -> MutexGuard<'_, Tree> {
         self.tree.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn activity(&self) -> MutexGuard<'_, Activity> {
+    fn lock_activity(&self) -> MutexGuard<'_, WriteActivity> {
         self.activity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Makes something durable. Once the power is off, dying processes can no longer do so.
     fn persist<T>(&self, sync: impl FnOnce(&mut Tree) -> T) -> Result<T, Errno> {
-        let mut tree = self.tree();
+        let mut tree = self.lock_tree();
         if self.power.is_off() { Err(Errno::EIO) } else { Ok(sync(&mut tree)) }
     }
 
     /// Records a write, and cuts the power before it is acknowledged if a tear is due.
-    fn note_write(&self, ino: INodeNo) {
-        let mut activity = self.activity();
-        activity.is_used = true;
+    fn record_write(&self, ino: INodeNo) {
+        let mut activity = self.lock_activity();
+        activity.has_writes = true;
         if std::mem::take(&mut activity.is_armed) && nix::unistd::getpid().as_raw() == 1 {
-            activity.torn = Some(ino);
+            activity.torn_inode = Some(ino);
             kill(Pid::from_raw(-1), Signal::SIGSTOP).ok();
             self.power.set_off(true);
         }
     }
 }
 
-impl Power for Disk {
+impl VolatileDisk for Disk {
     fn sync(&self) {
-        self.tree().sync_all();
-        self.activity().is_used = false;
+        self.lock_tree().sync_all();
+        self.lock_activity().has_writes = false;
     }
 
     fn tear_next_write(&self, is_armed: bool) {
-        self.activity().is_armed = is_armed;
+        self.lock_activity().is_armed = is_armed;
     }
 
-    fn cut(&self, seed: u64) -> bool {
-        let mut activity = self.activity();
-        self.tree().roll_back(activity.torn.take().map(|ino| (ino, seed)));
-        activity.is_used
+    fn cut_power(&self, seed: u64) -> bool {
+        let mut activity = self.lock_activity();
+        self.lock_tree().roll_back(activity.torn_inode.take().map(|ino| (ino, seed)));
+        activity.has_writes
     }
 }
 
-fn entry(result: Result<FileAttr, Errno>, reply: ReplyEntry) {
+fn reply_entry(result: Result<FileAttr, Errno>, reply: ReplyEntry) {
     match result {
         Ok(attributes) => reply.entry(TTL, &attributes, Generation(0)),
         Err(error) => reply.error(error),
     }
 }
 
-fn attributes(result: Result<FileAttr, Errno>, reply: ReplyAttr) {
+fn reply_attr(result: Result<FileAttr, Errno>, reply: ReplyAttr) {
     match result {
         Ok(attributes) => reply.attr(TTL, &attributes),
         Err(error) => reply.error(error),
     }
 }
 
-fn empty(result: Result<(), Errno>, reply: ReplyEmpty) {
+fn reply_empty(result: Result<(), Errno>, reply: ReplyEmpty) {
     match result {
         Ok(()) => reply.ok(),
         Err(error) => reply.error(error),
     }
 }
 
-fn data(result: Result<Vec<u8>, Errno>, reply: ReplyData) {
+fn reply_data(result: Result<Vec<u8>, Errno>, reply: ReplyData) {
     match result {
         Ok(bytes) => reply.data(&bytes),
         Err(error) => reply.error(error),
@@ -150,7 +150,7 @@ fn data(result: Result<Vec<u8>, Errno>, reply: ReplyData) {
 }
 
 /// A `size` of zero asks only for the length.
-fn extended(result: Result<Vec<u8>, Errno>, size: u32, reply: ReplyXattr) {
+fn reply_xattr(result: Result<Vec<u8>, Errno>, size: u32, reply: ReplyXattr) {
     match result {
         Ok(bytes) if size == 0 => reply.size(u32::try_from(bytes.len()).unwrap_or(u32::MAX)),
         Ok(bytes) if bytes.len() > size as usize => reply.error(Errno::ERANGE),
@@ -162,16 +162,16 @@ fn extended(result: Result<Vec<u8>, Errno>, size: u32, reply: ReplyXattr) {
 #[rustfmt::skip]
 impl Filesystem for Disk {
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        let mut tree = self.tree();
-        entry(tree.find(parent, name).and_then(|ino| tree.attributes(ino)), reply);
+        let mut tree = self.lock_tree();
+        reply_entry(tree.lookup(parent, name).and_then(|ino| tree.attributes(ino)), reply);
     }
 
     fn forget(&self, _: &Request, ino: INodeNo, _: u64) {
-        self.tree().forget(ino);
+        self.lock_tree().forget(ino);
     }
 
     fn getattr(&self, _: &Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
-        attributes(self.tree().attributes(ino), reply);
+        reply_attr(self.lock_tree().attributes(ino), reply);
     }
 
     fn setattr(
@@ -180,11 +180,11 @@ impl Filesystem for Disk {
         _: Option<SystemTime>, _: Option<FileHandle>, _: Option<SystemTime>, _: Option<SystemTime>,
         _: Option<SystemTime>, _: Option<BsdFileFlags>, _: bool, reply: ReplyAttr,
     ) {
-        let mut tree = self.tree();
+        let mut tree = self.lock_tree();
         if let Some(size) = size {
-            tree.change(ino, &|contents| contents.resize(size)).ok();
+            tree.modify_contents(ino, &|contents| contents.resize(size)).ok();
         }
-        if let Ok(inode) = tree.inode(ino) {
+        if let Ok(inode) = tree.inode_mut(ino) {
             inode.mode = mode.unwrap_or(inode.mode);
             inode.modified = match modified {
                 Some(TimeOrNow::SpecificTime(time)) => time,
@@ -192,11 +192,12 @@ impl Filesystem for Disk {
                 None => inode.modified,
             };
         }
-        attributes(tree.attributes(ino), reply);
+        reply_attr(tree.attributes(ino), reply);
     }
 
     fn readlink(&self, _: &Request, ino: INodeNo, reply: ReplyData) {
-        data(self.tree().inode(ino).map(|inode| inode.contents.read(0, u64::MAX)), reply);
+        let mut tree = self.lock_tree();
+        reply_data(tree.inode_mut(ino).map(|inode| inode.contents.read(0, u64::MAX)), reply);
     }
 
     fn mknod(
@@ -209,23 +210,23 @@ impl Filesystem for Disk {
             libc::S_IFIFO => FileType::NamedPipe,
             _ => return reply.error(Errno::EPERM),
         };
-        entry(self.tree().create((parent, name), kind, mode), reply);
+        reply_entry(self.lock_tree().create((parent, name), kind, mode), reply);
     }
 
     fn mkdir(
         &self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: Owner,
         reply: ReplyEntry,
     ) {
-        self.activity().is_used = true;
-        entry(self.tree().create((parent, name), FileType::Directory, mode), reply);
+        self.lock_activity().has_writes = true;
+        reply_entry(self.lock_tree().create((parent, name), FileType::Directory, mode), reply);
     }
 
     fn create(
         &self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: i32, _: bool,
         _: Owner, reply: ReplyCreate,
     ) {
-        self.activity().is_used = true;
-        match self.tree().create((parent, name), FileType::RegularFile, mode) {
+        self.lock_activity().has_writes = true;
+        match self.lock_tree().create((parent, name), FileType::RegularFile, mode) {
             Ok(new) => reply.created(TTL, &new, Generation(0), FileHandle(0), FopenFlags::empty()),
             Err(error) => reply.error(error),
         }
@@ -235,7 +236,7 @@ impl Filesystem for Disk {
         &self, _: &Request, _: INodeNo, mode: u32, _: u32, _: i32, _: bool, _: Owner,
         reply: ReplyCreate,
     ) {
-        let mut tree = self.tree();
+        let mut tree = self.lock_tree();
         let ino = tree.create_unnamed(FileType::RegularFile, mode);
         // The kernel subtracts the link that the file never had.
         match tree.attributes(ino).map(|new| FileAttr { nlink: 1, ..new }) {
@@ -248,45 +249,47 @@ impl Filesystem for Disk {
         &self, _: &Request, ino: INodeNo, name: &OsStr, value: &[u8], flags: i32, _: u32,
         reply: ReplyEmpty,
     ) {
-        self.activity().is_used = true;
-        empty(self.tree().inode(ino).and_then(|it| it.extended.set(name, value, flags)), reply);
+        self.lock_activity().has_writes = true;
+        let mut tree = self.lock_tree();
+        reply_empty(tree.inode_mut(ino).and_then(|it| it.xattrs.set(name, value, flags)), reply);
     }
 
     fn getxattr(&self, _: &Request, ino: INodeNo, name: &OsStr, size: u32, reply: ReplyXattr) {
-        extended(self.tree().inode(ino).and_then(|it| it.extended.get(name)), size, reply);
+        let mut tree = self.lock_tree();
+        reply_xattr(tree.inode_mut(ino).and_then(|it| it.xattrs.get(name)), size, reply);
     }
 
     fn listxattr(&self, _: &Request, ino: INodeNo, size: u32, reply: ReplyXattr) {
-        extended(self.tree().inode(ino).map(|it| it.extended.list()), size, reply);
+        reply_xattr(self.lock_tree().inode_mut(ino).map(|it| it.xattrs.list()), size, reply);
     }
 
     fn removexattr(&self, _: &Request, ino: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        empty(self.tree().inode(ino).and_then(|it| it.extended.remove(name)), reply);
+        reply_empty(self.lock_tree().inode_mut(ino).and_then(|it| it.xattrs.remove(name)), reply);
     }
 
     fn symlink(
         &self, _: &Request, parent: INodeNo, name: &OsStr, target: &Path, _: Owner,
         reply: ReplyEntry,
     ) {
-        let mut tree = self.tree();
+        let mut tree = self.lock_tree();
         let created = tree.create((parent, name), FileType::Symlink, 0o777).and_then(|link| {
             tree.write(link.ino, 0, target.as_os_str().as_bytes())?;
-            tree.inode(link.ino)?.contents.sync();
+            tree.inode_mut(link.ino)?.contents.sync();
             tree.attributes(link.ino)
         });
-        entry(created, reply);
+        reply_entry(created, reply);
     }
 
     fn link(&self, _: &Request, ino: INodeNo, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        entry(self.tree().link(ino, parent, name), reply);
+        reply_entry(self.lock_tree().link(ino, parent, name), reply);
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        empty(self.tree().unlink(parent, name), reply);
+        reply_empty(self.lock_tree().unlink(parent, name), reply);
     }
 
     fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        empty(self.tree().unlink(parent, name), reply);
+        reply_empty(self.lock_tree().unlink(parent, name), reply);
     }
 
     fn rename(
@@ -294,28 +297,31 @@ impl Filesystem for Disk {
         flags: RenameFlags, _: Option<Owner>, reply: ReplyEmpty,
     ) {
         if flags == RenameFlags::RENAME_EXCHANGE {
-            return empty(self.tree().exchange([(parent, name), (new_parent, new_name)]), reply);
+            let mut tree = self.lock_tree();
+            return reply_empty(tree.exchange([(parent, name), (new_parent, new_name)]), reply);
         }
         // The kernel itself enforces `RENAME_NOREPLACE`.
         if !RenameFlags::RENAME_NOREPLACE.contains(flags) {
             return reply.error(Errno::EINVAL);
         }
-        empty(self.tree().rename((parent, name), (new_parent, new_name)), reply);
+        reply_empty(self.lock_tree().rename((parent, name), (new_parent, new_name)), reply);
     }
 
     fn read(
         &self, _: &Request, ino: INodeNo, _: FileHandle, offset: u64, size: u32, _: OpenFlags,
         _: Option<LockOwner>, reply: ReplyData,
     ) {
-        data(self.tree().inode(ino).map(|inode| inode.contents.read(offset, size.into())), reply);
+        let mut tree = self.lock_tree();
+        let bytes = tree.inode_mut(ino).map(|inode| inode.contents.read(offset, size.into()));
+        reply_data(bytes, reply);
     }
 
     fn write(
         &self, request: &Request, ino: INodeNo, _: FileHandle, offset: u64, bytes: &[u8],
         _: WriteFlags, flags: OpenFlags, _: Option<LockOwner>, reply: ReplyWrite,
     ) {
-        let mut result = self.tree().write(ino, offset, bytes);
-        self.note_write(ino);
+        let mut result = self.lock_tree().write(ino, offset, bytes);
+        self.record_write(ino);
         if result.is_ok() && flags.0 & libc::O_DSYNC != 0 {
             let range = (offset, offset + bytes.len() as u64);
             result = self.persist(|tree| tree.sync_write(ino, request.pid(), range));
@@ -335,21 +341,22 @@ impl Filesystem for Disk {
             libc::FALLOC_FL_KEEP_SIZE => 0,
             _ => return reply.error(Errno::EOPNOTSUPP),
         };
-        empty(self.tree().change(ino, &|file| file.resize(file.length().max(end))), reply);
+        let mut tree = self.lock_tree();
+        reply_empty(tree.modify_contents(ino, &|file| file.resize(file.length().max(end))), reply);
     }
 
     fn fsync(&self, request: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        empty(self.persist(|tree| tree.sync(ino, request.pid())).flatten(), reply);
+        reply_empty(self.persist(|tree| tree.sync(ino, request.pid())).flatten(), reply);
     }
 
     fn fsyncdir(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
-        empty(self.persist(|tree| tree.sync_directory(ino)), reply);
+        reply_empty(self.persist(|tree| tree.sync_directory(ino)), reply);
     }
 
     fn readdir(
         &self, _: &Request, ino: INodeNo, _: FileHandle, offset: u64, mut reply: ReplyDirectory,
     ) {
-        let tree = self.tree();
+        let tree = self.lock_tree();
         let Some(directory) = tree.inodes.get(&ino) else { return reply.error(Errno::ENOENT) };
         // Inode numbers serve as offsets, because they stay valid while entries are removed.
         let mut entries = vec![(1, OsStr::new("."), ino), (2, OsStr::new(".."), ino)];
@@ -371,7 +378,7 @@ impl Filesystem for Disk {
     }
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
-        let free = BYTES_MAX.saturating_sub(self.tree().used) / PAGE_BYTES;
+        let free = BYTES_MAX.saturating_sub(self.lock_tree().used_bytes) / PAGE_BYTES;
         reply.statfs(BYTES_MAX / PAGE_BYTES, free, free, 1 << 20, 1 << 20, 4_096, 255, 4_096);
     }
 }

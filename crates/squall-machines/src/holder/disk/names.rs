@@ -12,43 +12,43 @@ use super::tree::Tree;
 
 impl Tree {
     /// Saves the name of a file or directory that has never had a durable one.
-    pub(super) fn save_new_name(&mut self, ino: INodeNo) {
+    pub(super) fn persist_new_name(&mut self, ino: INodeNo) {
         if self.is_new(ino) {
-            self.save_names(vec![ino]);
+            self.persist_names(vec![ino]);
         }
     }
 
     /// Saves all changes to a directory's entries.
     pub(super) fn sync_directory(&mut self, ino: INodeNo) {
-        self.save_new_name(ino);
-        let Ok(directory) = self.inode(ino) else { return };
-        directory.extended.sync();
+        self.persist_new_name(ino);
+        let Ok(directory) = self.inode_mut(ino) else { return };
+        directory.xattrs.sync();
         let changed = std::mem::take(&mut directory.changed);
-        self.save_names(changed.into_iter().collect());
+        self.persist_names(changed.into_iter().collect());
     }
 
     pub(super) fn sync_all_names(&mut self) {
-        self.save_names(self.inodes.keys().copied().collect());
+        self.persist_names(self.inodes.keys().copied().collect());
     }
 
     fn is_new(&self, ino: INodeNo) -> bool {
-        ino != INodeNo::ROOT && self.inodes.get(&ino).is_some_and(|it| it.durable_names.is_empty())
+        ino != INodeNo::ROOT && self.inodes.get(&ino).is_some_and(|it| it.durable_links.is_empty())
     }
 
-    fn save_names(&mut self, mut pending: Vec<INodeNo>) {
+    fn persist_names(&mut self, mut pending: Vec<INodeNo>) {
         let mut visited = BTreeSet::new();
         while let Some(ino) = pending.pop() {
             let Some(inode) = self.inodes.get_mut(&ino).filter(|_| visited.insert(ino)) else {
                 continue;
             };
-            let (names, is_directory) = (inode.names.clone(), inode.kind == FileType::Directory);
-            let former = std::mem::replace(&mut inode.durable_names, names.clone());
+            let (names, is_directory) = (inode.links.clone(), inode.kind == FileType::Directory);
+            let former = std::mem::replace(&mut inode.durable_links, names.clone());
             if names.is_empty() && ino != INodeNo::ROOT {
                 // A directory is empty before it is removed.
                 pending.extend(inode.durable_children.values());
             }
             for (parent, name) in &former {
-                let Ok(parent) = self.inode(*parent) else { continue };
+                let Ok(parent) = self.inode_mut(*parent) else { continue };
                 if parent.durable_children.get(name) == Some(&ino) {
                     parent.durable_children.remove(name);
                 }
@@ -56,7 +56,8 @@ impl Tree {
             for (parent, name) in names {
                 // A directory that moves without its ancestors could end up inside itself.
                 pending.extend((is_directory || self.is_new(parent)).then_some(parent));
-                let displaced = self.inode(parent).map(|it| it.durable_children.insert(name, ino));
+                let displaced =
+                    self.inode_mut(parent).map(|it| it.durable_children.insert(name, ino));
                 pending.extend(displaced.ok().flatten());
             }
             self.free_if_unused(ino);
@@ -65,9 +66,9 @@ impl Tree {
 
     /// Restores the durable names, and frees the inodes that have none. No file may be open.
     pub(super) fn roll_back_names(&mut self) {
-        self.inodes.retain(|ino, inode| *ino == INodeNo::ROOT || !inode.durable_names.is_empty());
+        self.inodes.retain(|ino, inode| *ino == INodeNo::ROOT || !inode.durable_links.is_empty());
         for inode in self.inodes.values_mut() {
-            inode.names.clone_from(&inode.durable_names);
+            inode.links.clone_from(&inode.durable_links);
             inode.children.clone_from(&inode.durable_children);
             inode.changed.clear();
             inode.is_forgotten = false;
@@ -89,7 +90,7 @@ mod tests {
         tree.create((parent, OsStr::new(name)), kind, 0o600).unwrap().ino
     }
 
-    fn synced_file(tree: &mut Tree, parent: INodeNo, name: &str) -> INodeNo {
+    fn create_synced_file(tree: &mut Tree, parent: INodeNo, name: &str) -> INodeNo {
         let ino = create(tree, parent, name, FileType::RegularFile);
         tree.sync(ino, 1).unwrap();
         ino
@@ -99,7 +100,7 @@ mod tests {
         tree.rename((ROOT, OsStr::new(from)), (ROOT, OsStr::new(to))).unwrap();
     }
 
-    fn after_power_loss(tree: &mut Tree, directory: INodeNo) -> Vec<(String, INodeNo)> {
+    fn entries_after_power_loss(tree: &mut Tree, directory: INodeNo) -> Vec<(String, INodeNo)> {
         tree.roll_back(None);
         let children = &tree.inodes[&directory].children;
         children.iter().map(|(name, ino)| (name.to_string_lossy().into_owned(), *ino)).collect()
@@ -111,13 +112,14 @@ mod tests {
             let mut tree = Tree::new();
             let other = create(&mut tree, ROOT, "other", FileType::Directory);
             let [old, journal, new] =
-                ["data", "journal", "new"].map(|name| synced_file(&mut tree, ROOT, name));
+                ["data", "journal", "new"].map(|name| create_synced_file(&mut tree, ROOT, name));
             rename(&mut tree, "new", "data");
             tree.unlink(ROOT, OsStr::new("journal")).unwrap();
             [old, journal].into_iter().for_each(|ino| tree.forget(ino));
             tree.sync(new, 1).unwrap();
             tree.sync_directory(if syncs_directory { ROOT } else { other });
-            let found: Vec<_> = after_power_loss(&mut tree, ROOT).iter().map(|it| it.1).collect();
+            let found: Vec<_> =
+                entries_after_power_loss(&mut tree, ROOT).iter().map(|it| it.1).collect();
             let expected =
                 if syncs_directory { vec![new, other] } else { vec![old, journal, new, other] };
             assert_eq!(found, expected);
@@ -127,23 +129,26 @@ mod tests {
     #[test]
     fn syncing_a_new_file_saves_its_path_and_the_rename_that_made_room_for_it() {
         let mut tree = Tree::new();
-        let first = synced_file(&mut tree, ROOT, "log");
+        let first = create_synced_file(&mut tree, ROOT, "log");
         rename(&mut tree, "log", "log.1");
-        let second = synced_file(&mut tree, ROOT, "log");
+        let second = create_synced_file(&mut tree, ROOT, "log");
         create(&mut tree, ROOT, "unsynced", FileType::RegularFile);
         let directory = create(&mut tree, ROOT, "wal", FileType::Directory);
-        let nested = synced_file(&mut tree, directory, "0");
+        let nested = create_synced_file(&mut tree, directory, "0");
         let expected = [("log", second), ("log.1", first), ("wal", directory)];
-        assert_eq!(after_power_loss(&mut tree, ROOT), expected.map(|(a, b)| (a.to_owned(), b)));
-        assert_eq!(after_power_loss(&mut tree, directory), [("0".to_owned(), nested)]);
+        assert_eq!(
+            entries_after_power_loss(&mut tree, ROOT),
+            expected.map(|(a, b)| (a.to_owned(), b))
+        );
+        assert_eq!(entries_after_power_loss(&mut tree, directory), [("0".to_owned(), nested)]);
     }
 
     /// Returns the inodes below a directory, and checks that their names match its entries.
-    fn below(tree: &Tree, directory: INodeNo) -> Vec<INodeNo> {
+    fn descendant_inodes(tree: &Tree, directory: INodeNo) -> Vec<INodeNo> {
         let mut found = vec![directory];
         for (name, ino) in &tree.inodes[&directory].children {
-            assert!(tree.inodes[ino].names.contains(&(directory, name.clone())));
-            found.extend(below(tree, *ino));
+            assert!(tree.inodes[ino].links.contains(&(directory, name.clone())));
+            found.extend(descendant_inodes(tree, *ino));
         }
         found
     }
@@ -153,7 +158,7 @@ mod tests {
         for seed in 0..300 {
             let (mut random, mut tree, mut synced) = (Random::new(seed), Tree::new(), Vec::new());
             for _ in 0..60 {
-                let all = below(&tree, ROOT);
+                let all = descendant_inodes(&tree, ROOT);
                 let is_directory = |ino: &&INodeNo| tree.inodes[ino].kind == FileType::Directory;
                 let directories: Vec<_> = all.iter().filter(is_directory).copied().collect();
                 let mut path = || {
@@ -165,9 +170,9 @@ mod tests {
                     0 => drop(tree.create(from, FileType::Directory, 0)),
                     1 | 2 => drop(tree.create(from, FileType::RegularFile, 0)),
                     3 => drop(tree.unlink(from.0, from.1)),
-                    4 if tree
-                        .find(from.0, from.1)
-                        .is_ok_and(|it| from != to && !below(&tree, it).contains(&to.0)) =>
+                    4 if tree.lookup(from.0, from.1).is_ok_and(|it| {
+                        from != to && !descendant_inodes(&tree, it).contains(&to.0)
+                    }) =>
                     {
                         tree.rename(from, to).ok();
                     }
@@ -175,9 +180,9 @@ mod tests {
                     _ => synced.extend(tree.sync(any, 1).map(|()| any)),
                 }
             }
-            let before = below(&tree, ROOT);
+            let before = descendant_inodes(&tree, ROOT);
             tree.roll_back(None);
-            let after = below(&tree, ROOT);
+            let after = descendant_inodes(&tree, ROOT);
             assert_eq!(after.len(), tree.inodes.len(), "seed {seed}");
             assert!(synced.iter().all(|it| after.contains(it) || !before.contains(it)), "{seed}");
         }

@@ -30,17 +30,24 @@ nix::ioctl_readwrite!(respond, b'!', 1, seccomp_notif_resp);
 pub(super) fn intercept(mount: PathBuf, sync: impl Fn() + Send + 'static) -> io::Result<()> {
     let (sender, listener) = channel();
     // A thread that already exists is exempt from the filter.
-    thread::spawn(move || listener.recv().map(|listener| serve(&listener, &mount, &sync)));
-    match install(libc::SECCOMP_RET_USER_NOTIF, libc::SECCOMP_FILTER_FLAG_NEW_LISTENER) {
+    thread::spawn(move || {
+        listener.recv().map(|listener| serve_notifications(&listener, &mount, &sync))
+    });
+    match install_seccomp_filter(
+        libc::SECCOMP_RET_USER_NOTIF,
+        libc::SECCOMP_FILTER_FLAG_NEW_LISTENER,
+    ) {
         // SAFETY: with this flag, the result is a new descriptor that nothing else owns.
         Ok(descriptor) => drop(sender.send(unsafe { OwnedFd::from_raw_fd(descriptor) })),
-        Err(_) => drop(install(libc::SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned(), 0)?),
+        Err(_) => {
+            install_seccomp_filter(libc::SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned(), 0)?;
+        }
     }
     Ok(())
 }
 
 /// Installs a filter that applies `action` to both system calls.
-fn install(action: u32, flags: libc::c_ulong) -> nix::Result<RawFd> {
+fn install_seccomp_filter(action: u32, flags: libc::c_ulong) -> nix::Result<RawFd> {
     let step = |code: u32, k: u32, jt: u8, jf: u8| sock_filter {
         code: u16::try_from(code).unwrap_or_default(),
         jt,
@@ -71,7 +78,7 @@ fn install(action: u32, flags: libc::c_ulong) -> nix::Result<RawFd> {
     RawFd::try_from(Errno::result(result)?).map_err(|_| Errno::EBADF)
 }
 
-fn serve(listener: &OwnedFd, mount: &Path, sync: &dyn Fn()) {
+fn serve_notifications(listener: &OwnedFd, mount: &Path, sync: &dyn Fn()) {
     loop {
         let data = libc::seccomp_data { nr: 0, arch: 0, instruction_pointer: 0, args: [0; 6] };
         let mut call = seccomp_notif { id: 0, pid: 0, flags: 0, data };

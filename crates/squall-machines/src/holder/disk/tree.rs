@@ -8,8 +8,8 @@ use fuser::{Errno, FileAttr, FileType, INodeNo};
 use squall_node::Random;
 
 use super::BYTES_MAX;
-use super::attributes::Attributes;
-use super::contents::Contents;
+use super::attributes::ExtendedAttributes;
+use super::contents::FileContents;
 
 #[derive(Debug)]
 pub(super) struct Inode {
@@ -17,15 +17,15 @@ pub(super) struct Inode {
     pub(super) mode: u32,
     pub(super) modified: SystemTime,
     /// A file's data, or a symbolic link's target.
-    pub(super) contents: Contents,
-    pub(super) extended: Attributes,
+    pub(super) contents: FileContents,
+    pub(super) xattrs: ExtendedAttributes,
     pub(super) children: BTreeMap<OsString, INodeNo>,
     pub(super) durable_children: BTreeMap<OsString, INodeNo>,
     /// The inodes that have entered or left this directory since its last sync.
     pub(super) changed: BTreeSet<INodeNo>,
     /// The directory and name of each of its links.
-    pub(super) names: BTreeSet<(INodeNo, OsString)>,
-    pub(super) durable_names: BTreeSet<(INodeNo, OsString)>,
+    pub(super) links: BTreeSet<(INodeNo, OsString)>,
+    pub(super) durable_links: BTreeSet<(INodeNo, OsString)>,
     /// Whether it has been deleted, and is no longer open.
     pub(super) is_forgotten: bool,
     /// The threads whose next `fsync` only completes a synchronous write.
@@ -38,13 +38,13 @@ impl Inode {
             kind,
             mode,
             modified: SystemTime::now(),
-            contents: Contents::default(),
-            extended: Attributes::default(),
+            contents: FileContents::default(),
+            xattrs: ExtendedAttributes::default(),
             children: BTreeMap::new(),
             durable_children: BTreeMap::new(),
             changed: BTreeSet::new(),
-            names: BTreeSet::new(),
-            durable_names: BTreeSet::new(),
+            links: BTreeSet::new(),
+            durable_links: BTreeSet::new(),
             is_forgotten: false,
             synchronous_writers: BTreeSet::new(),
         }
@@ -54,27 +54,27 @@ impl Inode {
 #[derive(Debug)]
 pub(super) struct Tree {
     pub(super) inodes: BTreeMap<INodeNo, Inode>,
-    last: u64,
+    last_ino: u64,
     /// The number of bytes stored in all files.
-    pub(super) used: u64,
+    pub(super) used_bytes: u64,
 }
 
 impl Tree {
     pub(super) fn new() -> Self {
         let root = Inode::new(FileType::Directory, 0o700);
-        Self { inodes: [(INodeNo::ROOT, root)].into(), last: INodeNo::ROOT.0, used: 0 }
+        Self { inodes: [(INodeNo::ROOT, root)].into(), last_ino: INodeNo::ROOT.0, used_bytes: 0 }
     }
 
-    pub(super) fn inode(&mut self, ino: INodeNo) -> Result<&mut Inode, Errno> {
+    pub(super) fn inode_mut(&mut self, ino: INodeNo) -> Result<&mut Inode, Errno> {
         self.inodes.get_mut(&ino).ok_or(Errno::ENOENT)
     }
 
-    pub(super) fn find(&mut self, parent: INodeNo, name: &OsStr) -> Result<INodeNo, Errno> {
-        self.inode(parent)?.children.get(name).copied().ok_or(Errno::ENOENT)
+    pub(super) fn lookup(&mut self, parent: INodeNo, name: &OsStr) -> Result<INodeNo, Errno> {
+        self.inode_mut(parent)?.children.get(name).copied().ok_or(Errno::ENOENT)
     }
 
     pub(super) fn attributes(&mut self, ino: INodeNo) -> Result<FileAttr, Errno> {
-        let inode = self.inode(ino)?;
+        let inode = self.inode_mut(ino)?;
         Ok(FileAttr {
             ino,
             size: inode.contents.length(),
@@ -85,7 +85,7 @@ impl Tree {
             crtime: inode.modified,
             kind: inode.kind,
             perm: (inode.mode & 0o7777) as u16,
-            nlink: u32::try_from(inode.names.len()).unwrap_or(1) + u32::from(ino == INodeNo::ROOT),
+            nlink: u32::try_from(inode.links.len()).unwrap_or(1) + u32::from(ino == INodeNo::ROOT),
             uid: 0,
             gid: 0,
             rdev: 0,
@@ -105,9 +105,9 @@ impl Tree {
     }
 
     pub(super) fn create_unnamed(&mut self, kind: FileType, mode: u32) -> INodeNo {
-        self.last += 1;
-        self.inodes.insert(INodeNo(self.last), Inode::new(kind, mode));
-        INodeNo(self.last)
+        self.last_ino += 1;
+        self.inodes.insert(INodeNo(self.last_ino), Inode::new(kind, mode));
+        INodeNo(self.last_ino)
     }
 
     pub(super) fn link(
@@ -116,20 +116,20 @@ impl Tree {
         parent: INodeNo,
         name: &OsStr,
     ) -> Result<FileAttr, Errno> {
-        if self.find(parent, name).is_ok() {
+        if self.lookup(parent, name).is_ok() {
             return Err(Errno::EEXIST);
         }
-        let directory = self.inode(parent)?;
+        let directory = self.inode_mut(parent)?;
         directory.children.insert(name.to_owned(), ino);
         directory.changed.insert(ino);
-        self.inode(ino)?.names.insert((parent, name.to_owned()));
+        self.inode_mut(ino)?.links.insert((parent, name.to_owned()));
         self.attributes(ino)
     }
 
     /// Removes a name. The inode lives until the kernel forgets it, because it may be open.
     pub(super) fn unlink(&mut self, parent: INodeNo, name: &OsStr) -> Result<(), Errno> {
-        let ino = self.find(parent, name)?;
-        if !self.inode(ino)?.children.is_empty() {
+        let ino = self.lookup(parent, name)?;
+        if !self.inode_mut(ino)?.children.is_empty() {
             return Err(Errno::ENOTEMPTY);
         }
         self.remove_name(ino, (parent, name))
@@ -140,10 +140,10 @@ impl Tree {
         ino: INodeNo,
         (parent, name): (INodeNo, &OsStr),
     ) -> Result<(), Errno> {
-        let inode = self.inode(ino)?;
-        inode.names.remove(&(parent, name.to_owned()));
-        let is_temporary = inode.names.is_empty() && inode.durable_names.is_empty();
-        let directory = self.inode(parent)?;
+        let inode = self.inode_mut(ino)?;
+        inode.links.remove(&(parent, name.to_owned()));
+        let is_temporary = inode.links.is_empty() && inode.durable_links.is_empty();
+        let directory = self.inode_mut(parent)?;
         directory.children.remove(name);
         if is_temporary {
             directory.changed.remove(&ino);
@@ -158,8 +158,8 @@ impl Tree {
         from: (INodeNo, &OsStr),
         to: (INodeNo, &OsStr),
     ) -> Result<(), Errno> {
-        let ino = self.find(from.0, from.1)?;
-        if self.find(to.0, to.1).is_ok() {
+        let ino = self.lookup(from.0, from.1)?;
+        if self.lookup(to.0, to.1).is_ok() {
             self.unlink(to.0, to.1)?;
         }
         self.link(ino, to.0, to.1)?;
@@ -168,7 +168,7 @@ impl Tree {
 
     /// Swaps two names, as `RENAME_EXCHANGE` does.
     pub(super) fn exchange(&mut self, names: [(INodeNo, &OsStr); 2]) -> Result<(), Errno> {
-        let inodes = [self.find(names[0].0, names[0].1)?, self.find(names[1].0, names[1].1)?];
+        let inodes = [self.lookup(names[0].0, names[0].1)?, self.lookup(names[1].0, names[1].1)?];
         self.remove_name(inodes[0], names[0])?;
         self.remove_name(inodes[1], names[1])?;
         self.link(inodes[0], names[1].0, names[1].1)?;
@@ -177,37 +177,38 @@ impl Tree {
 
     /// Records that the kernel no longer refers to an inode.
     pub(super) fn forget(&mut self, ino: INodeNo) {
-        if let Ok(inode) = self.inode(ino) {
-            inode.is_forgotten = inode.names.is_empty();
+        if let Ok(inode) = self.inode_mut(ino) {
+            inode.is_forgotten = inode.links.is_empty();
             self.free_if_unused(ino);
         }
     }
 
     /// Frees a deleted inode, unless it is open or a power loss could bring it back.
     pub(super) fn free_if_unused(&mut self, ino: INodeNo) {
-        let is_unused = |it: &mut Inode| it.is_forgotten && it.durable_names.is_empty();
-        if ino != INodeNo::ROOT && self.inode(ino).is_ok_and(is_unused) {
-            self.used -= self.inodes.remove(&ino).map_or(0, |inode| inode.contents.stored());
+        let is_unused = |it: &mut Inode| it.is_forgotten && it.durable_links.is_empty();
+        if ino != INodeNo::ROOT && self.inode_mut(ino).is_ok_and(is_unused) {
+            self.used_bytes -=
+                self.inodes.remove(&ino).map_or(0, |inode| inode.contents.stored_bytes());
         }
     }
 
     /// Changes a file's contents, and keeps track of the space that they use.
-    pub(super) fn change(
+    pub(super) fn modify_contents(
         &mut self,
         ino: INodeNo,
-        change: &dyn Fn(&mut Contents),
+        change: &dyn Fn(&mut FileContents),
     ) -> Result<(), Errno> {
-        let inode = self.inode(ino)?;
-        let before = inode.contents.stored();
+        let inode = self.inode_mut(ino)?;
+        let before = inode.contents.stored_bytes();
         change(&mut inode.contents);
         inode.modified = SystemTime::now();
-        let after = inode.contents.stored();
-        self.used = self.used + after - before;
+        let after = inode.contents.stored_bytes();
+        self.used_bytes = self.used_bytes + after - before;
         Ok(())
     }
 
     pub(super) fn write(&mut self, ino: INodeNo, offset: u64, data: &[u8]) -> Result<(), Errno> {
-        let is_full = |tree: &Self| tree.used + data.len() as u64 > BYTES_MAX;
+        let is_full = |tree: &Self| tree.used_bytes + data.len() as u64 > BYTES_MAX;
         if is_full(self) {
             // A real file system also commits its deletions when it needs their space.
             self.sync_all_names();
@@ -215,26 +216,26 @@ impl Tree {
         if is_full(self) {
             return Err(Errno::ENOSPC);
         }
-        self.change(ino, &|contents| contents.write(offset, data))
+        self.modify_contents(ino, &|contents| contents.write(offset, data))
     }
 
     /// Saves the bytes of a write with `O_DSYNC` or `O_SYNC`. The kernel follows such a write with
     /// an `fsync` on the same thread, which must not save the rest of the file.
     pub(super) fn sync_write(&mut self, ino: INodeNo, thread: u32, (from, to): (u64, u64)) {
-        if let Ok(inode) = self.inode(ino) {
+        if let Ok(inode) = self.inode_mut(ino) {
             inode.contents.sync_range(from, to);
             inode.synchronous_writers.insert(thread);
-            self.save_new_name(ino);
+            self.persist_new_name(ino);
         }
     }
 
     pub(super) fn sync(&mut self, ino: INodeNo, thread: u32) -> Result<(), Errno> {
-        let inode = self.inode(ino)?;
+        let inode = self.inode_mut(ino)?;
         if !inode.synchronous_writers.remove(&thread) {
             inode.synchronous_writers.clear();
             inode.contents.sync();
-            inode.extended.sync();
-            self.save_new_name(ino);
+            inode.xattrs.sync();
+            self.persist_new_name(ino);
         }
         Ok(())
     }
@@ -242,7 +243,7 @@ impl Tree {
     pub(super) fn sync_all(&mut self) {
         for inode in self.inodes.values_mut() {
             inode.contents.sync();
-            inode.extended.sync();
+            inode.xattrs.sync();
         }
         self.sync_all_names();
     }
@@ -252,12 +253,12 @@ impl Tree {
         self.roll_back_names();
         for (ino, inode) in &mut self.inodes {
             inode.synchronous_writers.clear();
-            inode.extended.roll_back();
+            inode.xattrs.roll_back();
             match torn.filter(|(file, _)| file == ino) {
-                Some((_, seed)) => inode.contents.tear(&mut Random::new(seed)),
+                Some((_, seed)) => inode.contents.apply_torn_write(&mut Random::new(seed)),
                 None => inode.contents.roll_back(),
             }
         }
-        self.used = self.inodes.values().map(|inode| inode.contents.stored()).sum();
+        self.used_bytes = self.inodes.values().map(|inode| inode.contents.stored_bytes()).sum();
     }
 }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use squall_terminal::out::{plain, remark};
+use squall_terminal::out::{escape_for_display, print_stderr};
 
 use self::toolchain::{Toolchain, run};
 use super::{Mode, ProgramError, cache};
@@ -20,45 +20,47 @@ const UNUSED_TIME_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);
 /// Prints the packages outside the standard library that use cgo.
 const CGO_TEMPLATE: &str = "{{if and .CgoFiles (not .Standard)}}{{.ImportPath}}{{end}}";
 
-type Builds = BTreeMap<(PathBuf, Mode), Result<PathBuf, ProgramError>>;
+type BuildCache = BTreeMap<(PathBuf, Mode), Result<PathBuf, ProgramError>>;
 
 /// The builds of this process. All runs of a sweep or a hunt use the same binary, even if the
 /// source changes meanwhile.
-static BUILDS: Mutex<Builds> = Mutex::new(BTreeMap::new());
+static BUILDS: Mutex<BuildCache> = Mutex::new(BTreeMap::new());
 
 /// Returns whether a path is a Go source file, or a directory with one.
 pub(super) fn is_source(path: &Path) -> bool {
     // A script can have any extension.
     let is_script = || super::first_line(path).starts_with("#!");
-    (is_go_file(path) && !is_script()) || !files_in(path).is_empty()
+    (is_go_file(path) && !is_script()) || !list_go_files(path).is_empty()
 }
 
 /// Returns whether the package, or one directly below it, implements the turn protocol.
 pub(super) fn has_node_library(source: &Path) -> bool {
-    let directory = directory_of(source);
+    let directory = package_dir(source);
     let below = fs::read_dir(directory).into_iter().flatten().flatten().map(|it| it.path());
-    let mut files = below.chain([directory.to_owned()]).flat_map(|it| files_in(&it));
+    let mut files = below.chain([directory.to_owned()]).flat_map(|it| list_go_files(&it));
     files.any(|file| fs::read_to_string(file).is_ok_and(|text| text.contains("\"SQUALL_TURNS\"")))
 }
 
-/// Makes the next call of [`binary`] look at the source again.
-pub(super) fn forget_builds(source: &Path) {
+/// Makes the next call of [`get_or_build_binary`] look at the source again.
+pub(super) fn invalidate_builds(source: &Path) {
     BUILDS.lock().unwrap_or_else(PoisonError::into_inner).retain(|(path, _), _| path != source);
 }
 
 /// Returns the binary for a package directory or source file, and builds it if necessary.
-pub(super) fn binary(source: &Path, mode: Mode) -> Result<PathBuf, ProgramError> {
+pub(super) fn get_or_build_binary(source: &Path, mode: Mode) -> Result<PathBuf, ProgramError> {
     let mut builds = BUILDS.lock().unwrap_or_else(PoisonError::into_inner);
     let built = builds.entry((source.to_owned(), mode)).or_insert_with(|| {
         let first = build(source, mode);
         // The file may need the rest of its package.
         let may_be_part = source.is_file() && matches!(first, Err(ProgramError::Build(_)));
-        let built = if may_be_part { build(directory_of(source), mode).or(first) } else { first };
+        let built = if may_be_part { build(package_dir(source), mode).or(first) } else { first };
         // An error message has room only for the first line. The race detector is optional.
         if let Err(ProgramError::Build(output)) = &built
             && mode != Mode::RaceDetector
         {
-            output.lines().for_each(|line| remark(&plain(&line.replace('\t', "    "))));
+            output
+                .lines()
+                .for_each(|line| print_stderr(&escape_for_display(&line.replace('\t', "    "))));
         }
         built
     });
@@ -66,29 +68,29 @@ pub(super) fn binary(source: &Path, mode: Mode) -> Result<PathBuf, ProgramError>
 }
 
 fn build(source: &Path, mode: Mode) -> Result<PathBuf, ProgramError> {
-    let directory = directory_of(source);
-    let go = Toolchain::of(directory)?;
+    let directory = package_dir(source);
+    let go = Toolchain::detect(directory)?;
     let targets: Vec<OsString> = match source.is_dir() {
         true if go.has_module() => vec![".".into()],
-        true => files_in(source).into_iter().map(Into::into).collect(),
+        true => list_go_files(source).into_iter().map(Into::into).collect(),
         false => vec![source.into()],
     };
     let mut command = match mode {
-        Mode::Shim => go.build_with_overlay(directory)?,
+        Mode::Shim => go.overlay_build_command(directory)?,
         Mode::Plain | Mode::RaceDetector => go.command("build", directory)?,
     };
     if mode == Mode::RaceDetector {
         command.arg("-race").env("CGO_ENABLED", "1");
     }
-    let folder = cache::directory()?.join("go");
-    fs::create_dir_all(&folder)?;
+    let dir = cache::directory()?.join("go");
+    fs::create_dir_all(&dir)?;
     // Go skips the linker if its output is up to date, so the output keeps its name.
-    let output = folder.join(cache::digest(format!("{source:?} {mode:?}").as_bytes()));
+    let output = dir.join(cache::digest(format!("{source:?} {mode:?}").as_bytes()));
     let lock = File::create(output.with_extension("lock"))?;
     lock.lock()?;
     let result = run(command.args(["-buildmode=exe", "-o"]).arg(&output).args(&targets));
     // Other squall processes may still be starting an earlier version.
-    let binary = result.and_then(|_| Ok(folder.join(cache::digest(&fs::read(&output)?))));
+    let binary = result.and_then(|_| Ok(dir.join(cache::digest(&fs::read(&output)?))));
     if !binary.as_ref().is_ok_and(|binary| binary.exists()) && mode == Mode::Shim {
         let mut list = go.command("list", directory)?;
         list.args(["-e", "-deps", "-f", CGO_TEMPLATE]).args(&targets).env("CGO_ENABLED", "1");
@@ -102,12 +104,12 @@ fn build(source: &Path, mode: Mode) -> Result<PathBuf, ProgramError> {
         fs::hard_link(&output, &binary).or_else(|_| fs::copy(&output, &binary).map(drop))?;
     }
     File::open(&binary)?.set_modified(SystemTime::now())?;
-    delete_unused(&folder);
+    delete_unused(&dir);
     Ok(binary)
 }
 
-fn delete_unused(folder: &Path) {
-    for file in fs::read_dir(folder).into_iter().flatten().flatten() {
+fn delete_unused(dir: &Path) {
+    for file in fs::read_dir(dir).into_iter().flatten().flatten() {
         let age = file.metadata().and_then(|it| it.modified()).map(|time| time.elapsed());
         if matches!(age, Ok(Ok(age)) if age > UNUSED_TIME_MAX) {
             fs::remove_file(file.path()).ok();
@@ -115,7 +117,7 @@ fn delete_unused(folder: &Path) {
     }
 }
 
-fn directory_of(source: &Path) -> &Path {
+fn package_dir(source: &Path) -> &Path {
     source.parent().filter(|_| !source.is_dir()).unwrap_or(source)
 }
 
@@ -124,7 +126,7 @@ fn is_go_file(path: &Path) -> bool {
 }
 
 /// Returns the Go files of a directory, without its tests and hidden files.
-fn files_in(directory: &Path) -> Vec<PathBuf> {
+fn list_go_files(directory: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let is_ignored = |name: &str| name.ends_with("_test.go") || name.starts_with(['.', '_']);
     let entries = entries.filter(|it| !is_ignored(&it.file_name().to_string_lossy()));

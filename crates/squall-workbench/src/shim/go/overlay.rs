@@ -69,7 +69,7 @@ const REPLACEMENTS: &[(&str, &str, &str)] = &[
 
 /// Returns the contents of the overlay's files, by their path in `source`, which is `GOROOT/src`.
 /// Fails with the name of a file that this version of Go has changed too much.
-pub(super) fn files(source: &Path) -> Result<BTreeMap<&'static str, String>, &'static str> {
+pub(super) fn patched_files(source: &Path) -> Result<BTreeMap<&'static str, String>, &'static str> {
     let mut files: BTreeMap<_, _> = FILES.map(|(name, text)| (name, text.to_owned())).into();
     let mut edit = |name: &'static str,
                     change: &dyn Fn(&str) -> Option<String>|

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
 use serde_json::json;
-use squall_terminal::out::Status;
+use squall_terminal::out::StatusLine;
 use squall_terminal::stop;
 
 use super::super::{ProgramError, cache};
@@ -41,7 +41,7 @@ pub(super) struct Toolchain {
 
 impl Toolchain {
     /// Returns the toolchain for the package in `directory`.
-    pub(super) fn of(directory: &Path) -> Result<Self, ProgramError> {
+    pub(super) fn detect(directory: &Path) -> Result<Self, ProgramError> {
         let variables = ["GOROOT", "GOVERSION", "GOMODCACHE", "GOFLAGS", "GOMOD", "GOCACHE"];
         let mut command = Command::new("go");
         let text = run(command.args(["env", "-json"]).args(variables).current_dir(directory))?;
@@ -69,7 +69,7 @@ impl Toolchain {
     }
 
     /// Returns `go build` with the overlay for virtual time.
-    pub(super) fn build_with_overlay(&self, directory: &Path) -> Result<Command, ProgramError> {
+    pub(super) fn overlay_build_command(&self, directory: &Path) -> Result<Command, ProgramError> {
         let version = self.goversion.replace("go1", "Go 1");
         let digits = self.goversion.split("go1.").nth(1).unwrap_or_default();
         let minor = digits.split(|it: char| !it.is_ascii_digit()).next().unwrap_or_default();
@@ -79,17 +79,17 @@ impl Toolchain {
             )));
         }
         let root = self.root_for_overlay()?;
-        let files = overlay::files(&root.join("src")).map_err(|file| {
+        let files = overlay::patched_files(&root.join("src")).map_err(|file| {
             let why = format!("virtual time does not support {version}, whose {file} has changed");
             ProgramError::NeedsRealTime(why)
         })?;
         let files: Vec<_> = files.iter().map(|(name, text)| (*name, text.as_str())).collect();
-        let folder = cache::unpack("go-overlay", &files)?;
+        let dir = cache::unpack("go-overlay", &files)?;
         let original = |name: &str| root.join("src").join(name).to_string_lossy().into_owned();
         let replace: serde_json::Map<_, _> =
-            files.iter().map(|(name, _)| (original(name), json!(folder.join(name)))).collect();
+            files.iter().map(|(name, _)| (original(name), json!(dir.join(name)))).collect();
         let list = json!({ "Replace": replace }).to_string();
-        let file = folder.join(cache::digest(list.as_bytes())).with_extension("json");
+        let file = dir.join(cache::digest(list.as_bytes())).with_extension("json");
         cache::write_atomically(&file, list.as_bytes())?;
 
         let mut command = Command::new("go");
@@ -124,18 +124,18 @@ pub(super) fn run(command: &mut Command) -> Result<String, ProgramError> {
     let (stdout, stderr) = (tempfile::tempfile()?, tempfile::tempfile()?);
     command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
     // Until squall handles Ctrl-C itself, the terminal must be able to interrupt the compiler.
-    if stop::is_listening() {
+    if stop::is_handler_installed() {
         command.process_group(0);
     }
     let mut child = command.spawn().map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => ProgramError::NoGo,
         _ => error.into(),
     })?;
-    let (begun, mut status) = (Instant::now(), Status::new());
+    let (begun, mut status) = (Instant::now(), StatusLine::new());
     let exit = loop {
         if let Some(exit) = child.try_wait()? {
             break exit;
-        } else if stop::is_asked() {
+        } else if stop::is_requested() {
             kill_process_group(Pid::from_child(&child), Signal::KILL).ok();
             child.kill().and_then(|()| child.wait())?;
             return Err(ProgramError::Interrupted);
@@ -145,10 +145,14 @@ pub(super) fn run(command: &mut Command) -> Result<String, ProgramError> {
         }
         std::thread::sleep(POLL_INTERVAL);
     };
-    if exit.success() { Ok(read(stdout)?) } else { Err(ProgramError::Build(read(stderr)?)) }
+    if exit.success() {
+        Ok(read_output(stdout)?)
+    } else {
+        Err(ProgramError::Build(read_output(stderr)?))
+    }
 }
 
-fn read(mut file: File) -> io::Result<String> {
+fn read_output(mut file: File) -> io::Result<String> {
     let mut bytes = Vec::new();
     file.rewind()?;
     file.read_to_end(&mut bytes)?;

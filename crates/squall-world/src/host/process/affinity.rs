@@ -16,11 +16,11 @@ mod linux {
     }
 
     /// Pins a process to the same CPU as this thread.
-    pub(in super::super) fn join(pid: Pid) {
+    pub(in super::super) fn pin_process(pid: Pid) {
         let Some(one) = PLACE.with_borrow_mut(|place| match place {
             Some((_, one)) => Some(*one),
             None => {
-                let (usual, one) = choose()?;
+                let (usual, one) = choose_cpu()?;
                 sched_setaffinity(None, &one).ok()?;
                 *place = Some((usual, one));
                 Some(one)
@@ -28,8 +28,8 @@ mod linux {
         }) else {
             return;
         };
-        let folder = format!("/proc/{}/task", pid.as_raw_nonzero());
-        for task in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+        let dir = format!("/proc/{}/task", pid.as_raw_nonzero());
+        for task in std::fs::read_dir(dir).into_iter().flatten().flatten() {
             let task = task.file_name().to_str().and_then(|task| task.parse().ok());
             // Ignore errors: the thread may have exited in the meantime.
             task.and_then(Pid::from_raw).map(|task| sched_setaffinity(Some(task), &one).ok());
@@ -37,14 +37,14 @@ mod linux {
     }
 
     /// Returns the CPU that this thread is pinned to, if it is.
-    pub(in super::super) fn pinned() -> Option<usize> {
+    pub(in super::super) fn pinned_cpu() -> Option<usize> {
         PLACE.with_borrow(|place| {
             (0..CpuSet::MAX_CPU).find(|&cpu| place.is_some_and(|it| it.1.is_set(cpu)))
         })
     }
 
     /// Restores this thread's original CPU affinity.
-    pub(in super::super) fn part() {
+    pub(in super::super) fn unpin_thread() {
         if let Some((usual, _)) = PLACE.take() {
             sched_setaffinity(None, &usual).ok();
         }
@@ -52,7 +52,7 @@ mod linux {
 
     /// Returns this thread's allowed CPUs and one of them, assigned to threads in round-robin
     /// order.
-    fn choose() -> Option<(CpuSet, CpuSet)> {
+    fn choose_cpu() -> Option<(CpuSet, CpuSet)> {
         static NEXT: AtomicUsize = AtomicUsize::new(0);
         static FIRST: OnceLock<usize> = OnceLock::new();
         let usual = sched_getaffinity(None).ok()?;
@@ -67,15 +67,15 @@ mod linux {
 }
 
 #[cfg(target_os = "linux")]
-pub(super) use linux::{join, part, pinned};
+pub(super) use linux::{pin_process, pinned_cpu, unpin_thread};
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn join(_: rustix::process::Pid) {}
+pub(super) fn pin_process(_: rustix::process::Pid) {}
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn part() {}
+pub(super) fn unpin_thread() {}
 
 #[cfg(not(target_os = "linux"))]
-pub(super) const fn pinned() -> Option<usize> {
+pub(super) const fn pinned_cpu() -> Option<usize> {
     None
 }

@@ -16,14 +16,14 @@ use mio::{Interest, Registry, Token};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::ioctl_fionread;
 
-use super::end::End;
-use super::lines::{LINE_BYTES_MAX, Lines};
+use super::budget::Budgets;
+use super::lines::{LINE_BYTES_MAX, LineSplitter};
 use super::log::{Log, Stderr};
-use super::room::Budgets;
-use super::speech::{NodeInfo, StdoutParser};
-use super::stdin::{Stdin, Written};
+use super::stdin::{EnqueueResult, Stdin};
+use super::stdout_parser::{NodeInfo, StdoutParser};
+use super::termination::Termination;
+use crate::clock::LoopWaker;
 use crate::host::Output;
-use crate::wall::Doorbell;
 
 /// Once the inbox holds this many outputs, reading from the process pauses until it is drained.
 const INBOX_OUTPUTS_MAX: usize = 1_024;
@@ -38,16 +38,16 @@ const CLOSED: Duration = Duration::from_millis(150);
 #[derive(Debug)]
 pub(super) struct Process {
     pub(super) node_info: NodeInfo,
-    pub(super) end: Mutex<End>,
+    pub(super) termination: Mutex<Termination>,
     pub(super) stdin: Mutex<Stdin>,
     pub(super) stdout: Mutex<Stdout>,
     pub(super) stderr: Mutex<(ReadEnd, Stderr)>,
     pub(super) log: Arc<Mutex<Log>>,
     inbox: Mutex<Inbox>,
-    doorbell: (Doorbell, usize),
+    doorbell: (LoopWaker, usize),
     /// Whether the process runs in turns, where the World waits after each line and reads the
     /// output itself.
-    is_in_turns: bool,
+    is_turn_based: bool,
 }
 
 /// The read end of a pipe.
@@ -56,22 +56,22 @@ pub(super) struct ReadEnd {
     pipe: Option<Receiver>,
     /// Whether all writers have closed the pipe. It may still contain unread data.
     is_hung_up: bool,
-    closed: Closed,
+    closed: CloseState,
 }
 
 #[derive(Debug)]
 pub(super) struct Stdout {
     pub(super) read_end: ReadEnd,
-    pub(super) lines: Lines,
-    pub(super) speech: StdoutParser,
+    pub(super) lines: LineSplitter,
+    pub(super) parser: StdoutParser,
     /// The time since which a partial line has not grown, and whether it has been tried as a
     /// message.
-    quiet: Option<(Instant, bool)>,
+    partial_line_idle: Option<(Instant, bool)>,
 }
 
 /// Whether a process has closed a pipe, and whether that has been reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Closed {
+enum CloseState {
     #[default]
     No,
     Since(Instant),
@@ -89,7 +89,7 @@ struct Inbox {
 
 /// The result of one read from a pipe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Turn {
+pub(super) enum ReadStatus {
     /// More data may be available.
     More,
     /// The pipe is empty or closed, or the inbox is full.
@@ -107,14 +107,14 @@ pub(super) struct ReadBuffers<'a> {
 
 /// The event sources of a process that the poller watches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Part {
+pub(super) enum EventSource {
     Stdin,
     Stdout,
     Stderr,
     End,
 }
 
-impl Part {
+impl EventSource {
     pub(super) const ALL: [Self; 4] = [Self::Stdin, Self::Stdout, Self::Stderr, Self::End];
 }
 
@@ -123,15 +123,15 @@ impl Process {
     pub(super) fn new(
         mut child: Child,
         node_info: NodeInfo,
-        doorbell: (Doorbell, usize),
+        doorbell: (LoopWaker, usize),
         log: Arc<Mutex<Log>>,
-        (budgets, is_in_turns): (&Budgets, bool),
+        (budgets, is_turn_based): (&Budgets, bool),
     ) -> io::Result<Self> {
         let missing = || io::Error::other("the process has no pipe");
         let (stdin, stdout, stderr) =
             (child.stdin.take(), child.stdout.take(), child.stderr.take());
         // From here on the process is killed if anything fails.
-        let end = End::new(child);
+        let end = Termination::new(child);
         let stdin = Sender::from(stdin.ok_or_else(missing)?);
         let stdout = Receiver::from(stdout.ok_or_else(missing)?);
         let stderr = Receiver::from(stderr.ok_or_else(missing)?);
@@ -140,53 +140,60 @@ impl Process {
         stderr.set_nonblocking(true)?;
         let stdout = Stdout {
             read_end: ReadEnd::new(stdout),
-            lines: Lines::new(budgets.lines.share(), LINE_BYTES_MAX),
-            speech: StdoutParser::new(node_info.clone()),
-            quiet: None,
+            lines: LineSplitter::new(budgets.lines.new_reservation(), LINE_BYTES_MAX),
+            parser: StdoutParser::new(node_info.clone()),
+            partial_line_idle: None,
         };
         Ok(Self {
             node_info,
-            end: Mutex::new(end),
-            stdin: Mutex::new(Stdin::new(stdin, budgets.writes.share())),
+            termination: Mutex::new(end),
+            stdin: Mutex::new(Stdin::new(stdin, budgets.writes.new_reservation())),
             stdout: Mutex::new(stdout),
-            stderr: Mutex::new((ReadEnd::new(stderr), Stderr::new(budgets.lines.share()))),
+            stderr: Mutex::new((
+                ReadEnd::new(stderr),
+                Stderr::new(budgets.lines.new_reservation()),
+            )),
             log,
             inbox: Mutex::default(),
             doorbell,
-            is_in_turns,
+            is_turn_based,
         })
     }
 
     /// Registers the process with the poller, using four tokens starting at `first`.
     pub(super) fn register(&self, registry: &Registry, first: usize) -> io::Result<()> {
-        let token = |part: Part| Token(first + part as usize);
+        let token = |part: EventSource| Token(first + part as usize);
         let (readable, writable) = (Interest::READABLE, Interest::WRITABLE);
-        if let Some(handle) = &lock(&self.end).handle {
-            registry.register(&mut SourceFd(&handle.as_raw_fd()), token(Part::End), readable)?;
+        if let Some(handle) = &lock(&self.termination).pidfd {
+            registry.register(
+                &mut SourceFd(&handle.as_raw_fd()),
+                token(EventSource::End),
+                readable,
+            )?;
         }
         if let Some(pipe) = lock(&self.stdin).pipe() {
-            registry.register(pipe, token(Part::Stdin), writable)?;
+            registry.register(pipe, token(EventSource::Stdin), writable)?;
         }
-        if self.is_in_turns {
+        if self.is_turn_based {
             return Ok(());
         }
         if let Some(pipe) = &mut lock(&self.stdout).read_end.pipe {
-            registry.register(pipe, token(Part::Stdout), readable)?;
+            registry.register(pipe, token(EventSource::Stdout), readable)?;
         }
         if let Some(pipe) = &mut lock(&self.stderr).0.pipe {
-            registry.register(pipe, token(Part::Stderr), readable)?;
+            registry.register(pipe, token(EventSource::Stderr), readable)?;
         }
         Ok(())
     }
 
     /// Queues a line, including its newline, for the process's stdin.
-    pub(super) fn send_line(&self, line: &[u8], is_init: bool) -> Written {
+    pub(super) fn send_line(&self, line: &[u8], is_init: bool) -> EnqueueResult {
         lock(&self.stdin).send_line(line, is_init)
     }
 
     /// Returns `true` if the process has not read all of its input.
     pub(super) fn has_unread_input(&self) -> bool {
-        lock(&self.stdin).is_unread()
+        lock(&self.stdin).has_unread_input()
     }
 
     /// Returns `true` if the process has been sent `init`. All other messages are held back until
@@ -219,14 +226,14 @@ impl Process {
         inbox.outputs.append(outputs);
         inbox.bytes += bytes;
         if !std::mem::replace(&mut inbox.has_notified, true) {
-            self.doorbell.0.ring(self.doorbell.1);
+            self.doorbell.0.notify_output(self.doorbell.1);
         }
     }
 
     /// Reads once from stdout.
-    pub(super) fn read_stdout(&self, buffers: &mut ReadBuffers<'_>) -> Turn {
-        if self.is_full() {
-            return Turn::Dry;
+    pub(super) fn read_stdout(&self, buffers: &mut ReadBuffers<'_>) -> ReadStatus {
+        if self.is_inbox_full() {
+            return ReadStatus::Dry;
         }
         let mut stdout = lock(&self.stdout);
         let (read, turn) = stdout.read_end.read(buffers);
@@ -237,7 +244,7 @@ impl Process {
     }
 
     /// Reads once from stderr.
-    pub(super) fn read_stderr(&self, buffers: &mut ReadBuffers<'_>) -> Turn {
+    pub(super) fn read_stderr(&self, buffers: &mut ReadBuffers<'_>) -> ReadStatus {
         let (read_end, stderr) = &mut *lock(&self.stderr);
         let (read, turn) = read_end.read(buffers);
         let mut log = lock(&self.log);
@@ -251,7 +258,7 @@ impl Process {
     /// Waits up to `timeout` for output from the process, and reads it. Returns `false` if the
     /// process has closed its stdout. Only for a process that runs in turns, whose pipes the poller
     /// does not read.
-    pub(super) fn listen(&self, timeout: Duration, buffers: &mut ReadBuffers<'_>) -> bool {
+    pub(super) fn wait_for_output(&self, timeout: Duration, buffers: &mut ReadBuffers<'_>) -> bool {
         let mut stdout = lock(&self.stdout);
         let mut stderr = lock(&self.stderr);
         let Some(voice) = &stdout.read_end.pipe else { return false };
@@ -279,23 +286,23 @@ impl Process {
 
     /// Returns the start of the last line sent to the process.
     pub(super) fn last_sent(&self) -> String {
-        lock(&self.stdin).last()
+        lock(&self.stdin).last_line()
     }
 
     /// Returns `true` if the process runs in turns, so that only the World's thread reads from it.
-    pub(super) const fn is_in_turns(&self) -> bool {
-        self.is_in_turns
+    pub(super) const fn is_turn_based(&self) -> bool {
+        self.is_turn_based
     }
 
     /// Runs the periodic checks that no pipe event triggers: unterminated lines and closed pipes.
-    pub(super) fn look(&self, buffers: &mut ReadBuffers<'_>) {
+    pub(super) fn run_periodic_checks(&self, buffers: &mut ReadBuffers<'_>) {
         let now = buffers.now;
-        let is_refused = lock(&self.stdin).is_refused(now, CLOSED);
+        let is_refused = lock(&self.stdin).take_broken_pipe_event(now, CLOSED);
         let mut stdout = lock(&self.stdout);
-        stdout.look(buffers);
-        let is_mute = stdout.read_end.is_closed_since(now);
+        stdout.check_newline_timeout(buffers);
+        let is_mute = stdout.read_end.take_close_event(now);
         drop(stdout);
-        let is_silent = lock(&self.stderr).0.is_closed_since(now);
+        let is_silent = lock(&self.stderr).0.take_close_event(now);
         if is_mute {
             let what = "the process closed its stdout but is still running: it can no longer send \
                  messages";
@@ -320,22 +327,22 @@ impl Process {
         }
         if is_silent {
             let text = "(the process closed its stderr)".to_owned();
-            buffers.outputs.push(self.node_info.remark(text));
+            buffers.outputs.push(self.node_info.log_line(text));
         }
         self.push_outputs(buffers.outputs, 0);
     }
 
     /// Records that the other end of a pipe has been closed.
-    pub(super) fn hang_up(&self, part: Part) {
+    pub(super) fn mark_hung_up(&self, part: EventSource) {
         match part {
-            Part::Stdout => lock(&self.stdout).read_end.is_hung_up = true,
-            Part::Stderr => lock(&self.stderr).0.is_hung_up = true,
-            Part::Stdin => lock(&self.stdin).refuse(),
-            Part::End => {}
+            EventSource::Stdout => lock(&self.stdout).read_end.is_hung_up = true,
+            EventSource::Stderr => lock(&self.stderr).0.is_hung_up = true,
+            EventSource::Stdin => lock(&self.stdin).mark_broken_pipe(),
+            EventSource::End => {}
         }
     }
 
-    fn is_full(&self) -> bool {
+    fn is_inbox_full(&self) -> bool {
         let mut inbox = lock(&self.inbox);
         inbox.is_full = inbox.outputs.len() >= INBOX_OUTPUTS_MAX || inbox.bytes >= INBOX_BYTES_MAX;
         inbox.is_full
@@ -346,25 +353,25 @@ impl Stdout {
     /// Parses the bytes that were just read.
     pub(super) fn parse_output(&mut self, read: usize, buffers: &mut ReadBuffers<'_>) {
         if read > 0 {
-            self.quiet = None;
+            self.partial_line_idle = None;
         }
-        let (speech, outputs) = (&mut self.speech, &mut *buffers.outputs);
+        let (speech, outputs) = (&mut self.parser, &mut *buffers.outputs);
         self.lines.feed(&buffers.buffer[..read], &mut |piece, no| {
             speech.parse_output(piece, no, outputs);
         });
     }
 
     /// Accepts a pending message if its newline has not arrived in time.
-    fn look(&mut self, buffers: &mut ReadBuffers<'_>) {
+    fn check_newline_timeout(&mut self, buffers: &mut ReadBuffers<'_>) {
         if self.lines.partial().is_empty() {
             return;
         }
         // More of the line has arrived but has not been read yet.
-        if self.read_end.pipe.as_ref().is_some_and(has_more) {
-            self.quiet = None;
+        if self.read_end.pipe.as_ref().is_some_and(has_unread_data) {
+            self.partial_line_idle = None;
             return;
         }
-        let (since, was_tried) = self.quiet.get_or_insert((buffers.now, false));
+        let (since, was_tried) = self.partial_line_idle.get_or_insert((buffers.now, false));
         if !*was_tried && buffers.now.duration_since(*since) >= QUIET {
             *was_tried = true;
             self.finish_line(buffers);
@@ -373,10 +380,10 @@ impl Stdout {
 
     /// Accepts the current partial line if it is a complete message that lacks only its newline.
     pub(super) fn finish_line(&mut self, buffers: &mut ReadBuffers<'_>) -> bool {
-        let (line, no) = (self.lines.partial(), self.lines.partial_no());
-        let is_message = self.speech.unfinished(line, no, buffers.outputs);
+        let (line, no) = (self.lines.partial(), self.lines.partial_line_number());
+        let is_message = self.parser.handle_partial_line(line, no, buffers.outputs);
         if is_message {
-            self.lines.forget();
+            self.lines.discard_partial();
         }
         is_message
     }
@@ -384,45 +391,47 @@ impl Stdout {
 
 impl ReadEnd {
     const fn new(pipe: Receiver) -> Self {
-        Self { pipe: Some(pipe), is_hung_up: false, closed: Closed::No }
+        Self { pipe: Some(pipe), is_hung_up: false, closed: CloseState::No }
     }
 
     /// Reads once into the loan's buffer.
-    pub(super) fn read(&mut self, buffers: &mut ReadBuffers<'_>) -> (usize, Turn) {
-        let Some(pipe) = &mut self.pipe else { return (0, Turn::Dry) };
+    pub(super) fn read(&mut self, buffers: &mut ReadBuffers<'_>) -> (usize, ReadStatus) {
+        let Some(pipe) = &mut self.pipe else { return (0, ReadStatus::Dry) };
         match pipe.read(buffers.buffer) {
             Ok(0) => {}
             // A short read means that the pipe is empty; later data will raise a new event.
-            Ok(n) if n < buffers.buffer.len() && !self.is_hung_up => return (n, Turn::Dry),
-            Ok(n) => return (n, Turn::More),
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => return (0, Turn::More),
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return (0, Turn::Dry),
+            Ok(n) if n < buffers.buffer.len() && !self.is_hung_up => return (n, ReadStatus::Dry),
+            Ok(n) => return (n, ReadStatus::More),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {
+                return (0, ReadStatus::More);
+            }
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return (0, ReadStatus::Dry),
             Err(_) => {}
         }
         self.pipe = None;
-        self.closed = Closed::Since(buffers.now);
-        (0, Turn::Dry)
+        self.closed = CloseState::Since(buffers.now);
+        (0, ReadStatus::Dry)
     }
 
     /// Closes the pipe without reporting the closure.
     pub(super) fn close(&mut self) {
         self.pipe = None;
-        self.closed = Closed::Told;
+        self.closed = CloseState::Told;
     }
 
     /// Returns `true`, once only, when the pipe has stayed closed for [`CLOSED`].
-    fn is_closed_since(&mut self, now: Instant) -> bool {
+    fn take_close_event(&mut self, now: Instant) -> bool {
         let is_closed =
-            matches!(self.closed, Closed::Since(since) if now.duration_since(since) >= CLOSED);
+            matches!(self.closed, CloseState::Since(since) if now.duration_since(since) >= CLOSED);
         if is_closed {
-            self.closed = Closed::Told;
+            self.closed = CloseState::Told;
         }
         is_closed
     }
 }
 
 /// Returns `true` if the pipe has unread data.
-fn has_more(pipe: &Receiver) -> bool {
+fn has_unread_data(pipe: &Receiver) -> bool {
     ioctl_fionread(pipe).is_ok_and(|bytes| bytes > 0)
 }
 

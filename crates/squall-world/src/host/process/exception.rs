@@ -30,18 +30,18 @@ impl Exception {
 
 /// A scanner that finds stack traces in a stream of lines.
 #[derive(Debug, Default)]
-pub(super) struct Exceptions {
-    state: State,
+pub(super) struct ExceptionScanner {
+    state: ScanState,
     /// The last unindented line. JavaScript and Java print the error message before the frames.
-    last: Vec<u8>,
+    last_unindented_line: Vec<u8>,
     /// The number of further lines that may belong to the message of a JavaScript assertion.
-    continued: u8,
+    continuation_lines: u8,
     /// The innermost frame of a Python traceback, such as `(node.py, line 3)`.
-    place: String,
+    location: String,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum State {
+enum ScanState {
     #[default]
     Text,
     /// Inside a Python traceback, whose error message follows the frames.
@@ -52,44 +52,51 @@ enum State {
     Frames,
 }
 
-impl Exceptions {
+impl ExceptionScanner {
     /// Scans one line, and returns the exception if the line completes one.
     pub(super) fn scan_line(&mut self, line: &[u8]) -> Option<Exception> {
         let is_indented = line.first().is_none_or(u8::is_ascii_whitespace);
-        let is_frame = is_indented && is_frame(line.trim_ascii());
+        let is_frame = is_indented && is_stack_frame(line.trim_ascii());
         let found = match self.state {
-            State::PythonFrames if is_indented => {
-                self.place = python_place(line).unwrap_or_else(|| std::mem::take(&mut self.place));
+            ScanState::PythonFrames if is_indented => {
+                self.location = parse_python_location(line)
+                    .unwrap_or_else(|| std::mem::take(&mut self.location));
                 return None;
             }
-            State::PythonFrames | State::RustMessage => Some((line, &[][..])),
-            State::Text if is_frame && !self.last.is_empty() => Some((&*self.last, &[][..])),
-            State::Frames if is_frame => return None,
-            State::Text | State::Frames => missing_field(line).or_else(|| go_panic(line)),
+            ScanState::PythonFrames | ScanState::RustMessage => Some((line, &[][..])),
+            ScanState::Text if is_frame && !self.last_unindented_line.is_empty() => {
+                Some((&*self.last_unindented_line, &[][..]))
+            }
+            ScanState::Frames if is_frame => return None,
+            ScanState::Text | ScanState::Frames => {
+                parse_missing_field(line).or_else(|| parse_go_panic(line))
+            }
         };
-        let mut found =
-            found.map(|(text, message)| Exception { text: shown(text), message: shown(message) });
+        let mut found = found.map(|(text, message)| Exception {
+            text: truncate_line(text),
+            message: truncate_line(message),
+        });
         if let Some(found) = &mut found
-            && self.state == State::PythonFrames
+            && self.state == ScanState::PythonFrames
             && found.is_assertion()
         {
             // An assertion need not have a message, so its place identifies it.
-            found.text.push_str(&std::mem::take(&mut self.place));
+            found.text.push_str(&std::mem::take(&mut self.location));
         }
-        let is_continued = self.continued > 0 && !is_frame;
-        self.continued = if is_continued { self.continued - 1 } else { 0 };
+        let is_continued = self.continuation_lines > 0 && !is_frame;
+        self.continuation_lines = if is_continued { self.continuation_lines - 1 } else { 0 };
         if line.starts_with(b"AssertionError [") {
-            self.continued = ASSERTION_LINES_MAX;
+            self.continuation_lines = ASSERTION_LINES_MAX;
         }
         self.state = match line {
-            b"Traceback (most recent call last):" => State::PythonFrames,
-            _ if is_rust_panic(line) => State::RustMessage,
-            _ if is_frame => State::Frames,
-            _ => State::Text,
+            b"Traceback (most recent call last):" => ScanState::PythonFrames,
+            _ if is_rust_panic(line) => ScanState::RustMessage,
+            _ if is_frame => ScanState::Frames,
+            _ => ScanState::Text,
         };
         if !is_indented && !is_continued {
-            self.last.clear();
-            self.last.extend_from_slice(&line[..line.len().min(TEXT_BYTES_MAX)]);
+            self.last_unindented_line.clear();
+            self.last_unindented_line.extend_from_slice(&line[..line.len().min(TEXT_BYTES_MAX)]);
         }
         found
     }
@@ -102,7 +109,7 @@ fn is_assertion_error(line: &[u8]) -> bool {
 }
 
 /// Converts a line such as `File "/a/node.py", line 3, in f` to ` (node.py, line 3)`.
-fn python_place(line: &[u8]) -> Option<String> {
+fn parse_python_location(line: &[u8]) -> Option<String> {
     let line = str::from_utf8(line).ok()?.trim_start().strip_prefix("File \"")?;
     let (path, rest) = line.split_once("\", ")?;
     Some(format!(" ({}, {})", path.rsplit('/').next()?, rest.split(',').next()?))
@@ -110,7 +117,7 @@ fn python_place(line: &[u8]) -> Option<String> {
 
 /// Matches a stack frame such as `at push (/a.js:3:7)`, `at /a.js:9:1` or `at
 /// a.Node.write(Node.java:7)`.
-fn is_frame(line: &[u8]) -> bool {
+fn is_stack_frame(line: &[u8]) -> bool {
     let place = line.strip_suffix(b")").unwrap_or(line);
     let digits = place.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
     line.starts_with(b"at ") && digits > 0 && place[..place.len() - digits].ends_with(b":")
@@ -126,14 +133,14 @@ fn is_rust_panic(line: &[u8]) -> bool {
 
 /// Matches a panic that the Go library has recovered, such as `no such peer goroutine 1
 /// [running]:`.
-fn go_panic(line: &[u8]) -> Option<(&[u8], &[u8])> {
+fn parse_go_panic(line: &[u8]) -> Option<(&[u8], &[u8])> {
     let head = str::from_utf8(line.strip_suffix(b" [running]:")?).ok()?;
     Some((head.rsplit_once(" goroutine ")?.0.as_bytes(), &[]))
 }
 
 /// Splits a line such as `missing field "value" (node.py, line 36): {"type":"gossip"}` into the
 /// error text and the message.
-fn missing_field(line: &[u8]) -> Option<(&[u8], &[u8])> {
+fn parse_missing_field(line: &[u8]) -> Option<(&[u8], &[u8])> {
     const END: &[u8] = b"): ";
     let rest = line.strip_prefix(b"missing field \"")?;
     let end = rest.windows(END.len()).position(|part| part == END)?;
@@ -141,7 +148,7 @@ fn missing_field(line: &[u8]) -> Option<(&[u8], &[u8])> {
     Some((text, &message[END.len() - 1..]))
 }
 
-fn shown(line: &[u8]) -> String {
+fn truncate_line(line: &[u8]) -> String {
     String::from_utf8_lossy(&line[..line.len().min(TEXT_BYTES_MAX)]).trim_end().to_owned()
 }
 
@@ -149,8 +156,8 @@ fn shown(line: &[u8]) -> String {
 mod tests {
     use super::*;
 
-    fn found(text: &str) -> Vec<String> {
-        let mut exceptions = Exceptions::default();
+    fn scan_exceptions(text: &str) -> Vec<String> {
+        let mut exceptions = ExceptionScanner::default();
         let found = text.lines().filter_map(|line| exceptions.scan_line(line.as_bytes()));
         found.map(|it| it.text + &it.message).collect()
     }
@@ -159,18 +166,18 @@ mod tests {
     fn each_runtime_says_what_went_wrong_at_a_place_of_its_own() {
         let python = "asked\nTraceback (most recent call last):\n  File \"a.py\", line 3\n    \
                       x = body[\"mesage\"]\n        ~~~~^^^^\nKeyError: 'mesage'\nasked";
-        assert_eq!(found(python), ["KeyError: 'mesage'"]);
+        assert_eq!(scan_exceptions(python), ["KeyError: 'mesage'"]);
         let script = "asked\nTypeError: peers is not iterable\n    at push (/a.js:3:7)\n    at \
                       /a.js:9:1\nasked";
-        assert_eq!(found(script), ["TypeError: peers is not iterable"]);
+        assert_eq!(scan_exceptions(script), ["TypeError: peers is not iterable"]);
         let java =
             "java.lang.NullPointerException: key\n\tat a.Node.write(Node.java:7)\n\t... 2 more";
-        assert_eq!(found(java), ["java.lang.NullPointerException: key"]);
+        assert_eq!(scan_exceptions(java), ["java.lang.NullPointerException: key"]);
         let rust = "thread 'main' panicked at src/main.rs:3:5:\nno such peer\nnote: run with";
-        assert_eq!(found(rust), ["no such peer"]);
+        assert_eq!(scan_exceptions(rust), ["no such peer"]);
         let library = "missing field \"value\" (a.py, line 36): {\"type\":\"gossip\"}\nasked";
         assert_eq!(
-            found(library),
+            scan_exceptions(library),
             ["missing field \"value\" (a.py, line 36){\"type\":\"gossip\"}"]
         );
     }
@@ -178,7 +185,7 @@ mod tests {
     #[test]
     fn failed_assertions_differ_from_other_exceptions() {
         let assertions = |text: &str| {
-            let mut exceptions = Exceptions::default();
+            let mut exceptions = ExceptionScanner::default();
             let found = text.lines().filter_map(|line| exceptions.scan_line(line.as_bytes()));
             found.filter(Exception::is_assertion).map(|it| it.text).collect::<Vec<_>>()
         };
@@ -197,6 +204,6 @@ mod tests {
     fn other_text_is_no_exception() {
         let log = "n1 starts\n  at least I think so\n  with peers:\n  n2\nlook at n3\nTraceback\n\
                    missing field\n";
-        assert_eq!(found(log), Vec::<String>::new());
+        assert_eq!(scan_exceptions(log), Vec::<String>::new());
     }
 }

@@ -11,8 +11,8 @@
 //! end                           normal shutdown: nothing to clean up
 //! ```
 //!
-//! If squall terminates in any other way, including `kill -9`, the pipe closes without `end`. The
-//! guard then kills the remaining groups and every process that has the run's mark. Finally it
+//! If squall terminates in any other way, including `kill -9`, the pipe closes without `shutdown`.
+//! The guard then kills the remaining groups and every process that has the run's mark. Finally it
 //! removes the directory, unless that path now refers to something else.
 
 use std::ffi::OsStr;
@@ -28,7 +28,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
 
 use super::linux;
-use super::mark::{Mark, RUN_VARIABLE};
+use super::mark::{RUN_VARIABLE, RunMarker};
 
 /// Maximum number of sweeps. The search is repeated because a process may spawn others during a
 /// sweep.
@@ -69,24 +69,24 @@ impl Guard {
 
     /// Makes the guard also remove a directory. Pass only a directory that was created for this run
     /// and should not outlive it. If the run ends normally, the caller removes it.
-    pub fn owns(&mut self, folder: &Path) {
-        let Ok(folder) = std::path::absolute(folder) else { return };
-        let path = folder.as_os_str().as_bytes();
+    pub fn register_dir(&mut self, dir: &Path) {
+        let Ok(dir) = std::path::absolute(dir) else { return };
+        let path = dir.as_os_str().as_bytes();
         // The protocol is line-based, so a directory with a newline in its path is not removed.
         if !path.contains(&b'\n') {
             self.send_command(&[b"folder ", path, b"\n"].concat());
         }
     }
 
-    pub(super) fn run(&mut self, run: &str) {
+    pub(super) fn register_run(&mut self, run: &str) {
         self.send_command(format!("run {run}\n").as_bytes());
     }
 
-    pub(super) fn begun(&mut self, group: Pid) {
+    pub(super) fn register_group(&mut self, group: Pid) {
         self.send_command(format!("+{}\n", group.as_raw_nonzero()).as_bytes());
     }
 
-    pub(super) fn gone(&mut self, group: Pid) {
+    pub(super) fn unregister_group(&mut self, group: Pid) {
         self.send_command(format!("-{}\n", group.as_raw_nonzero()).as_bytes());
     }
 
@@ -100,7 +100,7 @@ impl Guard {
     }
 
     /// Tells the guard to exit once everything has been cleaned up.
-    pub(super) fn end(mut self) {
+    pub(super) fn shutdown(mut self) {
         self.send_command(b"end\n");
         self.pipe = None;
         for _ in 0..GUARD_PAUSES_MAX {
@@ -115,16 +115,16 @@ impl Guard {
 /// The guard's entry point. Waits until `stdin` closes, then kills and removes whatever is left of
 /// the run.
 pub fn guard_main(stdin: impl BufRead) {
-    linux::rename("storm-guard");
+    linux::set_process_name("storm-guard");
     // If squall is itself a node of an outer run, its guard must survive until that run has killed
     // it.
-    linux::unbind();
+    linux::clear_inherited_mark();
     let mut groups: Vec<Pid> = Vec::new();
-    let (mut run, mut folder) = (None, None);
+    let (mut run, mut dir) = (None, None);
     for line in stdin.split(b'\n') {
         let Ok(line) = line else { break };
         if let Some(path) = line.strip_prefix(b"folder ") {
-            folder = Folder::look(Path::new(OsStr::from_bytes(path)));
+            dir = GuardedDir::from_path(Path::new(OsStr::from_bytes(path)));
             continue;
         }
         // All other lines are ASCII.
@@ -147,28 +147,28 @@ pub fn guard_main(stdin: impl BufRead) {
         kill_process_group(group, Signal::KILL).ok();
     }
     if let Some(run) = run {
-        sweep(&run, &groups);
+        kill_marked_processes(&run, &groups);
     }
-    if let Some(folder) = folder {
-        folder.remove();
+    if let Some(dir) = dir {
+        dir.remove();
     }
 }
 
 /// A directory's path, with the device and inode that distinguish it from a replacement.
 #[derive(Debug)]
-struct Folder {
+struct GuardedDir {
     path: PathBuf,
     identity: (u64, u64),
 }
 
-impl Folder {
+impl GuardedDir {
     /// Returns the directory at `path`, or `None` if it is not a directory.
-    fn look(path: &Path) -> Option<Self> {
-        let identity = Self::identity(path)?;
+    fn from_path(path: &Path) -> Option<Self> {
+        let identity = Self::device_and_inode(path)?;
         Some(Self { path: path.to_owned(), identity })
     }
 
-    fn identity(path: &Path) -> Option<(u64, u64)> {
+    fn device_and_inode(path: &Path) -> Option<(u64, u64)> {
         let found = fs::symlink_metadata(path).ok().filter(fs::Metadata::is_dir)?;
         Some((found.dev(), found.ino()))
     }
@@ -176,7 +176,7 @@ impl Folder {
     /// Removes the directory, retrying because a dying process may still be writing to it.
     fn remove(&self) {
         for _ in 0..REMOVALS_MAX {
-            if Self::identity(&self.path) != Some(self.identity) {
+            if Self::device_and_inode(&self.path) != Some(self.identity) {
                 return;
             }
             if fs::remove_dir_all(&self.path).is_ok() {
@@ -189,12 +189,12 @@ impl Folder {
 
 /// Kills every process that has this run's mark, and returns how many of them were outside
 /// `groups`.
-pub(super) fn sweep(run: &str, groups: &[Pid]) -> usize {
-    let mark = Mark::of(run);
+pub(super) fn kill_marked_processes(run: &str, groups: &[Pid]) -> usize {
+    let mark = RunMarker::for_run(run);
     let mut strays: Vec<Pid> = Vec::new();
     for _ in 0..SWEEPS_MAX {
-        let found = linux::look(&mark);
-        if found.marked.is_empty() && !found.is_unsure {
+        let found = linux::find_marked(&mark);
+        if found.marked.is_empty() && !found.is_inconclusive {
             break;
         }
         for pid in found.marked {
@@ -213,45 +213,45 @@ pub(super) fn sweep(run: &str, groups: &[Pid]) -> usize {
 mod tests {
     use super::*;
 
-    fn folder(name: &str) -> PathBuf {
+    fn create_test_dir(name: &str) -> PathBuf {
         let path = tempfile::TempDir::with_prefix(name).expect("a temporary directory").keep();
         fs::create_dir_all(path.join("data/n0")).expect("a folder");
         fs::write(path.join("data/n0/kept"), "much").expect("a file");
         path
     }
 
-    fn told(folder: &Path, rest: &str) -> Vec<u8> {
-        let path = folder.as_os_str().as_bytes();
+    fn guard_input(dir: &Path, rest: &str) -> Vec<u8> {
+        let path = dir.as_os_str().as_bytes();
         [b"folder ", path, b"\n", rest.as_bytes()].concat()
     }
 
     #[test]
     fn a_folder_goes_unless_all_is_well() {
-        let path = folder("of-a-run");
-        guard_main(&told(&path, "end\n")[..]);
+        let path = create_test_dir("of-a-run");
+        guard_main(&guard_input(&path, "end\n")[..]);
         assert!(path.is_dir(), "the creator removes the directory");
-        guard_main(&told(&path, "")[..]);
+        guard_main(&guard_input(&path, "")[..]);
         assert!(!path.exists());
     }
 
     #[test]
     fn what_is_not_the_folder_of_the_run_stays() {
         // The path now refers to a different directory.
-        let path = folder("replaced");
-        let known = Folder::look(&path).expect("a folder");
+        let path = create_test_dir("replaced");
+        let known = GuardedDir::from_path(&path).expect("a folder");
         let aside = path.with_extension("aside");
         fs::rename(&path, &aside).expect("it can be moved");
-        let other = folder("replaced");
+        let other = create_test_dir("replaced");
         known.remove();
         assert!(other.join("data/n0/kept").is_file() && aside.is_dir());
         // A symlink is not a directory, and its target must be left alone.
         let link = path.with_extension("link");
         std::os::unix::fs::symlink(&aside, &link).expect("a link");
-        guard_main(&told(&link, "")[..]);
+        guard_main(&guard_input(&link, "")[..]);
         assert!(aside.join("data/n0/kept").is_file());
         // Symlinks inside the directory must not be followed either.
         std::os::unix::fs::symlink(&aside, other.join("data/link")).expect("a link");
-        guard_main(&told(&other, "")[..]);
+        guard_main(&guard_input(&other, "")[..]);
         assert!(!other.exists() && aside.join("data/n0/kept").is_file());
         fs::remove_file(&link).expect("it stayed");
         fs::remove_dir_all(&aside).expect("it stayed");

@@ -13,40 +13,40 @@ use std::time::Duration;
 use super::child::lock;
 use super::language::first_line;
 use super::poller::now;
-use super::start::in_path;
+use super::start::find_in_path;
 
 /// Timeout for querying a shim. If it expires, every node is started through the shim.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 const LOOK: Duration = Duration::from_millis(2);
 
 /// A shim and the working directory, which version managers use to select a version.
-type Question = (PathBuf, PathBuf);
+type ShimQuery = (PathBuf, PathBuf);
 
-static ANSWERS: Mutex<BTreeMap<Question, Option<PathBuf>>> = Mutex::new(BTreeMap::new());
+static ANSWERS: Mutex<BTreeMap<ShimQuery, Option<PathBuf>>> = Mutex::new(BTreeMap::new());
 
 /// Returns the interpreter that `script` would run in `directory`, if its shebang line resolves to
 /// a shim.
-pub(super) fn interpreter_past_shim(script: &Path, directory: &Path) -> Option<PathBuf> {
+pub(super) fn resolve_script_interpreter(script: &Path, directory: &Path) -> Option<PathBuf> {
     let line = first_line(script)?;
     let name = line.strip_prefix("#!/usr/bin/env ")?.trim();
     if !matches!(name, "python" | "python3") {
         return None;
     }
-    past_shim(std::path::absolute(in_path(name)?).ok()?, directory)
+    resolve_shim(std::path::absolute(find_in_path(name)?).ok()?, directory)
 }
 
 /// Returns the interpreter behind `shim`, if that is a version manager's shim for Python.
-pub(super) fn past_shim(shim: PathBuf, directory: &Path) -> Option<PathBuf> {
+pub(super) fn resolve_shim(shim: PathBuf, directory: &Path) -> Option<PathBuf> {
     let is_python = shim.ends_with("python") || shim.ends_with("python3");
     let is_shim =
         is_python && shim.parent()?.ends_with("shims") && first_line(&shim)?.starts_with("#!");
     if !is_shim {
         return None;
     }
-    lock(&ANSWERS).entry((shim, directory.to_owned())).or_insert_with_key(ask).clone()
+    lock(&ANSWERS).entry((shim, directory.to_owned())).or_insert_with_key(query_shim).clone()
 }
 
-fn ask((shim, directory): &Question) -> Option<PathBuf> {
+fn query_shim((shim, directory): &ShimQuery) -> Option<PathBuf> {
     let mut command = Command::new(shim);
     command.args(["-c", "import sys; print(sys.executable)"]).current_dir(directory);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());

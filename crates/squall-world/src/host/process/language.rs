@@ -48,27 +48,27 @@ impl Language {
     /// shebang line.
     pub(super) fn guess(program: &Path, args: &[OsString]) -> Self {
         let files = std::iter::once(program).chain(args.iter().map(Path::new));
-        let of_extension = |file: &Path| Self::of(file.extension()?.to_str()?);
+        let of_extension = |file: &Path| Self::from_name(file.extension()?.to_str()?);
         let of_interpreter = || {
             let first = first_line(program)?;
             let words = first.strip_prefix("#!")?.split_whitespace();
-            words.filter_map(|word| Self::of(word.rsplit('/').next()?)).next_back()
+            words.filter_map(|word| Self::from_name(word.rsplit('/').next()?)).next_back()
         };
         let in_target = || {
-            let folders = program.components().any(|part| part.as_os_str() == "target");
-            folders.then_some(Self::Rust)
+            let dirs = program.components().any(|part| part.as_os_str() == "target");
+            dirs.then_some(Self::Rust)
         };
         let found = files.filter_map(of_extension).next();
         found.or_else(of_interpreter).or_else(in_target).unwrap_or(Self::Unknown)
     }
 
-    fn of(mark: &str) -> Option<Self> {
+    fn from_name(mark: &str) -> Option<Self> {
         let mark = mark.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
         MARKS.iter().find(|(known, _)| *known == mark).map(|&(_, language)| language)
     }
 
     /// Returns the idiom for printing to stderr.
-    pub(super) const fn print_to_stderr(self) -> Option<&'static str> {
+    pub(super) const fn stderr_hint(self) -> Option<&'static str> {
         match self {
             Self::Python => Some("print(…, file=sys.stderr)"),
             Self::JavaScript => Some("console.error(…)"),
@@ -83,7 +83,7 @@ impl Language {
     }
 
     /// Returns the idiom for printing a line and flushing it.
-    pub(super) const fn print_a_line(self) -> Option<&'static str> {
+    pub(super) const fn print_line_hint(self) -> Option<&'static str> {
         match self {
             Self::Python => Some("print(…, flush=True)"),
             Self::JavaScript => Some("process.stdout.write(… + \"\\n\")"),
@@ -98,7 +98,7 @@ impl Language {
     }
 
     /// Returns the idiom for printing a message as JSON rather than in the language's own notation.
-    pub(super) const fn print_json(self) -> Option<&'static str> {
+    pub(super) const fn print_json_hint(self) -> Option<&'static str> {
         match self {
             Self::Python => Some("print(json.dumps(message), flush=True)"),
             Self::JavaScript => Some("console.log(JSON.stringify(message))"),
@@ -113,7 +113,7 @@ impl Language {
     }
 
     /// Returns the shebang line for this language, or `None` for compiled languages.
-    pub(super) const fn interpreter_line(self) -> Option<&'static str> {
+    pub(super) const fn shebang(self) -> Option<&'static str> {
         match self {
             Self::Python => Some("#!/usr/bin/env python3"),
             Self::JavaScript => Some("#!/usr/bin/env node"),
@@ -147,6 +147,6 @@ mod tests {
         assert_eq!(of("/no/python3.11", &["a/echo.py"]), Language::Python);
         assert_eq!(of("echo", &["--fast"]), Language::Unknown);
         assert_eq!(of("target/release/echo", &[]), Language::Rust);
-        assert_eq!(of("echo.mjs", &[]).print_to_stderr(), Some("console.error(…)"));
+        assert_eq!(of("echo.mjs", &[]).stderr_hint(), Some("console.error(…)"));
     }
 }

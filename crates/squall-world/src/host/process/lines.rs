@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::room::Share;
+use super::budget::Reservation;
 
 /// Maximum length of a stdout line. A longer line is reported and skipped.
 pub const LINE_BYTES_MAX: usize = 16 << 20;
@@ -15,7 +15,7 @@ const GO_PANIC_LINES: usize = 9;
 
 /// A line, or the start of one that was skipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Piece<'a> {
+pub(super) enum SplitLine<'a> {
     /// A whole line without its newline.
     Line(&'a [u8]),
     /// The start of a line that is too long. The rest is discarded.
@@ -30,8 +30,8 @@ pub(super) enum Piece<'a> {
 /// - `partial` is the start of the current line, unless that line is being skipped.
 /// - The bytes in `partial` count against the memory budget that all nodes share.
 #[derive(Debug)]
-pub(super) struct Lines {
-    share: Share,
+pub(super) struct LineSplitter {
+    share: Reservation,
     bytes_max: usize,
     partial: Vec<u8>,
     is_skipped: bool,
@@ -39,14 +39,14 @@ pub(super) struct Lines {
     count: u64,
 }
 
-impl Lines {
+impl LineSplitter {
     /// Creates a splitter. `bytes_max` limits only lines that span several reads.
-    pub(super) const fn new(share: Share, bytes_max: usize) -> Self {
+    pub(super) const fn new(share: Reservation, bytes_max: usize) -> Self {
         Self { share, bytes_max, partial: Vec::new(), is_skipped: false, count: 0 }
     }
 
     /// Consumes a chunk, and calls `each` with every line that ends in it and the line's number.
-    pub(super) fn feed(&mut self, mut chunk: &[u8], each: &mut dyn FnMut(Piece<'_>, u64)) {
+    pub(super) fn feed(&mut self, mut chunk: &[u8], each: &mut dyn FnMut(SplitLine<'_>, u64)) {
         while let Some(end) = chunk.iter().position(|&byte| byte == b'\n') {
             let (line, rest) = (&chunk[..end], &chunk[end + 1..]);
             chunk = rest;
@@ -55,36 +55,37 @@ impl Lines {
                 continue;
             }
             if self.partial.is_empty() {
-                each(Piece::Line(line), self.count);
+                each(SplitLine::Line(line), self.count);
                 continue;
             }
-            if self.keep(line, each) {
-                each(Piece::Line(&self.partial), self.count);
-                self.forget();
+            if self.buffer_partial(line, each) {
+                each(SplitLine::Line(&self.partial), self.count);
+                self.discard_partial();
             }
             self.is_skipped = false;
         }
         if !chunk.is_empty() && !self.is_skipped {
             self.count += 1;
-            self.keep(chunk, each);
+            self.buffer_partial(chunk, each);
             self.count -= 1;
         }
     }
 
     /// Buffers part of a line. Returns `false` if the line no longer fits.
-    fn keep(&mut self, more: &[u8], each: &mut dyn FnMut(Piece<'_>, u64)) -> bool {
+    fn buffer_partial(&mut self, more: &[u8], each: &mut dyn FnMut(SplitLine<'_>, u64)) -> bool {
         let bytes = self.partial.len() + more.len();
         let is_short = bytes <= self.bytes_max;
-        if is_short && self.share.take(more.len()) {
+        if is_short && self.share.try_reserve(more.len()) {
             self.partial.extend_from_slice(more);
             return true;
         }
         let shown = SHOWN_BYTES_MAX.saturating_sub(self.partial.len()).min(more.len());
         let mut head = self.partial[..self.partial.len().min(SHOWN_BYTES_MAX)].to_vec();
         head.extend_from_slice(&more[..shown]);
-        self.forget();
+        self.discard_partial();
         self.is_skipped = true;
-        let piece = if is_short { Piece::NoRoom(&head, bytes) } else { Piece::TooLong(&head) };
+        let piece =
+            if is_short { SplitLine::NoRoom(&head, bytes) } else { SplitLine::TooLong(&head) };
         each(piece, self.count);
         false
     }
@@ -95,13 +96,13 @@ impl Lines {
     }
 
     /// Returns the line number of [`Self::partial`].
-    pub(super) const fn partial_no(&self) -> u64 {
+    pub(super) const fn partial_line_number(&self) -> u64 {
         self.count + 1
     }
 
     /// Discards the incomplete current line.
-    pub(super) fn forget(&mut self) {
-        self.share.give(self.partial.len());
+    pub(super) fn discard_partial(&mut self) {
+        self.share.release(self.partial.len());
         if self.partial.capacity() > SHOWN_BYTES_MAX << 10 {
             self.partial = Vec::new();
         }
@@ -119,7 +120,7 @@ pub(super) struct Tail {
 
 impl Tail {
     pub(super) fn push(&mut self, line: &[u8]) {
-        if is_of_runtime(line) || self.is_deep_in_go_panic(line) {
+        if is_nodejs_internal_frame(line) || self.is_deep_in_go_panic(line) {
             return;
         }
         let mut kept = if self.lines.len() < TAIL_LINES {
@@ -146,28 +147,28 @@ impl Tail {
     }
 
     /// Returns the last `count` lines, oldest first.
-    pub(super) fn last(&self, count: usize) -> String {
+    pub(super) fn last_lines(&self, count: usize) -> String {
         let lines = self.lines.iter().skip(self.lines.len().saturating_sub(count));
         let lines: Vec<_> = lines.map(|line| String::from_utf8_lossy(line)).collect();
         lines.join("\n")
     }
 
     /// Returns all retained lines.
-    pub(super) fn all(&self) -> String {
-        self.last(TAIL_LINES)
+    pub(super) fn all_lines(&self) -> String {
+        self.last_lines(TAIL_LINES)
     }
 }
 
 /// Returns `true` for a stack frame inside Node.js. Such frames would otherwise push the error
 /// message that precedes them out of the retained lines.
-fn is_of_runtime(line: &[u8]) -> bool {
+fn is_nodejs_internal_frame(line: &[u8]) -> bool {
     const PLACE: &[u8] = b"(node:";
     line.trim_ascii_start().starts_with(b"at ")
         && line.windows(PLACE.len()).any(|part| part == PLACE)
 }
 
 /// Returns the start of a line as a string.
-pub(super) fn shown(line: &[u8]) -> String {
+pub(super) fn truncate_line(line: &[u8]) -> String {
     String::from_utf8_lossy(&line[..line.len().min(SHOWN_BYTES_MAX)]).into_owned()
 }
 
@@ -175,36 +176,40 @@ pub(super) fn shown(line: &[u8]) -> String {
 mod tests {
     use std::sync::Arc;
 
-    use super::super::room::{Budget, Budgets};
+    use super::super::budget::{Budget, Budgets};
     use super::*;
 
-    fn pieces(chunks: &[&[u8]]) -> Vec<(String, u64)> {
+    fn split_chunks(chunks: &[&[u8]]) -> Vec<(String, u64)> {
         let room = Arc::new(Budget::new(0, 64 << 20));
-        let (mut lines, mut seen) = (Lines::new(room.share(), LINE_BYTES_MAX), Vec::new());
+        let (mut lines, mut seen) =
+            (LineSplitter::new(room.new_reservation(), LINE_BYTES_MAX), Vec::new());
         for chunk in chunks {
             lines.feed(chunk, &mut |piece, no| {
                 seen.push(match piece {
-                    Piece::Line(line) => (String::from_utf8_lossy(line).into_owned(), no),
-                    Piece::TooLong(head) => (format!("too long, {}", head.len()), no),
-                    Piece::NoRoom(..) => panic!("there is room"),
+                    SplitLine::Line(line) => (String::from_utf8_lossy(line).into_owned(), no),
+                    SplitLine::TooLong(head) => (format!("too long, {}", head.len()), no),
+                    SplitLine::NoRoom(..) => panic!("there is room"),
                 });
             });
         }
         let rest = lines.partial().len();
-        lines.forget();
-        assert_eq!(room.lent(), 0, "{rest} bytes were kept");
+        lines.discard_partial();
+        assert_eq!(room.overflow_used(), 0, "{rest} bytes were kept");
         seen
     }
 
-    fn line(text: &str, no: u64) -> (String, u64) {
+    fn numbered_line(text: &str, no: u64) -> (String, u64) {
         (text.to_owned(), no)
     }
 
     #[test]
     fn lines_are_cut_wherever_reads_end() {
-        assert_eq!(pieces(&[b"a\nb\nc"]), [line("a", 1), line("b", 2)]);
-        assert_eq!(pieces(&[b"a", b"b\n\n", b"c\n"]), [line("ab", 1), line("", 2), line("c", 3)]);
-        assert_eq!(pieces(&[b"", b"\n"]), [line("", 1)]);
+        assert_eq!(split_chunks(&[b"a\nb\nc"]), [numbered_line("a", 1), numbered_line("b", 2)]);
+        assert_eq!(
+            split_chunks(&[b"a", b"b\n\n", b"c\n"]),
+            [numbered_line("ab", 1), numbered_line("", 2), numbered_line("c", 3)]
+        );
+        assert_eq!(split_chunks(&[b"", b"\n"]), [numbered_line("", 1)]);
     }
 
     #[test]
@@ -212,24 +217,30 @@ mod tests {
         let chunk = vec![b'x'; 1 << 20];
         let mut chunks: Vec<&[u8]> = vec![&chunk; 40];
         chunks.push(b"end\nnext\n");
-        assert_eq!(pieces(&chunks), [line("too long, 200", 1), line("next", 2)]);
+        assert_eq!(
+            split_chunks(&chunks),
+            [numbered_line("too long, 200", 1), numbered_line("next", 2)]
+        );
         let mut chunks: Vec<&[u8]> = vec![&chunk; 16];
         chunks.push(b"one too many\nnext\n");
-        assert_eq!(pieces(&chunks), [line("too long, 200", 1), line("next", 2)]);
+        assert_eq!(
+            split_chunks(&chunks),
+            [numbered_line("too long, 200", 1), numbered_line("next", 2)]
+        );
     }
 
     #[test]
     fn lines_that_never_end_leave_room_for_those_of_others() {
         let budgets = Budgets::new();
         let chunk = vec![b'x'; LINE_BYTES_MAX / 16];
-        (0..7).for_each(|_| budgets.admit());
-        let new = || Lines::new(budgets.lines.share(), LINE_BYTES_MAX);
-        let mut endless: Vec<Lines> = (0..6).map(|_| new()).collect();
+        (0..7).for_each(|_| budgets.add_node());
+        let new = || LineSplitter::new(budgets.lines.new_reservation(), LINE_BYTES_MAX);
+        let mut endless: Vec<LineSplitter> = (0..6).map(|_| new()).collect();
         let mut skipped = Vec::new();
         for lines in &mut endless {
             for _ in 0..16 {
                 lines.feed(&chunk, &mut |piece, _| match piece {
-                    Piece::NoRoom(_, bytes) => skipped.push(bytes >> 20),
+                    SplitLine::NoRoom(_, bytes) => skipped.push(bytes >> 20),
                     piece => panic!("{piece:?}"),
                 });
             }
@@ -241,7 +252,7 @@ mod tests {
         );
         let (mut right, mut seen) = (new(), Vec::new());
         for read in [&b"{\"src\":\"n6\","[..], b"\"dest\":\"c1\"}\n"] {
-            right.feed(read, &mut |piece, _| seen.push(matches!(piece, Piece::Line(_))));
+            right.feed(read, &mut |piece, _| seen.push(matches!(piece, SplitLine::Line(_))));
         }
         assert_eq!(seen, [true]);
     }
@@ -252,8 +263,8 @@ mod tests {
         let mut tail = Tail::default();
         let report = format!("panic: torn record\n\ngoroutine 1 [running]:\n{frames}");
         report.lines().for_each(|line| tail.push(line.as_bytes()));
-        assert!(tail.last(10).starts_with("panic: torn record"));
+        assert!(tail.last_lines(10).starts_with("panic: torn record"));
         tail.push(b"recovered");
-        assert_eq!(tail.last(1), "recovered");
+        assert_eq!(tail.last_lines(1), "recovered");
     }
 }

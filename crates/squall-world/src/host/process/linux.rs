@@ -9,41 +9,41 @@ use rustix::process::Pid;
 #[cfg(target_os = "linux")]
 use rustix::process::{Resource, Rlimit, getrlimit, prlimit, setrlimit};
 
-use super::mark::Mark;
+use super::mark::RunMarker;
 
 /// The result of scanning all processes.
 #[derive(Debug, Default)]
-pub(super) struct Found {
+pub(super) struct ProcessScan {
     /// The processes that have the mark.
     pub(super) marked: Vec<Pid>,
     /// Whether some process is in the middle of an `exec`, during which its mark is not visible.
-    pub(super) is_unsure: bool,
+    pub(super) is_inconclusive: bool,
 }
 
 /// Returns a file descriptor that becomes readable when the process exits.
 #[cfg(target_os = "linux")]
-pub(super) fn handle(pid: Pid) -> Option<OwnedFd> {
+pub(super) fn open_pidfd(pid: Pid) -> Option<OwnedFd> {
     rustix::process::pidfd_open(pid, rustix::process::PidfdFlags::empty()).ok()
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn handle(_: Pid) -> Option<OwnedFd> {
+pub(super) fn open_pidfd(_: Pid) -> Option<OwnedFd> {
     None
 }
 
 /// Renames this process, so that `killall squall` does not match it.
 #[cfg(target_os = "linux")]
-pub(super) fn rename(name: &str) {
+pub(super) fn set_process_name(name: &str) {
     // Ignore the error: the process works just as well under its old name.
     std::fs::write("/proc/self/comm", name).ok();
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn rename(_: &str) {}
+pub(super) fn set_process_name(_: &str) {}
 
 /// Sets the `RLIMIT_RTTIME` soft limit of a process, which its future children inherit.
 #[cfg(target_os = "linux")]
-pub(super) fn bound(pid: Pid, micros: u64) {
+pub(super) fn set_rttime_limit(pid: Pid, micros: u64) {
     let maximum = getrlimit(Resource::Rttime).maximum;
     let bound = Rlimit { current: Some(micros), maximum };
     // If this fails, the environment variable still marks the process.
@@ -56,11 +56,11 @@ pub(super) fn bound(_: Pid, _: u64) {}
 /// Runs `start` with the limit temporarily set on this process, so that the child inherits it from
 /// the outset. Any other process spawned in the meantime inherits the limit too, and keeps it.
 #[cfg(target_os = "linux")]
-pub(super) fn start_bound<T>(micros: u64, start: impl FnOnce() -> T) -> T {
+pub(super) fn spawn_with_rttime_limit<T>(micros: u64, start: impl FnOnce() -> T) -> T {
     /// Restores this process's original limit when dropped.
-    struct Own(Rlimit);
+    struct RestoreLimit(Rlimit);
 
-    impl Drop for Own {
+    impl Drop for RestoreLimit {
         fn drop(&mut self) {
             let Rlimit { current, maximum } = self.0;
             // A soft limit can always be raised up to the hard limit.
@@ -69,7 +69,7 @@ pub(super) fn start_bound<T>(micros: u64, start: impl FnOnce() -> T) -> T {
     }
 
     let _alone = lock_spawn();
-    let own = Own(getrlimit(Resource::Rttime));
+    let own = RestoreLimit(getrlimit(Resource::Rttime));
     let lent = Rlimit { current: Some(micros), maximum: own.0.maximum };
     // If this fails, the environment variable still marks the process.
     setrlimit(Resource::Rttime, lent).ok();
@@ -77,7 +77,7 @@ pub(super) fn start_bound<T>(micros: u64, start: impl FnOnce() -> T) -> T {
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn start_bound<T>(_: u64, start: impl FnOnce() -> T) -> T {
+pub(super) fn spawn_with_rttime_limit<T>(_: u64, start: impl FnOnce() -> T) -> T {
     start()
 }
 
@@ -92,18 +92,18 @@ pub(super) fn lock_spawn() -> MutexGuard<'static, ()> {
 #[cfg(target_os = "linux")]
 pub(super) fn busy_time(pid: Pid) -> Option<[Duration; 2]> {
     let tasks = std::fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero())).ok()?.flatten();
-    let times = tasks.filter_map(|task| schedule(&task.path().join("schedstat")));
+    let times = tasks.filter_map(|task| read_schedstat(&task.path().join("schedstat")));
     times.reduce(|[computed, queued], [more, longer]| [computed + more, queued + longer])
 }
 
 /// Returns how long this thread has waited for a CPU.
 #[cfg(target_os = "linux")]
-pub(super) fn own_queue_time() -> Duration {
-    schedule(std::path::Path::new("/proc/thread-self/schedstat")).unwrap_or_default()[1]
+pub(super) fn thread_run_queue_time() -> Duration {
+    read_schedstat(std::path::Path::new("/proc/thread-self/schedstat")).unwrap_or_default()[1]
 }
 
 #[cfg(target_os = "linux")]
-fn schedule(path: &std::path::Path) -> Option<[Duration; 2]> {
+fn read_schedstat(path: &std::path::Path) -> Option<[Duration; 2]> {
     let text = std::fs::read_to_string(path).ok()?;
     let mut numbers = text.split(' ').map_while(|number| number.trim().parse::<u64>().ok());
     Some([(); 2].map(|()| Duration::from_nanos(numbers.next().unwrap_or(0))))
@@ -115,15 +115,15 @@ pub(super) fn busy_time(_: Pid) -> Option<[Duration; 2]> {
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn own_queue_time() -> Duration {
+pub(super) fn thread_run_queue_time() -> Duration {
     Duration::ZERO
 }
 
 /// Removes another run's mark from this process, if it has one.
 #[cfg(target_os = "linux")]
-pub(super) fn unbind() {
+pub(super) fn clear_inherited_mark() {
     let bounds = getrlimit(Resource::Rttime);
-    if bounds.current.is_some_and(Mark::is_bound) {
+    if bounds.current.is_some_and(RunMarker::is_marker_limit) {
         let freed = Rlimit { current: bounds.maximum, maximum: bounds.maximum };
         // A soft limit can always be raised up to the hard limit.
         setrlimit(Resource::Rttime, freed).ok();
@@ -131,45 +131,45 @@ pub(super) fn unbind() {
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn unbind() {}
+pub(super) fn clear_inherited_mark() {}
 
 /// Finds all other processes that have the mark and started after this one.
 #[cfg(target_os = "linux")]
-pub(super) fn look(mark: &Mark) -> Found {
-    let mut found = Found::default();
+pub(super) fn find_marked(mark: &RunMarker) -> ProcessScan {
+    let mut found = ProcessScan::default();
     let me = rustix::process::getpid();
-    let since = stat(me).map_or(0, |stat| stat.started);
+    let since = read_stat(me).map_or(0, |stat| stat.start_ticks);
     let hard = getrlimit(Resource::Rttime).maximum;
-    let can_be_bound = hard.is_none_or(|hard| mark.bound <= hard);
-    for folder in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let name = folder.file_name();
+    let can_be_bound = hard.is_none_or(|hard| mark.rttime_limit <= hard);
+    for dir in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
+        let name = dir.file_name();
         let pid = name.to_str().and_then(|name| name.parse().ok()).and_then(Pid::from_raw);
         let Some(pid) = pid.filter(|&pid| pid != me) else { continue };
-        let is_new = |stat: Stat| stat.is_program && stat.started >= since;
-        if !stat(pid).is_some_and(is_new) {
+        let is_new = |stat: Stat| stat.is_live_user_process && stat.start_ticks >= since;
+        if !read_stat(pid).is_some_and(is_new) {
             continue;
         }
         // Skip processes that have exited in the meantime or belong to another user.
-        let Ok(environment) = std::fs::read(folder.path().join("environ")) else { continue };
-        if mark.is_in(&environment) || is_bound(pid, mark.bound) {
+        let Ok(environment) = std::fs::read(dir.path().join("environ")) else { continue };
+        if mark.is_in_environment(&environment) || has_rttime_limit(pid, mark.rttime_limit) {
             found.marked.push(pid);
         } else if environment.is_empty() {
             // Unlike the environment, the limit stays visible during an `exec`.
-            found.is_unsure |= !can_be_bound;
+            found.is_inconclusive |= !can_be_bound;
         }
     }
     found
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(super) fn look(_: &Mark) -> Found {
-    Found::default()
+pub(super) fn find_marked(_: &RunMarker) -> ProcessScan {
+    ProcessScan::default()
 }
 
 /// Checks the limit in `/proc/PID/limits`, which has one line per resource with the soft limit
 /// first.
 #[cfg(target_os = "linux")]
-fn is_bound(pid: Pid, micros: u64) -> bool {
+fn has_rttime_limit(pid: Pid, micros: u64) -> bool {
     let file = format!("/proc/{}/limits", pid.as_raw_nonzero());
     let limits = std::fs::read_to_string(file).unwrap_or_default();
     let mut bounds = limits.lines().filter_map(|line| line.strip_prefix("Max realtime timeout"));
@@ -181,14 +181,14 @@ fn is_bound(pid: Pid, micros: u64) -> bool {
 #[cfg(target_os = "linux")]
 struct Stat {
     /// Whether the process is alive and not a kernel thread.
-    is_program: bool,
+    is_live_user_process: bool,
     /// The start time in clock ticks.
-    started: u64,
+    start_ticks: u64,
 }
 
 /// Parses `/proc/PID/stat`; see proc_pid_stat(5).
 #[cfg(target_os = "linux")]
-fn stat(pid: Pid) -> Option<Stat> {
+fn read_stat(pid: Pid) -> Option<Stat> {
     const KERNEL_THREAD: u64 = 0x0020_0000;
     let text = std::fs::read(format!("/proc/{}/stat", pid.as_raw_nonzero())).ok()?;
     let text = String::from_utf8_lossy(&text);
@@ -196,9 +196,9 @@ fn stat(pid: Pid) -> Option<Stat> {
     let mut fields = text.rsplit_once(") ")?.1.split(' ');
     let state = fields.next()?;
     let flags: u64 = fields.nth(5)?.parse().ok()?;
-    let started = fields.nth(12)?.parse().ok()?;
-    let is_program = !matches!(state, "Z" | "X") && flags & KERNEL_THREAD == 0;
-    Some(Stat { is_program, started })
+    let start_ticks = fields.nth(12)?.parse().ok()?;
+    let is_live_user_process = !matches!(state, "Z" | "X") && flags & KERNEL_THREAD == 0;
+    Some(Stat { is_live_user_process, start_ticks })
 }
 
 #[cfg(all(test, target_os = "linux"))]
@@ -207,17 +207,17 @@ mod tests {
 
     #[test]
     fn this_process_is_a_program_that_began_after_the_first_one() {
-        let me = stat(rustix::process::getpid()).unwrap();
-        let first = stat(Pid::from_raw(1).unwrap()).unwrap();
-        assert!(me.is_program);
-        assert!(first.started <= me.started && me.started > 0);
+        let me = read_stat(rustix::process::getpid()).unwrap();
+        let first = read_stat(Pid::from_raw(1).unwrap()).unwrap();
+        assert!(me.is_live_user_process);
+        assert!(first.start_ticks <= me.start_ticks && me.start_ticks > 0);
     }
 
     #[test]
     fn a_bound_is_lent_for_one_start() {
         let before = getrlimit(Resource::Rttime);
-        let micros = Mark::of("1a2b-00c0ffee00c0ffee").bound;
-        let child = start_bound(micros, || {
+        let micros = RunMarker::for_run("1a2b-00c0ffee00c0ffee").rttime_limit;
+        let child = spawn_with_rttime_limit(micros, || {
             let mut cat = std::process::Command::new("cat");
             cat.arg("/proc/self/limits").output().unwrap()
         });

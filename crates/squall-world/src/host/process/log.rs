@@ -4,11 +4,11 @@ use std::fmt;
 use std::io::Write;
 use std::time::{Duration, Instant};
 
-use super::exception::{Exception, Exceptions};
-use super::lines::{Lines, Piece, Tail};
-use super::race::{DATA_RACE, RaceReports};
-use super::room::Share;
-use super::speech::NodeInfo;
+use super::budget::Reservation;
+use super::exception::{Exception, ExceptionScanner};
+use super::lines::{LineSplitter, SplitLine, Tail};
+use super::race::{DATA_RACE, RaceReportScanner};
+use super::stdout_parser::NodeInfo;
 use crate::host::Output;
 
 /// Maximum size of a node's log. A final line notes the truncation.
@@ -29,33 +29,33 @@ const STDERR_LINE_BYTES_MAX: usize = 4 << 10;
 pub(super) struct Log {
     sink: Option<Box<dyn Write + Send>>,
     bytes: u64,
-    traced: u32,
+    traced_lines: u32,
     window: Option<(Instant, u32)>,
     /// Whether the rate of traced lines is limited, which makes sense only in real time.
     pub(super) is_rate_limited: bool,
-    has_left_out: bool,
+    has_omitted_lines: bool,
     exceptions: u32,
 }
 
 /// The stderr of one incarnation.
 #[derive(Debug)]
 pub(super) struct Stderr {
-    lines: Lines,
-    exceptions: Exceptions,
-    races: RaceReports,
+    lines: LineSplitter,
+    exceptions: ExceptionScanner,
+    races: RaceReportScanner,
     pub(super) tail: Tail,
 }
 
 impl Log {
     pub(super) fn new(sink: Box<dyn Write + Send>) -> Self {
-        let (bytes, traced, exceptions) = (0, 0, 0);
+        let (bytes, traced_lines, exceptions) = (0, 0, 0);
         Self {
             sink: Some(sink),
             bytes,
-            traced,
+            traced_lines,
             window: None,
             is_rate_limited: true,
-            has_left_out: false,
+            has_omitted_lines: false,
             exceptions,
         }
     }
@@ -100,19 +100,19 @@ impl Log {
         }
         *lines += 1;
         let is_too_fast = self.is_rate_limited && *lines > TRACED_LINES_WINDOW;
-        let may = !is_too_fast && self.traced < TRACED_LINES_MAX;
-        self.traced += u32::from(may);
+        let may = !is_too_fast && self.traced_lines < TRACED_LINES_MAX;
+        self.traced_lines += u32::from(may);
         may
     }
 }
 
 impl Stderr {
-    pub(super) fn new(share: Share) -> Self {
-        let lines = Lines::new(share, STDERR_LINE_BYTES_MAX);
+    pub(super) fn new(share: Reservation) -> Self {
+        let lines = LineSplitter::new(share, STDERR_LINE_BYTES_MAX);
         Self {
             lines,
-            exceptions: Exceptions::default(),
-            races: RaceReports::default(),
+            exceptions: ExceptionScanner::default(),
+            races: RaceReportScanner::default(),
             tail: Tail::default(),
         }
     }
@@ -128,7 +128,8 @@ impl Stderr {
         log.write(chunk);
         let (tail, exceptions, races) = (&mut self.tail, &mut self.exceptions, &mut self.races);
         self.lines.feed(chunk, &mut |piece, _| {
-            let (Piece::Line(line) | Piece::TooLong(line) | Piece::NoRoom(line, _)) = piece;
+            let (SplitLine::Line(line) | SplitLine::TooLong(line) | SplitLine::NoRoom(line, _)) =
+                piece;
             tail.push(line);
             match exceptions.scan_line(line) {
                 Some(found) if found.is_assertion() || log.may_report_exception() => {
@@ -143,20 +144,20 @@ impl Stderr {
             }
             if log.may_trace(now) {
                 let line = &line[..line.len().min(TRACED_BYTES_MAX)];
-                out.push(node_info.remark(String::from_utf8_lossy(line).into_owned()));
-            } else if !std::mem::replace(&mut log.has_left_out, true) {
+                out.push(node_info.log_line(String::from_utf8_lossy(line).into_owned()));
+            } else if !std::mem::replace(&mut log.has_omitted_lines, true) {
                 let text = "(further stderr output appears only in its log)".to_owned();
-                out.push(node_info.remark(text));
+                out.push(node_info.log_line(text));
             }
         });
     }
 
     /// Handles end of file, treating any unterminated text as the last line.
-    pub(super) fn end(&mut self) {
+    pub(super) fn finish(&mut self) {
         if !self.lines.partial().is_empty() {
             self.tail.push(self.lines.partial());
         }
-        self.lines.forget();
+        self.lines.discard_partial();
     }
 }
 

@@ -10,7 +10,7 @@
 //! A process that removes both marks, by clearing its environment and raising this limit, is not
 //! found. Neither is one that another program starts on a node's behalf, as `systemd-run` does. A
 //! node has the second mark from the outset if this program spawns nothing else at the same time;
-//! see [`Births`].
+//! see [`SpawnMode`].
 
 use std::hash::{BuildHasher, Hasher};
 
@@ -26,7 +26,7 @@ const BOUND_BITS: u32 = 62;
 /// Whether this program may spawn other processes while it starts a node. This determines when the
 /// node gets its second mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Births {
+pub enum SpawnMode {
     /// Nothing else is spawned. This program briefly takes on the limit itself, so the node has
     /// both marks from the outset.
     Alone,
@@ -37,7 +37,7 @@ pub enum Births {
 }
 
 /// Returns a unique name for a run.
-pub(super) fn new_run() -> String {
+pub(super) fn new_run_id() -> String {
     // `RandomState` is the only source of randomness in the standard library.
     let chance = std::hash::RandomState::new().build_hasher().finish();
     format!("{:x}-{chance:016x}", std::process::id())
@@ -45,39 +45,39 @@ pub(super) fn new_run() -> String {
 
 /// The markers that only the processes of one run have.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Mark {
-    entry: Vec<u8>,
-    pub(super) bound: u64,
+pub(super) struct RunMarker {
+    env_entry: Vec<u8>,
+    pub(super) rttime_limit: u64,
 }
 
-impl Mark {
+impl RunMarker {
     /// Returns the mark of a run. The run's name ends with a random number, as in
     /// `1a2b-00c0ffee00c0ffee`.
-    pub(super) fn of(run: &str) -> Self {
+    pub(super) fn for_run(run: &str) -> Self {
         let digits = run.rsplit('-').next().unwrap_or_default();
         let number = u64::from_str_radix(digits, 16).unwrap_or_default();
-        let bound = 1 << BOUND_BITS | number & ((1 << BOUND_BITS) - 1);
-        Self { entry: format!("{RUN_VARIABLE}={run}").into_bytes(), bound }
+        let rttime_limit = 1 << BOUND_BITS | number & ((1 << BOUND_BITS) - 1);
+        Self { env_entry: format!("{RUN_VARIABLE}={run}").into_bytes(), rttime_limit }
     }
 
     /// Returns `true` if a limit with this value is the mark of some run.
-    pub(super) const fn is_bound(micros: u64) -> bool {
+    pub(super) const fn is_marker_limit(micros: u64) -> bool {
         micros >> BOUND_BITS == 1
     }
 
     /// Spawns a process that has the limit from the outset.
-    pub(super) fn start<T>(&self, start: impl FnOnce() -> T) -> T {
-        linux::start_bound(self.bound, start)
+    pub(super) fn spawn_marked<T>(&self, start: impl FnOnce() -> T) -> T {
+        linux::spawn_with_rttime_limit(self.rttime_limit, start)
     }
 
     /// Sets the limit on a process that has just been spawned with the environment variable. Any
     /// children that it has already spawned have only the variable.
-    pub(super) fn put_on(&self, pid: Pid) {
-        linux::bound(pid, self.bound);
+    pub(super) fn apply_to(&self, pid: Pid) {
+        linux::set_rttime_limit(pid, self.rttime_limit);
     }
 
-    pub(super) fn is_in(&self, environment: &[u8]) -> bool {
-        environment.split(|&byte| byte == 0).any(|entry| entry == self.entry)
+    pub(super) fn is_in_environment(&self, environment: &[u8]) -> bool {
+        environment.split(|&byte| byte == 0).any(|entry| entry == self.env_entry)
     }
 }
 
@@ -87,12 +87,21 @@ mod tests {
 
     #[test]
     fn each_run_has_marks_of_its_own() {
-        let (one, other) = (Mark::of("1a2b-00c0ffee00c0ffee"), Mark::of("1a2b-ffffffffffffffff"));
-        assert_eq!(one.bound, 0x40c0_ffee_00c0_ffee);
-        assert_eq!(other.bound, 0x7fff_ffff_ffff_ffff);
-        assert!(Mark::is_bound(one.bound) && Mark::is_bound(other.bound));
-        assert!(!Mark::is_bound(200_000) && !Mark::is_bound(u64::MAX));
-        assert!(one.is_in(b"A=1\0SQUALL_RUN=1a2b-00c0ffee00c0ffee\0"));
-        assert!(!one.is_in(b"XSQUALL_RUN=1a2b-00c0ffee00c0ffee\0") && !one.is_in(b""));
+        let (one, other) = (
+            RunMarker::for_run("1a2b-00c0ffee00c0ffee"),
+            RunMarker::for_run("1a2b-ffffffffffffffff"),
+        );
+        assert_eq!(one.rttime_limit, 0x40c0_ffee_00c0_ffee);
+        assert_eq!(other.rttime_limit, 0x7fff_ffff_ffff_ffff);
+        assert!(
+            RunMarker::is_marker_limit(one.rttime_limit)
+                && RunMarker::is_marker_limit(other.rttime_limit)
+        );
+        assert!(!RunMarker::is_marker_limit(200_000) && !RunMarker::is_marker_limit(u64::MAX));
+        assert!(one.is_in_environment(b"A=1\0SQUALL_RUN=1a2b-00c0ffee00c0ffee\0"));
+        assert!(
+            !one.is_in_environment(b"XSQUALL_RUN=1a2b-00c0ffee00c0ffee\0")
+                && !one.is_in_environment(b"")
+        );
     }
 }

@@ -28,26 +28,26 @@ mod child;
 mod poller;
 
 mod lines;
-mod speech;
 mod stdin;
+mod stdout_parser;
 
 mod affinity;
-mod end;
+mod budget;
 mod exception;
+mod exec_error;
 mod interpreter;
 mod interrupt;
 mod language;
 mod log;
-mod lone;
 mod pool;
 mod probe;
+mod program_clock;
 mod race;
-mod refusal;
-mod room;
 mod shim;
+mod standalone;
 mod start;
-mod tear;
-mod timer;
+mod termination;
+mod torn_write;
 mod turns;
 
 mod guard;
@@ -65,33 +65,33 @@ use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use squall_node::{ActorId, Form, Instant, Moment};
 use squall_wire::{write_binary, write_line};
 
+use self::budget::ByteSize;
 use self::child::{Process, ReadBuffers};
-use self::end::{FAULT, KILL_TIMEOUT};
 use self::language::Language;
 use self::log::Log;
 use self::poller::{Poller, READ_BYTES, Shared};
-use self::room::Size;
-use self::speech::NodeInfo;
-use self::stdin::{Full, Written};
-use self::timer::ProgramClock;
-use self::turns::Turns;
-use super::{Host, HostInput, Life, Output, Outputs, Progress};
+use self::program_clock::ProgramClock;
+use self::stdin::{DropReason, EnqueueResult};
+use self::stdout_parser::NodeInfo;
+use self::termination::{FAULT, KILL_TIMEOUT};
+use self::turns::TurnProtocol;
+use super::{Host, HostInput, LifecycleChange, Output, Outputs, Progress};
+use crate::clock::LoopWaker;
 use crate::faults::Skew;
-use crate::wall::Doorbell;
 
 pub use self::guard::{Guard, guard_main};
 pub use self::interrupt::interrupt_programs_on;
 pub use self::lines::LINE_BYTES_MAX;
 pub use self::log::LOG_BYTES_MAX;
-pub use self::lone::{LoneError, LoneProcess};
-pub use self::mark::Births;
+pub use self::mark::SpawnMode;
 pub use self::pool::ProcessPool;
 pub use self::probe::Probe;
 pub use self::race::DATA_RACE;
 pub use self::shim::SHIM_VARIABLE;
-pub use self::start::{HUNT_VARIABLE, ProcessSpec, Unstartable};
+pub use self::standalone::{StandaloneError, StandaloneProcess};
+pub use self::start::{HUNT_VARIABLE, ProcessSpec, SpawnError};
 pub use self::stdin::WRITE_QUEUE_BYTES_MAX;
-pub use self::tear::Snapshot as DataSnapshot;
+pub use self::torn_write::Snapshot as DataSnapshot;
 pub use self::turns::OWN_TIME;
 
 /// All processes of one run, with the thread that reads from them and the guard that cleans them
@@ -101,20 +101,20 @@ pub use self::turns::OWN_TIME;
 #[derive(Debug)]
 pub struct Processes {
     poller: Poller,
-    run: Arc<str>,
-    births: Births,
-    is_over: bool,
+    run_id: Arc<str>,
+    spawn_mode: SpawnMode,
+    is_shut_down: bool,
 }
 
 /// A host's identity in its World.
 #[derive(Clone, Debug)]
-pub struct Place {
+pub struct HostIdentity {
     /// The actor that the host runs.
     pub actor: ActorId,
     /// The actor's name.
     pub name: Arc<str>,
     /// The World's doorbell.
-    pub doorbell: Doorbell,
+    pub doorbell: LoopWaker,
     /// The host index that the World assigned, to be passed when ringing the doorbell.
     pub place: usize,
 }
@@ -122,25 +122,25 @@ pub struct Place {
 /// A host for one node that runs as a child process.
 pub struct ProcessHost {
     shared: Arc<Shared>,
-    run: Arc<str>,
-    births: Births,
+    run_id: Arc<str>,
+    spawn_mode: SpawnMode,
     spec: ProcessSpec,
-    place: Place,
+    identity: HostIdentity,
     node_info: NodeInfo,
     log: Arc<Mutex<Log>>,
-    life: Option<(usize, Arc<Process>)>,
+    incarnation: Option<(usize, Arc<Process>)>,
     /// An incarnation that was killed by a fault but has not died yet.
     dying: Option<(usize, Arc<Process>)>,
-    watch: ProgramClock,
+    clock: ProgramClock,
     /// The state of the turn protocol, in virtual time only.
-    turns: Option<Turns>,
+    turns: Option<TurnProtocol>,
     /// The node's files before a step whose write is to be torn.
-    files: Option<tear::Snapshot>,
+    files: Option<torn_write::Snapshot>,
     line: Vec<u8>,
     /// The record of the node's input, if one is kept.
-    input: Option<Log>,
+    input_log: Option<Log>,
     /// A value that must live as long as this host.
-    _kept: Option<Arc<dyn Any + Send + Sync>>,
+    _keep_alive: Option<Arc<dyn Any + Send + Sync>>,
 }
 
 impl Processes {
@@ -149,67 +149,78 @@ impl Processes {
     ///
     /// # Errors
     /// Fails if the thread or the poller cannot be created.
-    pub fn new(mut guard: Option<Guard>, births: Births) -> io::Result<Self> {
-        raise_files_max();
-        let run = mark::new_run();
+    pub fn new(mut guard: Option<Guard>, spawn_mode: SpawnMode) -> io::Result<Self> {
+        raise_open_file_limit();
+        let run = mark::new_run_id();
         if let Some(guard) = &mut guard {
-            guard.run(&run);
+            guard.register_run(&run);
         }
-        Ok(Self { poller: Poller::start(guard)?, run: run.into(), births, is_over: false })
+        Ok(Self {
+            poller: Poller::start(guard)?,
+            run_id: run.into(),
+            spawn_mode,
+            is_shut_down: false,
+        })
     }
 
     /// Creates the host for one node, which the World starts later. `log` receives the node's
     /// stderr, up to [`LOG_BYTES_MAX`].
     #[must_use]
-    pub fn host(&self, spec: ProcessSpec, place: Place, log: Box<dyn Write + Send>) -> ProcessHost {
-        self.poller.shared.budgets.admit();
+    pub fn create_host(
+        &self,
+        spec: ProcessSpec,
+        identity: HostIdentity,
+        log: Box<dyn Write + Send>,
+    ) -> ProcessHost {
+        self.poller.shared.budgets.add_node();
         let language = Language::guess(&spec.program, &spec.args);
-        let watch = ProgramClock::new(spec.has_shim());
-        let node_info = NodeInfo { actor: place.actor, name: Arc::clone(&place.name), language };
+        let clock = ProgramClock::new(spec.has_shim());
+        let node_info =
+            NodeInfo { actor: identity.actor, name: Arc::clone(&identity.name), language };
         ProcessHost {
             shared: Arc::clone(&self.poller.shared),
-            run: Arc::clone(&self.run),
-            births: self.births,
+            run_id: Arc::clone(&self.run_id),
+            spawn_mode: self.spawn_mode,
             spec,
-            place,
+            identity,
             node_info,
             log: Arc::new(Mutex::new(Log::new(log))),
-            life: None,
+            incarnation: None,
             dying: None,
-            watch,
+            clock,
             turns: None,
             files: None,
             line: Vec::new(),
-            input: None,
-            _kept: None,
+            input_log: None,
+            _keep_alive: None,
         }
     }
 
     /// Returns the value of `SQUALL_RUN` in the environment of every process of this run.
     #[must_use]
     pub fn run_mark(&self) -> &str {
-        &self.run
+        &self.run_id
     }
 
     /// Kills all remaining processes, and returns how many had left their process groups.
-    pub fn end(mut self) -> usize {
+    pub fn shutdown(mut self) -> usize {
         self.kill_all()
     }
 
     fn kill_all(&mut self) -> usize {
-        if std::mem::replace(&mut self.is_over, true) {
+        if std::mem::replace(&mut self.is_shut_down, true) {
             return 0;
         }
         let shared = Arc::clone(&self.poller.shared);
         self.poller.stop();
         kill_groups(&shared);
-        for (number, process) in shared.all() {
-            with_buffers(|buffers| process.finish(KILL_TIMEOUT, buffers));
-            shared.remove(number);
+        for (number, process) in shared.live_processes() {
+            with_buffers(|buffers| process.kill_and_wait(KILL_TIMEOUT, buffers));
+            shared.unregister(number);
         }
-        let left = shared.sweep(&self.run);
+        let left = shared.kill_escaped_processes(&self.run_id);
         if let Some(guard) = shared.take_guard() {
-            guard.end();
+            guard.shutdown();
         }
         left
     }
@@ -225,7 +236,7 @@ impl Drop for Processes {
 const FILES_WANTED: u64 = 8_192;
 
 /// Raises the soft limit on open files, as far as the hard limit allows.
-fn raise_files_max() {
+fn raise_open_file_limit() {
     let bounds = getrlimit(Resource::Nofile);
     let Some(current) = bounds.current.filter(|&current| current < FILES_WANTED) else { return };
     let wanted = bounds.maximum.map_or(FILES_WANTED, |maximum| maximum.min(FILES_WANTED));
@@ -236,7 +247,7 @@ fn raise_files_max() {
 
 /// Kills all processes at once, so that the waits for them overlap.
 fn kill_groups(shared: &Shared) {
-    for (_, process) in shared.all() {
+    for (_, process) in shared.live_processes() {
         process.kill_group();
     }
 }
@@ -251,8 +262,8 @@ impl ProcessHost {
     /// Runs the process in virtual time: after each line, the World waits until the process reports
     /// that it has finished. If `is_strict` is set, a process that uses its own clock ends the run.
     #[must_use]
-    pub fn in_turns(mut self, is_strict: bool) -> Self {
-        self.turns = Some(Turns::new(is_strict, &self.spec));
+    pub fn with_turn_protocol(mut self, is_strict: bool) -> Self {
+        self.turns = Some(TurnProtocol::new(is_strict, &self.spec));
         child::lock(&self.log).is_rate_limited = false;
         self
     }
@@ -260,82 +271,82 @@ impl ProcessHost {
     /// Copies the node's input to `sink`, up to [`LOG_BYTES_MAX`]. Each incarnation begins with a
     /// line that holds its environment, such as `{"start":{"SQUALL_LIFE":"0",…}}`.
     #[must_use]
-    pub fn recording_input(mut self, sink: Box<dyn Write + Send>) -> Self {
-        self.input = Some(Log::new(sink));
+    pub fn with_input_log(mut self, sink: Box<dyn Write + Send>) -> Self {
+        self.input_log = Some(Log::new(sink));
         self
     }
 
     /// Keeps `what` alive for as long as the host.
     #[must_use]
-    pub fn keeping(mut self, what: Arc<dyn Any + Send + Sync>) -> Self {
-        self._kept = Some(what);
+    pub fn with_keep_alive(mut self, what: Arc<dyn Any + Send + Sync>) -> Self {
+        self._keep_alive = Some(what);
         self
     }
 
     fn start(&mut self, at: Moment, incarnation: u32, out: &mut Vec<Output>) {
-        self.finish(KILL_TIMEOUT, out);
-        self.watch.begin();
+        self.kill_and_wait(KILL_TIMEOUT, out);
+        self.clock.start_incarnation();
         if incarnation == 0
-            && let Err(error) = self.spec.empty_data()
+            && let Err(error) = self.spec.clear_data_dir()
         {
             let shown = self.spec.data.display();
             let what = format!("cannot create the node's directory {shown}: {error}");
-            self.not_started(&Unstartable { what, help: format!("mkdir -p {shown}") }, out);
+            self.report_start_failure(&SpawnError { what, help: format!("mkdir -p {shown}") }, out);
             return;
         }
         let further = if self.turns.is_some() {
-            self.spec.variables_of_turns(incarnation, self.watch.read(at))
+            self.spec.turn_protocol_env(incarnation, self.clock.local_time(at))
         } else {
             Vec::new()
         };
-        if let Some(input) = &mut self.input {
+        if let Some(input) = &mut self.input_log {
             let seed = ("SQUALL_SEED", format!("{:#x}", self.spec.seed));
             let env: BTreeMap<_, _> = [seed].into_iter().chain(further.clone()).collect();
             input.write(format!("{}\n", serde_json::json!({ "start": env })).as_bytes());
         }
-        let child = match self.spec.spawn((&self.run, self.births), &further) {
+        let child = match self.spec.spawn((&self.run_id, self.spawn_mode), &further) {
             Ok(child) => child,
-            Err(why) => return self.not_started(&why, out),
+            Err(why) => return self.report_start_failure(&why, out),
         };
         let doorbell = match &mut self.turns {
             Some(turns) => {
-                turns.begin();
-                Doorbell::disconnected()
+                turns.reset();
+                LoopWaker::disconnected()
             }
-            None => self.place.doorbell.clone(),
+            None => self.identity.doorbell.clone(),
         };
-        let bell = (doorbell, self.place.place);
+        let bell = (doorbell, self.identity.place);
         let (node_info, log) = (self.node_info.clone(), Arc::clone(&self.log));
         let with = (&self.shared.budgets, self.turns.is_some());
         let begun = Process::new(child, node_info, bell, log, with);
         let added = begun.and_then(|process| {
             let process = Arc::new(process);
-            self.shared.add(&process).map(|number| (number, process))
+            self.shared.register(&process).map(|number| (number, process))
         });
         match added {
-            Ok(life) => self.life = Some(life),
+            Ok(life) => self.incarnation = Some(life),
             Err(error) => {
                 let what = format!("cannot poll the node's pipes: {error}");
                 let help = "raise the limit on open files: ulimit -n 8192".to_owned();
-                self.not_started(&Unstartable { what, help }, out);
+                self.report_start_failure(&SpawnError { what, help }, out);
             }
         }
     }
 
-    fn not_started(&self, why: &Unstartable, out: &mut Vec<Output>) {
+    fn report_start_failure(&self, why: &SpawnError, out: &mut Vec<Output>) {
         out.push(self.node_info.finding("SQ09", String::new(), why.what.clone(), &why.help));
-        out.push(Output::Exit { actor: self.place.actor, status: "not started".to_owned() });
+        out.push(Output::Exit { actor: self.identity.actor, status: "not started".to_owned() });
     }
 
     /// Kills the current incarnation, if any, and waits up to `timeout` for it and the previous
     /// one to die. Output that they printed earlier is kept.
-    fn finish(&mut self, timeout: Duration, out: &mut Vec<Output>) {
-        let lives = [self.dying.take(), self.life.take()];
-        for (number, process) in lives.into_iter().flatten() {
-            let is_dead = with_buffers(|buffers| process.finish(timeout, buffers));
+    fn kill_and_wait(&mut self, timeout: Duration, out: &mut Vec<Output>) {
+        let incarnations = [self.dying.take(), self.incarnation.take()];
+        for (number, process) in incarnations.into_iter().flatten() {
+            let is_dead = with_buffers(|buffers| process.kill_and_wait(timeout, buffers));
             process.collect(out);
             if is_dead {
-                self.shared.remove(number);
+                self.shared.unregister(number);
             } else {
                 self.dying = Some((number, process));
             }
@@ -344,21 +355,22 @@ impl ProcessHost {
 
     fn send_line(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) {
         let HostInput::Message { name, .. } = input else { return };
-        let Some((_, process)) = &self.life else {
+        let Some((_, process)) = &self.incarnation else {
             out.stale = true;
             return;
         };
-        encode_input(&mut self.line, (at, &mut self.watch), input, &self.place.name);
-        self.input.iter_mut().for_each(|input| input.write(&self.line));
-        if let Written::FirstDropped(full, waiting) = process.send_line(&self.line, name == "init")
+        encode_input(&mut self.line, (at, &mut self.clock), input, &self.identity.name);
+        self.input_log.iter_mut().for_each(|input| input.write(&self.line));
+        if let EnqueueResult::FirstDropped(full, waiting) =
+            process.send_line(&self.line, name == "init")
         {
-            let (waiting, size) = (Size(waiting), Size(self.line.len()));
+            let (waiting, size) = (ByteSize(waiting), ByteSize(self.line.len()));
             let what = match full {
-                Full::Queue => format!(
+                DropReason::Queue => format!(
                     "the process is not reading its stdin: {waiting} of input is queued, and new \
                      messages are dropped"
                 ),
-                Full::Budget => format!(
+                DropReason::Budget => format!(
                     "a message of {size} was dropped: {waiting} of input is queued for this \
                      process, and the memory for all nodes' queues is full"
                 ),
@@ -366,13 +378,15 @@ impl ProcessHost {
             let help = "keep reading stdin while requests are being handled";
             out.list.push(self.node_info.finding("SQ07", String::new(), what, help));
         }
-        stdin::release(&mut self.line);
+        stdin::clear_and_shrink(&mut self.line);
         self.collect_turn(at, out);
     }
 
     /// In virtual time, collects the process's output for the line that it was just sent.
     fn collect_turn(&mut self, at: Moment, out: &mut Outputs) {
-        let (Some(turns), Some((number, process))) = (&mut self.turns, &self.life) else { return };
+        let (Some(turns), Some((number, process))) = (&mut self.turns, &self.incarnation) else {
+            return;
+        };
         turns.count_sent_line();
         // Messages before `init` are held back, so there is nothing to wait for yet.
         if !process.is_initialised() {
@@ -380,33 +394,34 @@ impl ProcessHost {
         }
         process.flush();
         let first = out.list.len();
-        if !turns.hear(process, &self.node_info, &mut out.list) {
-            self.shared.remove(*number);
+        if !turns.collect_turn(process, &self.node_info, &mut out.list) {
+            self.shared.unregister(*number);
         }
         if interrupt::is_interrupted() {
-            self.place.doorbell.stop();
+            self.identity.doorbell.stop();
         }
-        out.list.extend(self.watch.wake_up(at, turns.wake.take(), &self.node_info));
-        self.translate(&mut out.list[first..]);
+        out.list.extend(self.clock.wake_up_request(at, turns.wake.take(), &self.node_info));
+        self.convert_timer_requests(&mut out.list[first..]);
     }
 
-    /// Converts the process's requests to the `timer` service from its own clock to the World's.
-    fn translate(&mut self, outputs: &mut [Output]) {
+    /// Converts the process's requests to the `program_clock` service from its own clock to the
+    /// World's.
+    fn convert_timer_requests(&mut self, outputs: &mut [Output]) {
         for output in outputs {
             if let Output::Spoken(spoken) = output {
-                self.watch.ask(spoken);
+                self.clock.convert_sleep_request(spoken);
             }
         }
     }
 
     fn progress(&self) -> Progress {
-        let is_busy = self.life.is_some() && self.turns.is_none();
+        let is_busy = self.incarnation.is_some() && self.turns.is_none();
         if is_busy { Progress::Busy } else { Progress::Quiescent }
     }
 }
 
-/// Replaces `line` with a message to the program `dest`. If the program uses the `timer` service,
-/// the envelope also has the time, in ms since the start of the run.
+/// Replaces `line` with a message to the program `dest`. If the program uses the `program_clock`
+/// service, the envelope also has the time, in ms since the start of the run.
 fn encode_input(
     line: &mut Vec<u8>,
     (at, clock): (Moment, &mut ProgramClock),
@@ -422,12 +437,12 @@ fn encode_input(
             &encoded
         }
     };
-    let skewed = clock.hear(at, (src, name), body);
+    let skewed = clock.convert_timer_reply(at, (src, name), body);
     line.clear();
     write_line(line, envelope.id, src, dest, skewed.as_deref().unwrap_or(body));
-    if clock.is_ours() {
+    if clock.is_in_use() {
         line.truncate(line.len() - "}\n".len());
-        line.extend_from_slice(clock.fields(at, envelope.in_reply_to).as_bytes());
+        line.extend_from_slice(clock.envelope_fields(at, envelope.in_reply_to).as_bytes());
         line.extend_from_slice(b"}\n");
     }
 }
@@ -439,25 +454,26 @@ impl Host for ProcessHost {
     }
 
     fn flush(&mut self) {
-        if let Some((_, process)) = &self.life {
+        if let Some((_, process)) = &self.incarnation {
             process.flush();
         }
     }
 
     fn collect(&mut self, _at: Moment, out: &mut Outputs) -> Progress {
         let first = out.list.len();
-        if let Some((number, process)) = &self.life
+        if let Some((number, process)) = &self.incarnation
             && process.collect(&mut out.list)
         {
             self.shared.resume(*number);
         }
-        self.translate(&mut out.list[first..]);
+        self.convert_timer_requests(&mut out.list[first..]);
         self.progress()
     }
 
     fn watch_files(&mut self) {
         // In real time the end of a step is unknown, so the fault is a plain kill.
-        self.files = self.turns.as_ref().and_then(|_| tear::Snapshot::take(&self.spec.data).ok());
+        self.files =
+            self.turns.as_ref().and_then(|_| torn_write::Snapshot::take(&self.spec.data).ok());
     }
 
     fn tear_write(&mut self, key: u64) -> bool {
@@ -465,39 +481,50 @@ impl Host for ProcessHost {
     }
 
     fn has_unread_input(&self) -> bool {
-        self.life.as_ref().is_some_and(|(_, process)| process.has_unread_input())
+        self.incarnation.as_ref().is_some_and(|(_, process)| process.has_unread_input())
     }
 
     fn has_clock(&self) -> bool {
-        self.watch.is_ours()
+        self.clock.is_in_use()
     }
 
     fn skew(&mut self, now: Instant, skew: Skew) {
-        self.watch.skew(now, skew);
+        self.clock.add_skew(now, skew);
     }
 
-    fn life(&mut self, at: Moment, _: ActorId, change: Life, out: &mut Outputs) -> Progress {
-        match (change, &self.life) {
-            (Life::Start { incarnation, key: _ }, _) => self.start(at, incarnation, &mut out.list),
-            (Life::Kill { power: _ }, _) => {
-                self.finish(FAULT, &mut out.list);
+    fn life(
+        &mut self,
+        at: Moment,
+        _: ActorId,
+        change: LifecycleChange,
+        out: &mut Outputs,
+    ) -> Progress {
+        match (change, &self.incarnation) {
+            (LifecycleChange::Start { incarnation, key: _ }, _) => {
+                self.start(at, incarnation, &mut out.list);
+            }
+            (LifecycleChange::Kill { power: _ }, _) => {
+                self.kill_and_wait(FAULT, &mut out.list);
                 // A killed process is not reported as exiting on its own, even if it was about to.
                 out.list.retain(|output| !matches!(output, Output::Exit { .. }));
             }
             // A process in turns acts only on input, and the World sends it none during a pause.
-            (Life::Pause | Life::Resume, _) if self.turns.is_some() => {}
-            (Life::Pause, Some((_, process))) => process.signal(Signal::STOP),
-            (Life::Resume, Some((_, process))) => process.signal(Signal::CONT),
-            (Life::CloseInput, Some((_, process))) => {
+            (LifecycleChange::Pause | LifecycleChange::Resume, _) if self.turns.is_some() => {}
+            (LifecycleChange::Pause, Some((_, process))) => process.signal(Signal::STOP),
+            (LifecycleChange::Resume, Some((_, process))) => process.signal(Signal::CONT),
+            (LifecycleChange::CloseInput, Some((_, process))) => {
                 process.close_input();
                 if let Some(turns) = &mut self.turns {
                     turns.await_exit(process, &mut out.list);
                 }
             }
-            (Life::Pause | Life::Resume | Life::CloseInput, None) => {}
-            (Life::End, _) => {
+            (
+                LifecycleChange::Pause | LifecycleChange::Resume | LifecycleChange::CloseInput,
+                None,
+            ) => {}
+            (LifecycleChange::End, _) => {
                 kill_groups(&self.shared);
-                self.finish(KILL_TIMEOUT, &mut out.list);
+                self.kill_and_wait(KILL_TIMEOUT, &mut out.list);
                 // Messages can no longer be delivered, but findings still count.
                 out.list.retain(|output| matches!(output, Output::Line(_)));
             }
@@ -513,9 +540,9 @@ impl Host for ProcessHost {
 impl Drop for ProcessHost {
     fn drop(&mut self) {
         if self.turns.is_some() {
-            affinity::part();
+            affinity::unpin_thread();
         }
-        self.finish(KILL_TIMEOUT, &mut Vec::new());
+        self.kill_and_wait(KILL_TIMEOUT, &mut Vec::new());
     }
 }
 

@@ -14,9 +14,9 @@ use std::time::{Duration, Instant};
 use mio::event::Event;
 use mio::{Events, Poll, Registry, Token, Waker};
 
-use super::child::{Part, Process, ReadBuffers, Turn, lock};
-use super::guard::{Guard, sweep};
-use super::room::Budgets;
+use super::budget::Budgets;
+use super::child::{EventSource, Process, ReadBuffers, ReadStatus, lock};
+use super::guard::{Guard, kill_marked_processes};
 use crate::host::Output;
 use rustix::process::Pid;
 
@@ -36,8 +36,8 @@ pub(super) struct Shared {
     groups: Mutex<Vec<Pid>>,
     /// Processes whose inbox was full and has since been drained.
     resumed: Mutex<Vec<usize>>,
-    next: AtomicUsize,
-    is_over: AtomicBool,
+    next_id: AtomicUsize,
+    is_stopped: AtomicBool,
     guard: Mutex<Option<Guard>>,
     pub(super) budgets: Budgets,
 }
@@ -58,21 +58,21 @@ impl Poller {
             processes: Mutex::default(),
             groups: Mutex::default(),
             resumed: Mutex::default(),
-            next: AtomicUsize::new(0),
-            is_over: AtomicBool::new(false),
+            next_id: AtomicUsize::new(0),
+            is_stopped: AtomicBool::new(false),
             guard: Mutex::new(guard),
             budgets: Budgets::new(),
         });
         let of_thread = Arc::clone(&shared);
         let thread = std::thread::Builder::new()
             .name("pipes".to_owned())
-            .spawn(move || Loop::new(of_thread).run(poll))?;
+            .spawn(move || PollLoop::new(of_thread).run(poll))?;
         Ok(Self { shared, thread: Some(thread) })
     }
 
     /// Stops the thread and waits for it.
     pub(super) fn stop(&mut self) {
-        self.shared.is_over.store(true, Ordering::Release);
+        self.shared.is_stopped.store(true, Ordering::Release);
         // The thread checks the flag periodically even if this wake-up fails.
         self.shared.waker.wake().ok();
         if let Some(thread) = self.thread.take() {
@@ -84,32 +84,32 @@ impl Poller {
 
 impl Shared {
     /// Registers a process and returns the number that identifies it here.
-    pub(super) fn add(&self, process: &Arc<Process>) -> io::Result<usize> {
-        let number = self.next.fetch_add(1, Ordering::Relaxed);
+    pub(super) fn register(&self, process: &Arc<Process>) -> io::Result<usize> {
+        let number = self.next_id.fetch_add(1, Ordering::Relaxed);
         let group = process.group();
         lock(&self.groups).push(group);
         if let Some(guard) = &mut *lock(&self.guard) {
-            guard.begun(group);
+            guard.register_group(group);
         }
         lock(&self.processes).insert(number, Arc::clone(process));
-        let registered = process.register(&self.registry, number * Part::ALL.len());
+        let registered = process.register(&self.registry, number * EventSource::ALL.len());
         if registered.is_err() {
-            self.remove(number);
+            self.unregister(number);
         }
         registered.map(|()| number)
     }
 
     /// Unregisters a dead process.
-    pub(super) fn remove(&self, number: usize) {
+    pub(super) fn unregister(&self, number: usize) {
         let removed = lock(&self.processes).remove(&number);
         if let (Some(process), Some(guard)) = (removed, &mut *lock(&self.guard)) {
-            guard.gone(process.group());
+            guard.unregister_group(process.group());
         }
     }
 
     /// Kills the processes that have left their groups, and returns how many there were.
-    pub(super) fn sweep(&self, run: &str) -> usize {
-        sweep(run, &lock(&self.groups))
+    pub(super) fn kill_escaped_processes(&self, run: &str) -> usize {
+        kill_marked_processes(run, &lock(&self.groups))
     }
 
     /// Takes the guard out of service.
@@ -124,7 +124,7 @@ impl Shared {
     }
 
     /// Returns all live processes.
-    pub(super) fn all(&self) -> Vec<(usize, Arc<Process>)> {
+    pub(super) fn live_processes(&self) -> Vec<(usize, Arc<Process>)> {
         let processes = lock(&self.processes);
         processes.iter().map(|(&number, process)| (number, Arc::clone(process))).collect()
     }
@@ -135,15 +135,15 @@ impl Shared {
 }
 
 /// The poller thread's private state.
-struct Loop {
+struct PollLoop {
     shared: Arc<Shared>,
     buffer: Vec<u8>,
     outputs: Vec<Output>,
     /// Pipes that may have more data to read without raising a new event.
-    ready: BTreeSet<(usize, Part)>,
+    ready: BTreeSet<(usize, EventSource)>,
 }
 
-impl Loop {
+impl PollLoop {
     fn new(shared: Arc<Shared>) -> Self {
         let (outputs, ready) = (Vec::new(), BTreeSet::new());
         Self { shared, buffer: vec![0; READ_BYTES], outputs, ready }
@@ -152,75 +152,75 @@ impl Loop {
     fn run(mut self, mut poll: Poll) {
         let mut events = Events::with_capacity(256);
         let mut looked = now();
-        while !self.shared.is_over.load(Ordering::Acquire) {
+        while !self.shared.is_stopped.load(Ordering::Acquire) {
             let wait = if self.ready.is_empty() { LOOK } else { Duration::ZERO };
             if let Err(error) = poll.poll(&mut events, Some(wait))
                 && error.kind() != io::ErrorKind::Interrupted
             {
                 // This has no known cause. Fall back to reading all pipes periodically.
                 std::thread::sleep(LOOK);
-                self.ready.extend(self.everything());
+                self.ready.extend(self.all_sources());
             }
             for event in &events {
-                self.note(event);
+                self.handle_event(event);
             }
             let now = now();
             for (number, part) in std::mem::take(&mut self.ready) {
-                if self.turn(number, part, now) == Turn::More {
+                if self.service_pipe(number, part, now) == ReadStatus::More {
                     self.ready.insert((number, part));
                 }
             }
             if now.duration_since(looked) >= LOOK {
                 looked = now;
-                self.look(now);
+                self.run_periodic_checks(now);
             }
         }
     }
 
-    fn note(&mut self, event: &Event) {
+    fn handle_event(&mut self, event: &Event) {
         let token = event.token();
         if token == WAKE {
             let resumed = std::mem::take(&mut *lock(&self.shared.resumed));
-            self.ready.extend(resumed.into_iter().map(|number| (number, Part::Stdout)));
+            self.ready.extend(resumed.into_iter().map(|number| (number, EventSource::Stdout)));
             return;
         }
-        let parts = Part::ALL.len();
-        let (number, part) = (token.0 / parts, Part::ALL[token.0 % parts]);
+        let parts = EventSource::ALL.len();
+        let (number, part) = (token.0 / parts, EventSource::ALL[token.0 % parts]);
         self.ready.insert((number, part));
         let is_hung_up = event.is_read_closed() || event.is_write_closed();
         if is_hung_up && let Some(process) = self.shared.get(number) {
-            process.hang_up(part);
+            process.mark_hung_up(part);
         }
     }
 
     /// Services one pipe once, so that no pipe can starve the others.
-    fn turn(&mut self, number: usize, part: Part, now: Instant) -> Turn {
-        let Some(process) = self.shared.get(number) else { return Turn::Dry };
+    fn service_pipe(&mut self, number: usize, part: EventSource, now: Instant) -> ReadStatus {
+        let Some(process) = self.shared.get(number) else { return ReadStatus::Dry };
         let mut buffers = self.buffers(now);
         match part {
-            Part::Stdin => {
+            EventSource::Stdin => {
                 lock(&process.stdin).drain();
-                Turn::Dry
+                ReadStatus::Dry
             }
-            Part::Stdout => process.read_stdout(&mut buffers),
-            Part::Stderr => process.read_stderr(&mut buffers),
-            Part::End => {
-                if process.has_died(&mut buffers) {
-                    self.shared.remove(number);
+            EventSource::Stdout => process.read_stdout(&mut buffers),
+            EventSource::Stderr => process.read_stderr(&mut buffers),
+            EventSource::End => {
+                if process.poll_exit_from_poller(&mut buffers) {
+                    self.shared.unregister(number);
                 }
-                Turn::Dry
+                ReadStatus::Dry
             }
         }
     }
 
-    fn look(&mut self, now: Instant) {
-        for (number, process) in self.shared.all() {
-            if !process.is_in_turns() {
-                process.look(&mut self.buffers(now));
+    fn run_periodic_checks(&mut self, now: Instant) {
+        for (number, process) in self.shared.live_processes() {
+            if !process.is_turn_based() {
+                process.run_periodic_checks(&mut self.buffers(now));
             }
             // Poll for the exit, for platforms where it raises no event.
-            if process.has_died(&mut self.buffers(now)) {
-                self.shared.remove(number);
+            if process.poll_exit_from_poller(&mut self.buffers(now)) {
+                self.shared.unregister(number);
             }
         }
     }
@@ -229,9 +229,9 @@ impl Loop {
         ReadBuffers { now, buffer: &mut self.buffer, outputs: &mut self.outputs }
     }
 
-    fn everything(&self) -> Vec<(usize, Part)> {
-        let all = self.shared.all();
-        all.iter().flat_map(|&(number, _)| Part::ALL.map(|part| (number, part))).collect()
+    fn all_sources(&self) -> Vec<(usize, EventSource)> {
+        let all = self.shared.live_processes();
+        all.iter().flat_map(|&(number, _)| EventSource::ALL.map(|part| (number, part))).collect()
     }
 }
 

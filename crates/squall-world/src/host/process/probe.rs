@@ -10,9 +10,9 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use squall_node::{EventNo, Instant, Lineage, Moment};
 use squall_wire::parse_line;
 
-use super::guard::sweep;
+use super::guard::kill_marked_processes;
 use super::interrupt::is_interrupted;
-use super::mark::{Births, new_run};
+use super::mark::{SpawnMode, new_run_id};
 use super::poller::now;
 use super::start::ProcessSpec;
 use super::turns::{SERVICE, is_end_of_turn};
@@ -46,7 +46,7 @@ pub enum Probe {
 impl ProcessSpec {
     /// Returns `true` if the program reports the end of each turn, as virtual time requires.
     #[must_use]
-    pub fn speaks_in_turns(&self) -> bool {
+    pub fn supports_turn_protocol(&self) -> bool {
         self.probe(false) == Probe::Turns
     }
 
@@ -55,10 +55,10 @@ impl ProcessSpec {
     #[must_use]
     pub fn probe(&self, awaits_late_turn: bool) -> Probe {
         let start = Moment { now: Instant::ZERO, wall: 0, event: EventNo(0), lineage: Lineage(0) };
-        let further = self.variables_of_turns(0, start);
-        let is_ready = self.empty_data().is_ok();
-        let run = new_run();
-        let child = is_ready.then(|| self.spawn((&run, Births::AmongOthers), &further));
+        let further = self.turn_protocol_env(0, start);
+        let is_ready = self.clear_data_dir().is_ok();
+        let run = new_run_id();
+        let child = is_ready.then(|| self.spawn((&run, SpawnMode::AmongOthers), &further));
         let Some(Ok(mut child)) = child else { return Probe::NoResponse };
         // Ignore the error: a program that does not read `init` will not reply either.
         child.stdin.as_mut().map(|stdin| stdin.write_all(INIT));
@@ -68,10 +68,10 @@ impl ProcessSpec {
             drop(child.stdin.take());
             let has_turn = |output: &[u8]| classify(output) == Some(Probe::LateTurns);
             read_until(&mut child, &mut output, LATE_TURN_MAX, has_turn);
-            end(child, &run);
+            kill_process_tree(child, &run);
             return classify(&output).unwrap_or(Probe::NoResponse);
         }
-        end(child, &run);
+        kill_process_tree(child, &run);
         match classify(&output) {
             // Programs that write both lines at once have always had virtual time.
             Some(Probe::LateTurns) => Probe::Turns,
@@ -80,10 +80,10 @@ impl ProcessSpec {
     }
 }
 
-fn end(mut child: Child, run: &str) {
+fn kill_process_tree(mut child: Child, run: &str) {
     kill_process_group(Pid::from_child(&child), Signal::KILL).ok();
     child.wait().ok();
-    sweep(run, &[]);
+    kill_marked_processes(run, &[]);
 }
 
 /// Returns `None` if the complete lines so far are only requests to the `timer` service.

@@ -14,7 +14,7 @@ pub const DATA_RACE: &str = "SQ20";
 
 /// A scanner that finds race reports in a stream of lines.
 #[derive(Debug, Default)]
-pub(super) struct RaceReports {
+pub(super) struct RaceReportScanner {
     /// The accesses of the current report, or `None` outside of a report.
     accesses: Option<Vec<String>>,
     /// The kind of the access whose stack is being read, until a frame of the program is found.
@@ -25,7 +25,7 @@ pub(super) struct RaceReports {
     innermost: Option<String>,
 }
 
-impl RaceReports {
+impl RaceReportScanner {
     /// Scans one line. Returns the two conflicting accesses once both are known.
     pub(super) fn scan_line(&mut self, line: &[u8]) -> Option<String> {
         if line == b"WARNING: DATA RACE" {
@@ -63,7 +63,7 @@ fn is_in_standard_library(function: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::RaceReports;
+    use super::RaceReportScanner;
 
     #[test]
     fn a_report_is_reduced_to_the_two_lines_of_the_program() {
@@ -73,7 +73,7 @@ mod tests {
              +0x1\n\nPrevious read at 0x00c0 by goroutine 8:\n  main.gossip()\n      \
              /a/gossip.go:7 +0x2\n\nGoroutine 9 (running) created at:\n  main.main()\n      \
              /a/main.go:3 +0x3\n==================\n";
-        let mut reports = RaceReports::default();
+        let mut reports = RaceReportScanner::default();
         let found: Vec<_> =
             report.lines().filter_map(|line| reports.scan_line(line.as_bytes())).collect();
         assert_eq!(found, ["a read at gossip.go:7 and a write at main.go:31"]);

@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 use squall_node::{Bytes, Form, Moment, Random, draw_key, hash_text};
 
 use super::ProcessSpec;
-use super::speech::NodeInfo;
-use crate::host::Spoken;
+use super::stdout_parser::NodeInfo;
+use crate::host::PrintedMessage;
 
 /// The environment variable that marks a program as having a shim. The host sets its value.
 pub const SHIM_VARIABLE: &str = "SQUALL_SHIM";
@@ -45,7 +45,12 @@ impl WakeUps {
     }
 
     /// Returns a request for a sleep until `wake_us`, unless an earlier one is pending.
-    pub(super) fn request(&mut self, now: Moment, wake_us: u64, node: &NodeInfo) -> Option<Spoken> {
+    pub(super) fn request_sleep(
+        &mut self,
+        now: Moment,
+        wake_us: u64,
+        node: &NodeInfo,
+    ) -> Option<PrintedMessage> {
         let now_us = now.now.0 / 1_000;
         let ms = wake_us.saturating_sub(now_us).div_ceil(1_000).clamp(1, SLEEP_MS_MAX);
         let due_us = now_us + ms * 1_000;
@@ -55,7 +60,7 @@ impl WakeUps {
         let id = FIRST_SLEEP_ID + self.requested;
         self.requested += 1;
         self.pending.insert(id, due_us);
-        Some(Spoken {
+        Some(PrintedMessage {
             by: node.actor,
             src: node.name.to_string(),
             dest: "timer".to_owned(),
@@ -95,7 +100,7 @@ impl ProcessSpec {
         let mut random = Random::new(draw_key(self.seed, DOMAIN, 0, 0));
         let mut pick = |values: &[u64]| random.pick(values).copied().unwrap_or(1);
         let one_in = pick(STALL_ONE_IN);
-        let max_ms = pick(STALL_MAX_MS[usize::from(self.is_hunted())]);
+        let max_ms = pick(STALL_MAX_MS[usize::from(self.is_in_hunt())]);
         // Switching between function calls doubles the cost of a Python thread.
         let preempts = pick(&[0, 1]);
         format!("{monotonic} {wall_offset} {seed} {one_in} {max_ms} {preempts}")

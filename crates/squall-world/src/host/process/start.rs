@@ -13,10 +13,10 @@ use std::time::Duration;
 use rustix::process::Pid;
 use squall_node::{Instant, Moment};
 
-use super::interpreter::{interpreter_past_shim, past_shim};
+use super::exec_error::explain_exec_error;
+use super::interpreter::{resolve_script_interpreter, resolve_shim};
 use super::language::{Language, first_line};
-use super::mark::{Births, Mark, RUN_VARIABLE};
-use super::refusal::refused;
+use super::mark::{RUN_VARIABLE, RunMarker, SpawnMode};
 use super::shim::SHIM_VARIABLE;
 
 /// The specification of a node that runs as an external program.
@@ -39,7 +39,7 @@ pub struct ProcessSpec {
 
 /// The reason that a program cannot be started, with a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unstartable {
+pub struct SpawnError {
     /// A description of the problem.
     pub what: String,
     /// The suggested fix, as a command where possible.
@@ -61,34 +61,35 @@ impl ProcessSpec {
     /// # Errors
     /// Fails if the program is missing, empty or not executable, or if its interpreter or working
     /// directory is missing.
-    pub fn check(&self) -> Result<(), Unstartable> {
+    pub fn check(&self) -> Result<(), SpawnError> {
         if let Some(directory) = &self.directory {
             check_directory(directory)?;
         }
-        let program = self.resolved();
+        let program = self.program_path();
         let shown = self.program.display();
-        let found = fs::metadata(&program).map_err(|error| missing(&self.program, &error))?;
+        let found =
+            fs::metadata(&program).map_err(|error| missing_program_error(&self.program, &error))?;
         if found.is_dir() {
-            let inside = the_program_in(&program).unwrap_or_else(|| "PROGRAM".to_owned());
-            return Err(Unstartable {
+            let inside = find_only_executable(&program).unwrap_or_else(|| "PROGRAM".to_owned());
+            return Err(SpawnError {
                 what: format!("{shown} is a directory, not a program"),
                 help: format!("--bin {}", self.program.join(inside).display()),
             });
         }
         if !found.is_file() {
-            return Err(Unstartable {
+            return Err(SpawnError {
                 what: format!("{shown} is a device or a pipe, not a program"),
                 help: "--bin FILE, where FILE is a program or a script".to_owned(),
             });
         }
         if found.len() == 0 {
-            return Err(Unstartable {
+            return Err(SpawnError {
                 what: format!("{shown} is empty: it contains no program"),
                 help: format!("write or build the program, then check it: ls -l {shown}"),
             });
         }
         if found.permissions().mode() & 0o111 == 0 {
-            return Err(Unstartable {
+            return Err(SpawnError {
                 what: format!("{shown} is not executable"),
                 help: format!("chmod +x {shown}"),
             });
@@ -104,13 +105,13 @@ impl ProcessSpec {
     #[must_use]
     #[deprecated(note = "findings about unflushed output include this hint")]
     pub fn how_to_flush(&self) -> Option<&'static str> {
-        Language::guess(&self.program, &self.args).print_a_line()
+        Language::guess(&self.program, &self.args).print_line_hint()
     }
 
     /// Returns the extra environment variables for a process that runs in turns. They ask it to
     /// report the end of each turn, and fix its initial time and random seeds so that runs are
     /// reproducible.
-    pub(super) fn variables_of_turns(
+    pub(super) fn turn_protocol_env(
         &self,
         incarnation: u32,
         now: Moment,
@@ -122,7 +123,7 @@ impl ProcessSpec {
         };
         vec![
             protocol,
-            ("SQUALL_SEED", format!("{:#x}", self.seed_of(incarnation))),
+            ("SQUALL_SEED", format!("{:#x}", self.incarnation_seed(incarnation))),
             ("SQUALL_LIFE", incarnation.to_string()),
             ("SQUALL_NODE", name),
             ("SQUALL_NOW", now.now.since(Instant::ZERO).as_millis().to_string()),
@@ -133,14 +134,14 @@ impl ProcessSpec {
     }
 
     /// Returns whether the program runs in a hunt.
-    pub(super) fn is_hunted(&self) -> bool {
+    pub(super) fn is_in_hunt(&self) -> bool {
         self.env.iter().any(|(name, _)| name == HUNT_VARIABLE)
     }
 
     /// Returns the seed of an incarnation. A real process does not repeat its random numbers after
     /// a restart. Outside hunts it does, because the hashes of saved runs depend on that.
-    fn seed_of(&self, incarnation: u32) -> u64 {
-        if self.is_hunted() { self.seed ^ (u64::from(incarnation) << 40) } else { self.seed }
+    fn incarnation_seed(&self, incarnation: u32) -> u64 {
+        if self.is_in_hunt() { self.seed ^ (u64::from(incarnation) << 40) } else { self.seed }
     }
 
     /// Returns the seed of Python's string hashes in virtual time.
@@ -152,7 +153,7 @@ impl ProcessSpec {
     }
 
     /// Empties the node's data directory.
-    pub(super) fn empty_data(&self) -> io::Result<()> {
+    pub(super) fn clear_data_dir(&self) -> io::Result<()> {
         match fs::remove_dir_all(&self.data) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             Ok(()) | Err(_) => {}
@@ -163,15 +164,15 @@ impl ProcessSpec {
     /// Spawns the program as the leader of a new process group.
     pub(super) fn spawn(
         &self,
-        (run, births): (&str, Births),
+        (run, births): (&str, SpawnMode),
         further: &[(&str, String)],
-    ) -> Result<Child, Unstartable> {
+    ) -> Result<Child, SpawnError> {
         self.check()?;
         let here = self.directory.as_deref().unwrap_or(Path::new("."));
-        let interpreter = interpreter_past_shim(&self.program, here);
-        let script = interpreter.is_some().then(|| self.resolved());
-        let interpreter = interpreter.or_else(|| past_shim(self.resolved(), here));
-        let mut command = Command::new(interpreter.unwrap_or_else(|| self.resolved()));
+        let interpreter = resolve_script_interpreter(&self.program, here);
+        let script = interpreter.is_some().then(|| self.program_path());
+        let interpreter = interpreter.or_else(|| resolve_shim(self.program_path(), here));
+        let mut command = Command::new(interpreter.unwrap_or_else(|| self.program_path()));
         command
             .args(script)
             .args(&self.args)
@@ -186,16 +187,16 @@ impl ProcessSpec {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .process_group(0);
-        let mark = Mark::of(run);
+        let mark = RunMarker::for_run(run);
         let mut tries = 1;
         loop {
             let started = match births {
-                Births::Alone => mark.start(|| command.spawn()),
-                Births::AmongOthers => command.spawn(),
+                SpawnMode::Alone => mark.spawn_marked(|| command.spawn()),
+                SpawnMode::AmongOthers => command.spawn(),
             };
             match started {
                 Ok(child) => {
-                    mark.put_on(Pid::from_child(&child));
+                    mark.apply_to(Pid::from_child(&child));
                     return Ok(child);
                 }
                 Err(error)
@@ -204,19 +205,23 @@ impl ProcessSpec {
                     tries += 1;
                     std::thread::sleep(BUSY_PAUSE);
                 }
-                Err(error) => return Err(self.refused(&error)),
+                Err(error) => return Err(self.explain_spawn_error(&error)),
             }
         }
     }
 
     /// Explains why the operating system failed to start a program that passed the checks.
-    fn refused(&self, error: &io::Error) -> Unstartable {
+    fn explain_spawn_error(&self, error: &io::Error) -> SpawnError {
         let language = Language::guess(&self.program, &self.args);
         let args: Vec<_> = self.args.iter().map(|arg| arg.to_string_lossy()).collect();
-        refused((&self.program, &self.resolved()), (language, &args.join(" ")), error)
+        explain_exec_error(
+            (&self.program, &self.program_path()),
+            (language, &args.join(" ")),
+            error,
+        )
     }
 
-    fn resolved(&self) -> PathBuf {
+    fn program_path(&self) -> PathBuf {
         absolute(&self.program)
     }
 }
@@ -228,7 +233,7 @@ fn absolute(path: &Path) -> PathBuf {
 
 /// Checks the working directory up front, because the OS reports the same error for a missing
 /// directory and a missing program.
-fn check_directory(directory: &Path) -> Result<(), Unstartable> {
+fn check_directory(directory: &Path) -> Result<(), SpawnError> {
     let shown = directory.display();
     let (what, help) = match fs::metadata(directory) {
         Ok(found) if found.is_dir() => return Ok(()),
@@ -238,14 +243,14 @@ fn check_directory(directory: &Path) -> Result<(), Unstartable> {
         }
         Err(error) => (format!("cannot be read: {error}"), format!("ls -ld {shown}")),
     };
-    Err(Unstartable { what: format!("the nodes' working directory {shown} {what}"), help })
+    Err(SpawnError { what: format!("the nodes' working directory {shown} {what}"), help })
 }
 
 /// Checks that the interpreter named in a script's shebang line exists.
-fn check_interpreter(program: &Path, line: &str) -> Result<(), Unstartable> {
+fn check_interpreter(program: &Path, line: &str) -> Result<(), SpawnError> {
     let shown = program.display();
     if line.ends_with('\r') {
-        return Err(Unstartable {
+        return Err(SpawnError {
             what: format!(
                 "the first line of {shown} ends with a carriage return (a Windows line ending)"
             ),
@@ -256,7 +261,7 @@ fn check_interpreter(program: &Path, line: &str) -> Result<(), Unstartable> {
     let interpreter = words.next().unwrap_or_default();
     let asked = words.find(|word| !word.starts_with('-') && !word.contains('='));
     let is_missing = if interpreter.ends_with("/env") && Path::new(interpreter).exists() {
-        asked.is_some_and(|name| in_path(name).is_none())
+        asked.is_some_and(|name| find_in_path(name).is_none())
     } else {
         !Path::new(interpreter).exists()
     };
@@ -270,33 +275,33 @@ fn check_interpreter(program: &Path, line: &str) -> Result<(), Unstartable> {
     // Another version of the interpreter may work: python3.12 → python3.
     let plain = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
     let newest = format!("{plain}3");
-    let near = [name, &newest, plain].into_iter().find(|name| in_path(name).is_some());
+    let near = [name, &newest, plain].into_iter().find(|name| find_in_path(name).is_some());
     let help = match near {
         Some(near) => format!("sed -i '1c #!/usr/bin/env {near}' {shown}"),
         None => {
             format!("install {name}, or specify another interpreter in the first line of {shown}")
         }
     };
-    Err(Unstartable { what, help })
+    Err(SpawnError { what, help })
 }
 
-pub(super) fn in_path(name: &str) -> Option<PathBuf> {
+pub(super) fn find_in_path(name: &str) -> Option<PathBuf> {
     if name.contains('/') {
         return Some(PathBuf::from(name)).filter(|path| path.exists());
     }
     let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file())
+    std::env::split_paths(&path).map(|dir| dir.join(name)).find(|file| file.is_file())
 }
 
 /// Reports a missing program, and suggests the file that was probably meant.
-fn missing(program: &Path, error: &io::Error) -> Unstartable {
+fn missing_program_error(program: &Path, error: &io::Error) -> SpawnError {
     let shown = program.display();
     let what = match error.kind() {
         io::ErrorKind::NotFound => format!("{shown} does not exist"),
         _ => format!("{shown} cannot be read: {error}"),
     };
-    let folder = match program.parent() {
-        Some(folder) if !folder.as_os_str().is_empty() => folder,
+    let dir = match program.parent() {
+        Some(dir) if !dir.as_os_str().is_empty() => dir,
         Some(_) | None => Path::new("."),
     };
     let wanted = program.file_stem().unwrap_or_default().as_bytes().to_ascii_lowercase();
@@ -304,28 +309,28 @@ fn missing(program: &Path, error: &io::Error) -> Unstartable {
         let stem = Path::new(name).file_stem().unwrap_or_default().as_bytes().to_ascii_lowercase();
         stem == wanted || (wanted.len() > 3 && stem.starts_with(&wanted[..wanted.len() - 1]))
     };
-    let names = fs::read_dir(folder).into_iter().flatten().flatten().map(|file| file.file_name());
+    let names = fs::read_dir(dir).into_iter().flatten().flatten().map(|file| file.file_name());
     let near = names.filter(is_near).min();
     let help = match near {
-        Some(near) => format!("--bin {}", folder.join(near).display()),
+        Some(near) => format!("--bin {}", dir.join(near).display()),
         // A bare name was also searched for in `PATH`.
-        None if folder == Path::new(".") && !program.starts_with(".") => {
+        None if dir == Path::new(".") && !program.starts_with(".") => {
             format!("include the file's directory, as in --bin ./{shown}, or install {shown}")
         }
         None => {
-            let there = folder.ancestors().find(|folder| folder.is_dir());
+            let there = dir.ancestors().find(|dir| dir.is_dir());
             format!("ls {}", there.unwrap_or(Path::new(".")).display())
         }
     };
-    Unstartable { what, help }
+    SpawnError { what, help }
 }
 
 /// Returns the only executable file in a directory, unless the directory is world-writable.
-fn the_program_in(folder: &Path) -> Option<String> {
-    if fs::metadata(folder).ok()?.permissions().mode() & 0o002 != 0 {
+fn find_only_executable(dir: &Path) -> Option<String> {
+    if fs::metadata(dir).ok()?.permissions().mode() & 0o002 != 0 {
         return None;
     }
-    let files = fs::read_dir(folder).ok()?.flatten();
+    let files = fs::read_dir(dir).ok()?.flatten();
     let is_executable = |file: &fs::DirEntry| {
         file.metadata()
             .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)

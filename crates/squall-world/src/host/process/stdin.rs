@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use mio::unix::pipe::Sender;
 use rustix::io::ioctl_fionread;
 
-use super::lines::{SHOWN_BYTES_MAX, shown};
-use super::room::Share;
+use super::budget::Reservation;
+use super::lines::{SHOWN_BYTES_MAX, truncate_line};
 
 /// Maximum number of bytes queued for a node that is not reading. Further messages are dropped,
 /// which is reported once.
@@ -22,7 +22,7 @@ const BATCH_BYTES: usize = 1 << 14;
 const IDLE_BYTES_MAX: usize = 2 << 10;
 
 /// Empties a buffer, and frees it if it has grown large.
-pub(super) fn release(buffer: &mut Vec<u8>) {
+pub(super) fn clear_and_shrink(buffer: &mut Vec<u8>) {
     buffer.clear();
     if buffer.capacity() > IDLE_BYTES_MAX {
         *buffer = Vec::new();
@@ -36,9 +36,9 @@ pub(super) fn release(buffer: &mut Vec<u8>) {
 #[derive(Debug)]
 pub(super) struct Stdin {
     pipe: Option<Sender>,
-    share: Share,
+    share: Reservation,
     is_initialised: bool,
-    held: Vec<u8>,
+    pre_init_input: Vec<u8>,
     queue: Vec<u8>,
     /// The number of bytes of the queue that have already been written.
     written: usize,
@@ -47,24 +47,24 @@ pub(super) struct Stdin {
     closes_when_written: bool,
     has_dropped: bool,
     /// The time at which the process closed its end, and whether that has been reported.
-    refused: Option<(Instant, bool)>,
+    broken_pipe: Option<(Instant, bool)>,
     /// The start of the last line, which the node may be handling.
-    last: Vec<u8>,
+    last_line: Vec<u8>,
 }
 
 /// The result of queueing a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Written {
+pub(super) enum EnqueueResult {
     /// The line was queued, written, or silently discarded.
     Taken,
     /// The line was the first to be dropped in this incarnation. Holds the reason and the number of
     /// queued bytes.
-    FirstDropped(Full, usize),
+    FirstDropped(DropReason, usize),
 }
 
 /// Why a line was dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Full {
+pub(super) enum DropReason {
     /// The node is not reading, and its queue is full.
     Queue,
     /// The node's queue exceeds its own share, and other nodes have used up the shared budget.
@@ -72,19 +72,19 @@ pub(super) enum Full {
 }
 
 impl Stdin {
-    pub(super) const fn new(pipe: Sender, share: Share) -> Self {
+    pub(super) const fn new(pipe: Sender, share: Reservation) -> Self {
         Self {
             pipe: Some(pipe),
             share,
             is_initialised: false,
-            held: Vec::new(),
+            pre_init_input: Vec::new(),
             queue: Vec::new(),
             written: 0,
             is_blocked: false,
             closes_when_written: false,
             has_dropped: false,
-            refused: None,
-            last: Vec::new(),
+            broken_pipe: None,
+            last_line: Vec::new(),
         }
     }
 
@@ -99,35 +99,39 @@ impl Stdin {
 
     /// Queues a line, including its newline. It is written by the next [`Self::flush`] at the
     /// latest.
-    pub(super) fn send_line(&mut self, line: &[u8], is_init: bool) -> Written {
+    pub(super) fn send_line(&mut self, line: &[u8], is_init: bool) -> EnqueueResult {
         if self.pipe.is_none() || self.closes_when_written {
-            return Written::Taken;
+            return EnqueueResult::Taken;
         }
-        let waiting = self.held.len() + self.queue.len() - self.written;
+        let waiting = self.pre_init_input.len() + self.queue.len() - self.written;
         let full = if waiting + line.len() > WRITE_QUEUE_BYTES_MAX {
-            Some(Full::Queue)
+            Some(DropReason::Queue)
         } else {
-            (!self.share.take(line.len())).then_some(Full::Budget)
+            (!self.share.try_reserve(line.len())).then_some(DropReason::Budget)
         };
         if let Some(full) = full {
             let is_first = !std::mem::replace(&mut self.has_dropped, true);
-            return if is_first { Written::FirstDropped(full, waiting) } else { Written::Taken };
+            return if is_first {
+                EnqueueResult::FirstDropped(full, waiting)
+            } else {
+                EnqueueResult::Taken
+            };
         }
         if !self.is_initialised && !is_init {
-            self.held.extend_from_slice(line);
-            return Written::Taken;
+            self.pre_init_input.extend_from_slice(line);
+            return EnqueueResult::Taken;
         }
-        self.last.clear();
-        self.last.extend_from_slice(&line[..line.len().min(SHOWN_BYTES_MAX)]);
+        self.last_line.clear();
+        self.last_line.extend_from_slice(&line[..line.len().min(SHOWN_BYTES_MAX)]);
         self.queue.extend_from_slice(line);
         if is_init && !self.is_initialised {
             self.is_initialised = true;
-            self.queue.append(&mut self.held);
+            self.queue.append(&mut self.pre_init_input);
         }
         if self.queue.len() - self.written >= BATCH_BYTES {
             self.flush();
         }
-        Written::Taken
+        EnqueueResult::Taken
     }
 
     /// Writes the queued data, unless the pipe is known to be full.
@@ -143,22 +147,22 @@ impl Stdin {
         self.written += self.write(&queue[self.written..]);
         self.queue = queue;
         if self.pipe.is_none() || self.written == self.queue.len() {
-            self.forget();
+            self.clear_queue();
             if self.closes_when_written {
                 self.pipe = None;
             }
         } else if self.written > self.queue.len() / 2 {
-            self.share.give(self.written);
+            self.share.release(self.written);
             self.queue.drain(..self.written);
             self.written = 0;
         }
     }
 
     /// Empties the queue.
-    fn forget(&mut self) {
-        self.share.give(self.queue.len());
+    fn clear_queue(&mut self) {
+        self.share.release(self.queue.len());
         self.written = 0;
-        release(&mut self.queue);
+        clear_and_shrink(&mut self.queue);
     }
 
     /// Returns the number of bytes that the pipe accepted. Closes the pipe if its reader is gone.
@@ -182,13 +186,13 @@ impl Stdin {
     }
 
     /// Returns `true` if the process has not read all of its input.
-    pub(super) fn is_unread(&self) -> bool {
+    pub(super) fn has_unread_input(&self) -> bool {
         let is_in_pipe = |pipe: &Sender| ioctl_fionread(pipe).is_ok_and(|bytes| bytes > 0);
         self.written < self.queue.len() || self.pipe.as_ref().is_some_and(is_in_pipe)
     }
 
     /// Records that the process has closed its end of the pipe.
-    pub(super) fn refuse(&mut self) {
+    pub(super) fn mark_broken_pipe(&mut self) {
         self.pipe = None;
     }
 
@@ -200,25 +204,25 @@ impl Stdin {
 
     /// Returns `true`, once only, if the process closed its end at least `since` ago while ours was
     /// still open.
-    pub(super) fn is_refused(&mut self, now: Instant, since: Duration) -> bool {
+    pub(super) fn take_broken_pipe_event(&mut self, now: Instant, since: Duration) -> bool {
         if self.pipe.is_some() || self.closes_when_written {
             return false;
         }
-        let (begin, was_told) = self.refused.get_or_insert((now, false));
+        let (begin, was_told) = self.broken_pipe.get_or_insert((now, false));
         let is_long = now.duration_since(*begin) >= since;
         is_long && !std::mem::replace(was_told, is_long)
     }
 
     /// Returns the start of the last line that was written.
-    pub(super) fn last(&self) -> String {
-        shown(self.last.trim_ascii_end())
+    pub(super) fn last_line(&self) -> String {
+        truncate_line(self.last_line.trim_ascii_end())
     }
 
     /// Closes the pipe and discards all unwritten data.
-    pub(super) fn end(&mut self) {
-        self.share.give(self.held.len());
-        self.held = Vec::new();
-        self.forget();
+    pub(super) fn abort(&mut self) {
+        self.share.release(self.pre_init_input.len());
+        self.pre_init_input = Vec::new();
+        self.clear_queue();
         self.closes_when_written = true;
         self.pipe = None;
     }
@@ -228,17 +232,17 @@ impl Stdin {
 mod tests {
     use mio::unix::pipe::{Receiver, new as pipe};
 
-    use super::super::room::Budgets;
+    use super::super::budget::Budgets;
     use super::*;
 
     /// Writes to a pipe that is never read, until the first line is dropped.
-    fn deaf(budgets: &Budgets) -> (Stdin, Receiver, Full, usize) {
+    fn fill_unread_pipe(budgets: &Budgets) -> (Stdin, Receiver, DropReason, usize) {
         let (sender, receiver) = pipe().expect("a pipe");
-        let mut stdin = Stdin::new(sender, budgets.writes.share());
-        assert_eq!(stdin.send_line(b"{}\n", true), Written::Taken);
+        let mut stdin = Stdin::new(sender, budgets.writes.new_reservation());
+        assert_eq!(stdin.send_line(b"{}\n", true), EnqueueResult::Taken);
         let line = vec![b'x'; 1 << 20];
         loop {
-            if let Written::FirstDropped(full, waiting) = stdin.send_line(&line, false) {
+            if let EnqueueResult::FirstDropped(full, waiting) = stdin.send_line(&line, false) {
                 return (stdin, receiver, full, waiting >> 20);
             }
         }
@@ -247,16 +251,23 @@ mod tests {
     #[test]
     fn nodes_that_do_not_read_leave_room_for_others() {
         let budgets = Budgets::new();
-        (0..4).for_each(|_| budgets.admit());
-        let deaf: Vec<_> = (0..3).map(|_| deaf(&budgets)).collect();
+        (0..4).for_each(|_| budgets.add_node());
+        let deaf: Vec<_> = (0..3).map(|_| fill_unread_pipe(&budgets)).collect();
         let told: Vec<_> = deaf.iter().map(|(_, _, full, mib)| (*full, *mib)).collect();
-        assert_eq!(told, [(Full::Queue, 63), (Full::Budget, 62), (Full::Budget, 31)]);
+        assert_eq!(
+            told,
+            [(DropReason::Queue, 63), (DropReason::Budget, 62), (DropReason::Budget, 31)]
+        );
         let (sender, _receiver) = pipe().expect("a pipe");
-        let mut right = Stdin::new(sender, budgets.writes.share());
-        assert_eq!(right.send_line(b"{\"init\":1}\n", true), Written::Taken);
+        let mut right = Stdin::new(sender, budgets.writes.new_reservation());
+        assert_eq!(right.send_line(b"{\"init\":1}\n", true), EnqueueResult::Taken);
         let line = vec![b'y'; 1 << 20];
         for _ in 0..31 {
-            assert_eq!(right.send_line(&line, false), Written::Taken, "the node has its own share");
+            assert_eq!(
+                right.send_line(&line, false),
+                EnqueueResult::Taken,
+                "the node has its own share"
+            );
         }
     }
 }

@@ -19,10 +19,10 @@ use serde::Deserialize;
 use super::affinity;
 use super::child::{Process, ReadBuffers};
 use super::interrupt::is_interrupted;
-use super::linux::{busy_time, own_queue_time};
+use super::linux::{busy_time, thread_run_queue_time};
 use super::poller::{self, READ_BYTES};
-use super::speech::NodeInfo;
 use super::start::ProcessSpec;
+use super::stdout_parser::NodeInfo;
 use crate::host::{Finding, Output};
 
 /// The service that receives end-of-turn messages; see `docs/timer.md`.
@@ -45,7 +45,7 @@ const SLEPT_MAX: Duration = Duration::from_millis(60);
 
 /// The state of the turn protocol for one incarnation.
 #[derive(Debug)]
-pub(super) struct Turns {
+pub(super) struct TurnProtocol {
     /// Whether a process that uses its own clock ends the run.
     is_strict: bool,
     /// Whether a turn that never ends is a node error, rather than a reason to use real time.
@@ -56,9 +56,9 @@ pub(super) struct Turns {
     /// The number of lines sent to the process.
     lines_sent: u64,
     /// Whether the process has exited or timed out.
-    is_lost: bool,
+    has_failed: bool,
     /// Whether the finding that the process uses its own clock has been reported.
-    has_own_time: bool,
+    has_reported_own_clock: bool,
     /// The total time that the World has waited for the process since its first turn, and the
     /// [`awake_time`] at the end of that turn as a baseline.
     waited: Option<(Duration, Duration)>,
@@ -68,7 +68,7 @@ pub(super) struct Turns {
 
 /// The body of an end-of-turn message.
 #[derive(Deserialize)]
-pub(super) struct Turn<'a> {
+pub(super) struct EndOfTurn<'a> {
     pub(super) read: u64,
     /// The process's own source of time besides the service, if it has one.
     #[serde(borrow)]
@@ -77,18 +77,18 @@ pub(super) struct Turn<'a> {
     pub(super) wake: Option<i64>,
 }
 
-impl Turns {
+impl TurnProtocol {
     pub(super) fn new(is_strict: bool, spec: &ProcessSpec) -> Self {
         let has_shim = spec.has_shim();
         Self {
             is_strict: is_strict || has_shim,
             // A busy loop that waits for another thread ends in real time.
-            fails_on_hang: spec.is_hunted() && !has_shim,
+            fails_on_hang: spec.is_in_hunt() && !has_shim,
             has_shim,
             wake: None,
             lines_sent: 0,
-            is_lost: false,
-            has_own_time: false,
+            has_failed: false,
+            has_reported_own_clock: false,
             waited: None,
             buffer: vec![0; READ_BYTES],
             outputs: Vec::new(),
@@ -96,8 +96,8 @@ impl Turns {
     }
 
     /// Resets the state for a new incarnation.
-    pub(super) fn begin(&mut self) {
-        (self.lines_sent, self.is_lost, self.waited) = (0, false, None);
+    pub(super) fn reset(&mut self) {
+        (self.lines_sent, self.has_failed, self.waited) = (0, false, None);
     }
 
     /// Counts a line that was sent to the process.
@@ -107,13 +107,13 @@ impl Turns {
 
     /// Collects the process's output until it has read every line. Returns `true` if it is still
     /// alive.
-    pub(super) fn hear(
+    pub(super) fn collect_turn(
         &mut self,
         process: &Process,
         node_info: &NodeInfo,
         out: &mut Vec<Output>,
     ) -> bool {
-        if self.is_lost {
+        if self.has_failed {
             return false;
         }
         let begun = poller::now();
@@ -123,14 +123,14 @@ impl Turns {
                 buffer: &mut self.buffer,
                 outputs: &mut self.outputs,
             };
-            let is_open = process.listen(LOOK, buffers);
-            if self.is_over(node_info, out) {
-                self.look_for_sleep(process, node_info, begun, out);
+            let is_open = process.wait_for_output(LOOK, buffers);
+            if self.forward_outputs(node_info, out) {
+                self.detect_sleep(process, node_info, begun, out);
                 return true;
             }
             let waited = poller::now().duration_since(begun);
             if !is_open {
-                self.is_lost = true;
+                self.has_failed = true;
                 self.await_exit(process, out);
                 return false;
             }
@@ -138,27 +138,27 @@ impl Turns {
                 return true;
             }
             if waited >= TURN_MAX && waited >= turn_timeout(process) {
-                self.is_lost = true;
-                self.give_up(process, node_info, out);
+                self.has_failed = true;
+                self.handle_turn_timeout(process, node_info, out);
                 return false;
             }
         }
     }
 
     /// Forwards the collected output. Returns `true` if the turn is over.
-    fn is_over(&mut self, node_info: &NodeInfo, out: &mut Vec<Output>) -> bool {
+    fn forward_outputs(&mut self, node_info: &NodeInfo, out: &mut Vec<Output>) -> bool {
         let mut is_over = false;
         for output in std::mem::take(&mut self.outputs) {
             match &output {
                 Output::Spoken(spoken) if is_end_of_turn(&spoken.name, &spoken.dest) => {
-                    let turn: Option<Turn<'_>> = serde_json::from_slice(&spoken.body).ok();
+                    let turn: Option<EndOfTurn<'_>> = serde_json::from_slice(&spoken.body).ok();
                     let turn = turn.filter(|turn| turn.wake.is_some() || !self.has_shim);
-                    let Some(Turn { read, own, wake }) = turn else { continue };
+                    let Some(EndOfTurn { read, own, wake }) = turn else { continue };
                     // A shim does not continue after an operation that it cannot simulate.
                     is_over = read >= self.lines_sent || (self.has_shim && own.is_some());
                     self.wake = wake;
                     if let Some(own) = own {
-                        self.keeps_time(node_info, &own, out);
+                        self.report_own_clock(node_info, &own, out);
                     }
                 }
                 _ => out.push(output),
@@ -168,7 +168,7 @@ impl Turns {
     }
 
     /// Checks whether a slow turn was spent sleeping rather than computing.
-    fn look_for_sleep(
+    fn detect_sleep(
         &mut self,
         process: &Process,
         node_info: &NodeInfo,
@@ -178,7 +178,7 @@ impl Turns {
         let took = poller::now().duration_since(begun);
         let Some((waited, used)) = &mut self.waited else {
             // Pin the process only now, so that several can start up in parallel.
-            affinity::join(process.group());
+            affinity::pin_process(process.group());
             self.waited = Some((Duration::ZERO, awake_time(process).unwrap_or_default()));
             return;
         };
@@ -192,12 +192,12 @@ impl Turns {
         let slept = waited.saturating_sub(awake.saturating_sub(*used));
         if slept > SLEPT_MAX && slept > *waited / 2 {
             let own = format!("it waited for {} {WHILE_HANDLING}", slept.as_millis());
-            self.keeps_time(node_info, &own, out);
+            self.report_own_clock(node_info, &own, out);
         }
     }
 
-    fn keeps_time(&mut self, node_info: &NodeInfo, own: &str, out: &mut Vec<Output>) {
-        if std::mem::replace(&mut self.has_own_time, true) {
+    fn report_own_clock(&mut self, node_info: &NodeInfo, own: &str, out: &mut Vec<Output>) {
+        if std::mem::replace(&mut self.has_reported_own_clock, true) {
             return;
         }
         let (what, help) = match self.has_shim {
@@ -221,11 +221,11 @@ impl Turns {
             let now = poller::now();
             let buffers =
                 &mut ReadBuffers { now, buffer: &mut self.buffer, outputs: &mut self.outputs };
-            if process.ended(buffers) {
+            if process.poll_exit(buffers) {
                 break;
             }
             if now.duration_since(begun) > END_MAX {
-                process.look(buffers);
+                process.run_periodic_checks(buffers);
                 break;
             }
             std::thread::sleep(pause);
@@ -233,7 +233,12 @@ impl Turns {
         process.collect(out);
     }
 
-    fn give_up(&mut self, process: &Process, node_info: &NodeInfo, out: &mut Vec<Output>) {
+    fn handle_turn_timeout(
+        &mut self,
+        process: &Process,
+        node_info: &NodeInfo,
+        out: &mut Vec<Output>,
+    ) {
         process.kill_group();
         if self.is_strict && !self.fails_on_hang {
             let seconds = TURN_MAX.as_secs();
@@ -241,7 +246,7 @@ impl Turns {
                 true => format!("it stayed in a busy loop or a blocking call for {seconds} s"),
                 false => format!("it was busy with a message for {seconds} s"),
             };
-            return self.keeps_time(node_info, &own, out);
+            return self.report_own_clock(node_info, &own, out);
         }
         let what = format!(
             "the node was killed: it was still busy with a message after {} s",
@@ -265,7 +270,7 @@ impl Turns {
 /// this thread has waited for a CPU, during which the process may already have finished.
 fn awake_time(process: &Process) -> Option<Duration> {
     let [computed, queued] = busy_time(process.group())?;
-    Some(computed + queued + own_queue_time())
+    Some(computed + queued + thread_run_queue_time())
 }
 
 /// Returns the timeout for one turn of a process.
@@ -283,7 +288,7 @@ impl Finding {
     /// Returns whether a stalled machine could have caused this finding. It looks the same as a
     /// program that sleeps, so only a second run can tell them apart.
     #[must_use]
-    pub fn may_be_a_stall(&self) -> bool {
+    pub fn may_be_caused_by_stall(&self) -> bool {
         self.code == OWN_TIME && self.what.ends_with(WHILE_HANDLING)
     }
 }

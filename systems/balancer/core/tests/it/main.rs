@@ -2,7 +2,7 @@
 
 use squall_balance::{Candidate, Picker, Policy, RetryBudget};
 
-fn shares(policy: Policy, loads: &[u64]) -> Vec<u64> {
+fn pick_counts(policy: Policy, loads: &[u64]) -> Vec<u64> {
     let servers: Vec<_> = (0..).zip(loads).map(|(id, &load)| Candidate { id, load }).collect();
     let (mut picker, mut shares) = (Picker::new(policy, 1), vec![0; loads.len()]);
     for chosen in (0..6_000).filter_map(|key| picker.pick(&servers, key)) {
@@ -14,17 +14,19 @@ fn shares(policy: Policy, loads: &[u64]) -> Vec<u64> {
 #[test]
 fn every_policy_spreads_requests_evenly_over_idle_servers() {
     for policy in [Policy::RoundRobin, Policy::LeastLoaded, Policy::TwoChoices, Policy::Hash] {
-        let even = shares(policy, &[0; 4]);
+        let even = pick_counts(policy, &[0; 4]);
         assert!(even.iter().all(|share| share.abs_diff(1_500) < 150), "{policy:?}: {even:?}");
-        assert_eq!(shares(policy, &[9]), [6_000]);
-        assert_eq!(shares(policy, &[]), []);
+        assert_eq!(pick_counts(policy, &[9]), [6_000]);
+        assert_eq!(pick_counts(policy, &[]), []);
     }
 }
 
 #[test]
 fn the_busiest_server_is_avoided() {
-    assert_eq!(shares(Policy::LeastLoaded, &[3, 1, 2]), [0, 6_000, 0]);
-    let [busiest, idlest, other] = shares(Policy::TwoChoices, &[3, 1, 2])[..] else { panic!() };
+    assert_eq!(pick_counts(Policy::LeastLoaded, &[3, 1, 2]), [0, 6_000, 0]);
+    let [busiest, idlest, other] = pick_counts(Policy::TwoChoices, &[3, 1, 2])[..] else {
+        panic!()
+    };
     assert!(busiest == 0 && idlest.abs_diff(2 * other) < 400, "{idlest} {other}");
 }
 

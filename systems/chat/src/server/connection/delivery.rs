@@ -7,54 +7,55 @@ use futures_util::SinkExt;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::{BATCH, Client, Done, Gone, RETRY_DELAY, WRITE_TIMEOUT};
+use super::{BATCH, Client, ConnectionResult, Disconnected, RETRY_DELAY, WRITE_TIMEOUT};
 use crate::LISTED_MAX;
 use crate::server::frames::{self, Dialect, PRIVATE};
-use crate::server::hub::{News, now_ms};
+use crate::server::hub::{PendingMessages, now_ms};
 
 impl Client {
     /// Sends the messages after each cursor, and any presence changes.
-    pub(super) async fn send_news(&mut self) -> Done {
+    pub(super) async fn send_updates(&mut self) -> ConnectionResult {
         for at in 0..self.subscriptions.len() {
             self.send_messages(at).await?;
             let seat = &mut self.subscriptions[at];
             let (room, deleted) =
                 (Arc::clone(&seat.feed.room), seat.feed.deleted_since(&mut seat.deletions));
-            for sequence in if self.way == Dialect::Third { deleted } else { Vec::new() } {
+            for sequence in if self.dialect == Dialect::Third { deleted } else { Vec::new() } {
                 let data = json!({ "room": &*room, "sequence": sequence });
-                self.say(&json!({ "type": "deleted", "data": data })).await?;
+                self.send_json(&json!({ "type": "deleted", "data": data })).await?;
             }
-            if self.subscriptions[at].feed.people().changes != self.subscriptions[at].people.changes
+            if self.subscriptions[at].feed.presence().version
+                != self.subscriptions[at].presence.version
             {
-                self.send_people(at).await?;
+                self.send_presence(at).await?;
             }
         }
         Ok(())
     }
 
-    pub(super) async fn send_people(&mut self, at: usize) -> Done {
+    pub(super) async fn send_presence(&mut self, at: usize) -> ConnectionResult {
         let seat = &mut self.subscriptions[at];
-        let people = seat.feed.people();
+        let people = seat.feed.presence();
         if seat.feed.room.starts_with(PRIVATE) {
-            seat.people = people;
+            seat.presence = people;
             return Ok(());
         }
-        let before = std::mem::replace(&mut seat.people, Arc::clone(&people));
-        for text in people.news(&seat.feed.room, &before, now_ms(), self.way) {
+        let before = std::mem::replace(&mut seat.presence, Arc::clone(&people));
+        for text in people.update_frames(&seat.feed.room, &before, now_ms(), self.dialect) {
             self.send(Message::Text(text)).await?;
         }
         Ok(())
     }
 
-    pub(super) async fn send_messages(&mut self, at: usize) -> Done {
+    pub(super) async fn send_messages(&mut self, at: usize) -> ConnectionResult {
         loop {
             let seat = &mut self.subscriptions[at];
-            match seat.feed.after(seat.cursor, BATCH) {
-                News::None => return Ok(()),
-                News::Frames(frames) => {
+            match seat.feed.messages_after(seat.cursor, BATCH) {
+                PendingMessages::None => return Ok(()),
+                PendingMessages::Frames(frames) => {
                     let last = frames.last().map_or(seat.cursor, |frame| frame.message.sequence);
                     seat.cursor = last;
-                    let way = self.way;
+                    let way = self.dialect;
                     let write = async {
                         for frame in frames {
                             self.socket.feed(Message::Text(frame.text(way))).await?;
@@ -62,32 +63,32 @@ impl Client {
                         self.socket.flush().await
                     };
                     if !matches!(timeout(WRITE_TIMEOUT, write).await, Ok(Ok(()))) {
-                        return Err(Gone);
+                        return Err(Disconnected);
                     }
                 }
-                News::Older => self.catch_up(at).await?,
+                PendingMessages::Older => self.catch_up(at).await?,
             }
         }
     }
 
     /// Sends messages that are no longer cached. Notifies the client if it lagged so far that some
     /// were evicted.
-    pub(super) async fn catch_up(&mut self, at: usize) -> Done {
+    pub(super) async fn catch_up(&mut self, at: usize) -> ConnectionResult {
         let (room, cursor) =
             (Arc::clone(&self.subscriptions[at].feed.room), self.subscriptions[at].cursor);
-        let Ok(part) = self.hub.part(&room, Some(cursor), LISTED_MAX).await else {
+        let Ok(part) = self.hub.read_page(&room, Some(cursor), LISTED_MAX).await else {
             sleep(RETRY_DELAY).await;
             return Ok(());
         };
-        if cursor + 1 < part.oldest && self.way == Dialect::Third {
+        if cursor + 1 < part.oldest && self.dialect == Dialect::Third {
             let lagged = json!({ "type": "lagged", "data": {
                 "room": &*room, "from": cursor + 1, "oldest": part.oldest,
             }});
-            self.say(&lagged).await?;
+            self.send_json(&lagged).await?;
         }
         let last = part.messages.last().map_or(part.last, |message| message.sequence);
         for message in part.messages {
-            let text = frames::Frame::new(&room, message).text(self.way);
+            let text = frames::Frame::new(&room, message).text(self.dialect);
             self.send(Message::Text(text)).await?;
         }
         self.subscriptions[at].cursor = last;

@@ -4,41 +4,47 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::{Client, Done, NEWEST, ROOMS_MAX, Subscription};
+use super::{Client, ConnectionResult, NEWEST, ROOMS_MAX, Subscription};
 use crate::server::frames::{self, ANONYMOUS, Dialect, GUEST, LOBBY, PRIVATE, Request};
 use crate::server::tokens;
 
 impl Client {
     /// Claims a name for the client and subscribes it to its private messages after `last`.
-    pub(super) async fn greet(&mut self, user: String, token: String, last: Option<u64>) -> Done {
+    pub(super) async fn handle_hello(
+        &mut self,
+        user: String,
+        token: String,
+        last: Option<u64>,
+    ) -> ConnectionResult {
         let is_signed_in = self.signed_in.is_some();
         if is_signed_in && *self.user != *user {
             return self.refuse("Your name is set by your token", "forbidden").await;
         }
-        if *self.user == *user && self.way != Dialect::Third {
+        if *self.user == *user && self.dialect != Dialect::Third {
             return Ok(());
         }
         // Some existing names predate the current naming rules.
-        let is_owned = self.way == Dialect::Third || !token.is_empty();
+        let is_owned = self.dialect == Dialect::Third || !token.is_empty();
         let name = user.trim().to_owned();
-        let unfit = frames::name(&name, is_owned).err();
-        let Ok(token) = (if token.is_empty() { tokens::random::<16>() } else { Ok(token) }) else {
+        let unfit = frames::validate_name(&name, is_owned).err();
+        let Ok(token) = (if token.is_empty() { tokens::random_token::<16>() } else { Ok(token) })
+        else {
             return self.refuse("The server cannot generate a token", "unavailable").await;
         };
         let is_return = unfit.is_some() || name.starts_with(GUEST) && *self.user != *name;
         let own = format!("{PRIVATE}{name}");
         let claim = async {
-            let part = self.hub.part(&own, None, 0).await?;
+            let part = self.hub.read_page(&own, None, 0).await?;
             let owner = (&*name, is_owned.then_some(&*token));
-            match tokens::claim(&self.hub, owner, is_return, part.edition).await {
+            match tokens::claim_name(&self.hub, owner, is_return, part.edition).await {
                 // A signed token outranks the name's own. The claim only registers the name.
-                Err(refusal) if !(is_signed_in && refusal.is_of_the_state()) => Err(refusal),
+                Err(refusal) if !(is_signed_in && refusal.is_state_error()) => Err(refusal),
                 _ => Ok(part.last),
             }
         };
         let newest = match claim.await {
             Ok(newest) => Ok(newest),
-            Err(refusal) if refusal.is_of_the_state() => {
+            Err(refusal) if refusal.is_state_error() => {
                 let (why, code) = unfit.map_or((&*refusal.text, "auth"), |why| (why, "bad_name"));
                 return self.refuse(why, code).await;
             }
@@ -48,7 +54,7 @@ impl Client {
             Ok(newest) => newest,
             Err(refusal) => {
                 let token = if is_owned { token } else { String::new() };
-                return self.postpone(Request::Hello { user, token, last }, &refusal).await;
+                return self.defer(Request::Hello { user, token, last }, &refusal).await;
             }
         };
         let has_last = last.is_some();
@@ -60,16 +66,16 @@ impl Client {
             self.leave(seat).await;
         }
         self.user = name.into();
-        if self.way == Dialect::Third {
+        if self.dialect == Dialect::Third {
             let connected = json!({ "type": "connected", "data": {
                 "user": self.user, "token": token, "servers": self.hub.servers(), "last_seq": last,
             }});
-            self.say(&connected).await?;
+            self.send_json(&connected).await?;
         }
         for seat in subscriptions.into_iter().filter(|seat| !seat.feed.room.starts_with(PRIVATE)) {
             self.subscribe(&seat.feed.room, seat.cursor).await;
         }
-        match self.seat(&own) {
+        match self.subscription_index(&own) {
             None => self.subscribe(&own, last).await,
             Some(at) if has_last => {
                 self.subscriptions[at].cursor = last;
@@ -81,31 +87,31 @@ impl Client {
     }
 
     /// Joins the lobby on behalf of a single-room client that posts without having joined.
-    pub(super) async fn join_unasked(&mut self) -> Done {
+    pub(super) async fn auto_join_lobby(&mut self) -> ConnectionResult {
         if self.user.starts_with(GUEST) && self.signed_in.is_none() {
-            self.greet(ANONYMOUS.to_owned(), String::new(), None).await?;
+            self.handle_hello(ANONYMOUS.to_owned(), String::new(), None).await?;
         }
         self.join(LOBBY).await
     }
 
-    pub(super) async fn join(&mut self, room: &str) -> Done {
-        let is_there = self.seat(room).is_some();
+    pub(super) async fn join(&mut self, room: &str) -> ConnectionResult {
+        let is_there = self.subscription_index(room).is_some();
         if !is_there && self.subscriptions.len() >= ROOMS_MAX {
             return self.refuse("Too many rooms", "too_many").await;
         }
-        let part = match self.hub.part(room, None, NEWEST).await {
+        let part = match self.hub.read_page(room, None, NEWEST).await {
             Ok(part) => part,
             Err(refusal) => {
-                return self.postpone(Request::Join { room: room.to_owned() }, &refusal).await;
+                return self.defer(Request::Join { room: room.to_owned() }, &refusal).await;
             }
         };
-        if self.way == Dialect::Second {
+        if self.dialect == Dialect::Second {
             let subscribed = json!({ "type": "subscribed", "room": room, "sequence": part.last });
-            self.say(&subscribed).await?;
+            self.send_json(&subscribed).await?;
         }
-        if self.way == Dialect::Third {
-            let messages = frames::fitting(&part.messages, true);
-            self.say(&frames::history(room, messages, self.way)).await?;
+        if self.dialect == Dialect::Third {
+            let messages = frames::truncate_to_frame(&part.messages, true);
+            self.send_json(&frames::history_frame(room, messages, self.dialect)).await?;
         }
         if !is_there {
             self.subscribe(room, part.last).await;
@@ -114,30 +120,28 @@ impl Client {
     }
 
     /// Resumes a room after message `last`, possibly on a different member than before.
-    pub(super) async fn resume(&mut self, room: &str, last: u64) -> Done {
-        let part = match self.hub.part(room, Some(last), 1).await {
+    pub(super) async fn resume(&mut self, room: &str, last: u64) -> ConnectionResult {
+        let part = match self.hub.read_page(room, Some(last), 1).await {
             Ok(part) => part,
             Err(refusal) => {
-                return self
-                    .postpone(Request::Resume { room: room.to_owned(), last }, &refusal)
-                    .await;
+                return self.defer(Request::Resume { room: room.to_owned(), last }, &refusal).await;
             }
         };
         let mut cursor = last.min(part.last);
         if cursor + 1 < part.oldest {
             let text = "Older messages are no longer available";
-            let mut error = frames::error(text, "history_truncated", "", self.way);
+            let mut error = frames::error_frame(text, "history_truncated", "", self.dialect);
             error["data"]["room"] = room.into();
             error["data"]["from"] = (cursor + 1).into();
             error["data"]["oldest"] = part.oldest.into();
-            self.say(&error).await?;
+            self.send_json(&error).await?;
             cursor = part.oldest - 1;
         }
         let resumed = json!({ "type": "resumed", "data": {
             "room": room, "from": cursor + 1, "to": part.last,
         }});
-        self.say(&resumed).await?;
-        match self.seat(room) {
+        self.send_json(&resumed).await?;
+        match self.subscription_index(room) {
             Some(at) => self.subscriptions[at].cursor = cursor,
             None => self.subscribe(room, cursor).await,
         }
@@ -146,12 +150,12 @@ impl Client {
     }
 
     pub(super) async fn subscribe(&mut self, room: &str, cursor: u64) {
-        let (feed, is_new) = self.hub.enter(room, &self.update_notify, &self.user);
+        let (feed, is_new) = self.hub.subscribe(room, &self.update_notify, &self.user);
         self.subscriptions.push(Subscription {
             deletions: 0,
             feed,
             cursor,
-            people: Arc::default(),
+            presence: Arc::default(),
             typing: None,
         });
         if is_new {
@@ -161,7 +165,7 @@ impl Client {
     }
 
     pub(super) async fn leave(&mut self, seat: &Subscription) {
-        if self.hub.leave(&seat.feed, &self.update_notify) {
+        if self.hub.unsubscribe(&seat.feed, &self.update_notify) {
             self.hub.report_presence(&seat.feed.room, &self.user).await;
         }
     }

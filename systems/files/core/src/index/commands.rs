@@ -9,13 +9,13 @@ use super::{
 };
 use crate::{Blob, ExtentId, Layout, WriteId};
 
-type Done = Result<(), Rejection>;
+type CommandResult = Result<(), Rejection>;
 
 pub(super) fn text_bytes(path: &str, headers: &[(String, String)]) -> usize {
     path.len() + headers.iter().map(|(name, value)| 48 + name.len() + value.len()).sum::<usize>()
 }
 
-pub(super) fn extents_of(blobs: &[Blob]) -> impl Iterator<Item = ExtentId> {
+pub(super) fn blob_extents(blobs: &[Blob]) -> impl Iterator<Item = ExtentId> {
     blobs.iter().flat_map(|blob| blob.extents(0..u64::MAX)).map(|(extent, _)| extent)
 }
 
@@ -46,26 +46,28 @@ impl Index {
                 old.iter().for_each(|(_, old)| self.remove_extents(old));
             }
             Command::Complete(upload, parts, object, condition) => {
-                self.complete(upload, parts, object, condition)?;
+                self.complete_upload(upload, parts, object, condition)?;
             }
-            Command::Abort(upload) => self.abort(upload)?,
+            Command::Abort(upload) => self.abort_upload(upload)?,
             Command::BeginEpoch(member) => {
                 self.writers.insert(*member, Writer { epoch: self.applied, ..Writer::default() });
                 return Ok(Response::Number(self.applied));
             }
-            Command::Close(member, report) => self.close(*member, report)?,
-            Command::Replace(extent, version, layout) => self.replace(*extent, *version, layout)?,
+            Command::Close(member, report) => self.close_writes(*member, report)?,
+            Command::Replace(extent, version, layout) => {
+                self.replace_layout(*extent, *version, layout)?;
+            }
         }
         Ok(Response::Done)
     }
 
     /// Checks that the bucket of a path, or the bucket with this name, exists.
-    pub(super) fn check_bucket(&self, path: &str) -> Done {
+    pub(super) fn check_bucket(&self, path: &str) -> CommandResult {
         let name = path.split('/').next().unwrap_or_default();
         self.buckets.get(name).map(drop).ok_or(Rejection::NoSuchBucket)
     }
 
-    fn create_bucket(&mut self, name: &str, time_ms: u64) -> Done {
+    fn create_bucket(&mut self, name: &str, time_ms: u64) -> CommandResult {
         if self.buckets.get(name).is_some() {
             return Err(Rejection::BucketExists);
         } else if self.buckets.len() >= BUCKETS_MAX {
@@ -75,7 +77,7 @@ impl Index {
         Ok(())
     }
 
-    fn delete_bucket(&mut self, name: &str) -> Done {
+    fn delete_bucket(&mut self, name: &str) -> CommandResult {
         self.check_bucket(name)?;
         let prefix = format!("{name}/");
         let file = self.objects.range_from(prefix.as_str()).next().map(|(path, _)| &**path);
@@ -95,7 +97,7 @@ impl Index {
         new.token.is_some() && old == Some((&new.token, &new.etag))
     }
 
-    fn check(&self, path: &str, condition: &Condition) -> Done {
+    fn check_condition(&self, path: &str, condition: &Condition) -> CommandResult {
         match (condition, self.objects.get(path)) {
             (Condition::None, _) | (Condition::Absent, None) => Ok(()),
             (Condition::Matches(_), None) => Err(Rejection::NoSuchKey),
@@ -106,31 +108,31 @@ impl Index {
         }
     }
 
-    fn put(&mut self, path: &str, content: &Content, condition: &Condition) -> Done {
+    fn put(&mut self, path: &str, content: &Content, condition: &Condition) -> CommandResult {
         self.check_bucket(path)?;
         if !self.is_retry(path, &content.0) {
-            self.check(path, condition)?;
+            self.check_condition(path, condition)?;
             self.add_extents(content)?;
-            self.set(path, Some(content.0.clone()));
+            self.set_object(path, Some(content.0.clone()));
         }
         Ok(())
     }
 
-    fn delete(&mut self, bucket: &str, keys: &[String], condition: &Condition) -> Done {
+    fn delete(&mut self, bucket: &str, keys: &[String], condition: &Condition) -> CommandResult {
         self.check_bucket(bucket)?;
         let paths = || keys.iter().map(|key| format!("{bucket}/{key}"));
-        paths().try_for_each(|path| self.check(&path, condition))?;
-        paths().for_each(|path| self.set(&path, None));
+        paths().try_for_each(|path| self.check_condition(&path, condition))?;
+        paths().for_each(|path| self.set_object(&path, None));
         Ok(())
     }
 
-    fn complete(
+    fn complete_upload(
         &mut self,
         upload: &(String, u64),
         parts: &[(u16, String)],
         new: &Object,
         condition: &Condition,
-    ) -> Done {
+    ) -> CommandResult {
         let (path, id) = upload;
         let Some((_, begun)) = self.uploads.get(upload) else {
             return self.is_retry(path, new).then_some(()).ok_or(Rejection::NoSuchUpload);
@@ -146,15 +148,15 @@ impl Index {
             }
             object.blobs.extend(&part.blobs);
         }
-        self.check(path, condition)?;
+        self.check_condition(path, condition)?;
         for (number, _) in parts {
             self.parts.remove(&(*id, *number));
         }
-        self.set(path, Some(object));
-        self.abort(upload)
+        self.set_object(path, Some(object));
+        self.abort_upload(upload)
     }
 
-    fn abort(&mut self, upload: &(String, u64)) -> Done {
+    fn abort_upload(&mut self, upload: &(String, u64)) -> CommandResult {
         let ((path, id), begun) = self.uploads.remove(upload).ok_or(Rejection::NoSuchUpload)?;
         self.text_bytes -= text_bytes(&path, &begun.headers);
         let parts = self.parts.range_from(&(id, 0)).take_while(|(key, _)| key.0 == id);
@@ -165,7 +167,7 @@ impl Index {
         Ok(())
     }
 
-    fn close(&mut self, member: u8, report: &Writer) -> Done {
+    fn close_writes(&mut self, member: u8, report: &Writer) -> CommandResult {
         let writer = self.writers.get_mut(&member).filter(|writer| writer.epoch == report.epoch);
         let writer = writer.ok_or(Rejection::Closed)?;
         // Reports may arrive out of order, and a write must never open again.
@@ -177,7 +179,12 @@ impl Index {
         Ok(())
     }
 
-    fn replace(&mut self, extent: ExtentId, version: WriteId, new: &Layout) -> Done {
+    fn replace_layout(
+        &mut self,
+        extent: ExtentId,
+        version: WriteId,
+        new: &Layout,
+    ) -> CommandResult {
         if self.is_closed(new.version) {
             return Err(Rejection::Closed);
         }
@@ -186,24 +193,24 @@ impl Index {
         Ok(())
     }
 
-    fn add_extents(&mut self, Content(object, layouts): &Content) -> Done {
+    fn add_extents(&mut self, Content(object, layouts): &Content) -> CommandResult {
         if layouts.iter().any(|layout| self.is_closed(layout.version)) {
             return Err(Rejection::Closed);
         }
-        for (extent, layout) in extents_of(&object.blobs).zip(layouts) {
+        for (extent, layout) in blob_extents(&object.blobs).zip(layouts) {
             self.extents.insert(extent, layout.clone());
         }
         Ok(())
     }
 
     fn remove_extents(&mut self, object: &Object) {
-        for extent in extents_of(&object.blobs) {
+        for extent in blob_extents(&object.blobs) {
             self.extents.remove(&extent);
         }
     }
 
     /// Sets or removes a file, and frees the extents of the one that it replaces.
-    pub(super) fn set(&mut self, path: &str, new: Option<Object>) {
+    pub(super) fn set_object(&mut self, path: &str, new: Option<Object>) {
         let old = match new {
             Some(new) => {
                 self.text_bytes += text_bytes(path, &new.headers);

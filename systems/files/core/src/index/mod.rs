@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use squall_node::{Form, Refusal, View, Wire, WireError, code, mix};
-use squall_replica::{Applied, Ask, Service, Source, State, Table};
+use squall_replica::{ApplyContext, Service, SnapshotSource, State, StateOperation, Table};
 
 pub use self::settings::{SETTINGS_LEVEL, Setting};
 pub use self::types::{
@@ -66,15 +66,15 @@ impl Index {
 
 impl State for Index {
     type Command = Command;
-    type Answer = Exchange;
+    type Answer = IndexMessage;
     type Query = Query;
     type View = Self;
 
     const IS_COMPARABLE: bool = true;
 
-    fn apply(&mut self, at: Applied, command: &Command) -> Result<Exchange, Refusal> {
+    fn apply(&mut self, at: ApplyContext, command: &Command) -> Result<IndexMessage, Refusal> {
         self.applied = at.index.0;
-        Ok(Exchange::Response(self.execute(command).unwrap_or_else(Response::Rejected)))
+        Ok(IndexMessage::Response(self.execute(command).unwrap_or_else(Response::Rejected)))
     }
 
     fn bytes(&self) -> usize {
@@ -91,8 +91,8 @@ impl State for Index {
         self.clone()
     }
 
-    fn query(view: &Self, query: &Query) -> Result<Exchange, Refusal> {
-        Ok(Exchange::Response(view.answer(query).unwrap_or_else(Response::Rejected)))
+    fn query(view: &Self, query: &Query) -> Result<IndexMessage, Refusal> {
+        Ok(IndexMessage::Response(view.execute_query(query).unwrap_or_else(Response::Rejected)))
     }
 
     fn snapshot(view: &Self, sink: &mut dyn FnMut(&[u8])) {
@@ -102,7 +102,7 @@ impl State for Index {
         }
     }
 
-    fn restore(from: &mut Source<'_>) -> Result<Self, WireError> {
+    fn restore(from: &mut SnapshotSource<'_>) -> Result<Self, WireError> {
         let mut index = Self::default();
         while index.read_row(from)? {}
         Ok(index)
@@ -115,7 +115,7 @@ impl State for Index {
     fn restore_from(
         state: &mut Self,
         _: u64,
-        from: &mut Source<'_>,
+        from: &mut SnapshotSource<'_>,
     ) -> Result<Option<u64>, WireError> {
         Ok(state.read_row(from)?.then_some(1))
     }
@@ -127,7 +127,7 @@ impl State for Index {
 
 /// A message between a member's store and the index.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Exchange {
+pub enum IndexMessage {
     /// A command or a query.
     Request(Request),
     /// Its result.
@@ -156,35 +156,37 @@ macro_rules! wire {
     };
 }
 
-wire!(Exchange, "index");
+wire!(IndexMessage, "index");
 wire!(Command, "file");
 
 /// The service that replicates an [`Index`].
 #[derive(Debug)]
-pub struct Files;
+pub struct IndexService;
 
-impl Service for Files {
-    type Message = Exchange;
+impl Service for IndexService {
+    type Message = IndexMessage;
     type State = Index;
 
     fn initial() -> Index {
         Index::default()
     }
 
-    fn ask(request: &Exchange) -> Result<Ask<Index>, Refusal> {
+    fn ask(request: &IndexMessage) -> Result<StateOperation<Index>, Refusal> {
         match request {
-            Exchange::Request(Request::Change(command)) => Ok(Ask::Change(command.clone())),
-            Exchange::Request(Request::Read(query)) => Ok(Ask::Read(query.clone())),
-            Exchange::Response(_) => {
+            IndexMessage::Request(Request::Change(command)) => {
+                Ok(StateOperation::Change(command.clone()))
+            }
+            IndexMessage::Request(Request::Read(query)) => Ok(StateOperation::Read(query.clone())),
+            IndexMessage::Response(_) => {
                 Err(Refusal { code: code::MALFORMED_REQUEST, text: "expected a request".into() })
             }
         }
     }
 
-    fn may_free_space(request: &Exchange) -> bool {
+    fn may_free_space(request: &IndexMessage) -> bool {
         !matches!(
             request,
-            Exchange::Request(Request::Change(
+            IndexMessage::Request(Request::Change(
                 Command::CreateBucket(..)
                     | Command::Put(..)
                     | Command::PutPart(..)
@@ -193,7 +195,12 @@ impl Service for Files {
         )
     }
 
-    fn answer(answer: Exchange) -> Exchange {
+    fn answer(answer: IndexMessage) -> IndexMessage {
         answer
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{IndexMessage as Exchange, IndexService as Files};

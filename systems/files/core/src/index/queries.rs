@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::commands::extents_of;
+use super::commands::blob_extents;
 use super::settings::is_setting;
 use super::{Entry, Index, Listing, Object, PAGE_MAX, Query, Rejection, Response};
 use crate::{ExtentId, Layout, ShardName};
@@ -12,7 +12,7 @@ use crate::{ExtentId, Layout, ShardName};
 const FIRST_LAYOUTS: usize = 8;
 
 /// Returns the first string after all those that start with `prefix`, which contains a slash.
-fn successor(prefix: &str) -> String {
+fn prefix_successor(prefix: &str) -> String {
     let mut text = prefix.trim_end_matches(char::MAX).to_owned();
     let next = text.pop().and_then(|last| (last..=char::MAX).nth(1));
     text.extend(next);
@@ -20,7 +20,7 @@ fn successor(prefix: &str) -> String {
 }
 
 impl Index {
-    pub(crate) fn answer(&self, query: &Query) -> Result<Response, Rejection> {
+    pub(crate) fn execute_query(&self, query: &Query) -> Result<Response, Rejection> {
         Ok(match query {
             Query::Buckets => {
                 let entry = |(key, time_ms): &(String, u64)| Entry {
@@ -34,10 +34,10 @@ impl Index {
             Query::Object(path) => {
                 self.check_bucket(path)?;
                 let (_, object) = self.objects.get(path.as_str()).ok_or(Rejection::NoSuchKey)?;
-                let layouts = self.layouts(extents_of(&object.blobs).take(FIRST_LAYOUTS));
+                let layouts = self.layouts(blob_extents(&object.blobs).take(FIRST_LAYOUTS));
                 Response::Object(Object::clone(object), layouts)
             }
-            Query::List(listing) => self.page(listing, false, &|start| {
+            Query::List(listing) => self.list_page(listing, false, &|start| {
                 Box::new(self.objects.range_from(start.as_str()).map(|(path, file)| Entry {
                     key: path.to_string(),
                     is_prefix: false,
@@ -46,7 +46,7 @@ impl Index {
                     time_ms: file.modified_ms,
                 }))
             })?,
-            Query::Uploads(listing, after) => self.page(listing, true, &|start| {
+            Query::Uploads(listing, after) => self.list_page(listing, true, &|start| {
                 let last = format!("{}/{}", listing.bucket, listing.after);
                 let start = (start, 0).max((last, after.saturating_add(1)));
                 Box::new(self.uploads.range_from(&start).map(|((path, id), upload)| Entry {
@@ -90,12 +90,12 @@ impl Index {
     }
 
     /// Returns the layouts of all extents of a file, in order.
-    pub(crate) fn layouts_of(&self, object: &Object) -> Vec<(ExtentId, Layout)> {
-        self.layouts(extents_of(&object.blobs))
+    pub(crate) fn object_layouts(&self, object: &Object) -> Vec<(ExtentId, Layout)> {
+        self.layouts(blob_extents(&object.blobs))
     }
 
     /// Returns the paths of the files and multipart uploads that contain any of these extents.
-    pub(crate) fn paths_of(&self, extents: &BTreeSet<ExtentId>) -> Vec<String> {
+    pub(crate) fn paths_containing(&self, extents: &BTreeSet<ExtentId>) -> Vec<String> {
         if extents.is_empty() {
             return Vec::new();
         }
@@ -121,7 +121,7 @@ impl Index {
 
     /// Lists the rows that `from` returns, whose keys are paths from a given one on. With
     /// `repeats_key`, the listing's last key may occur again.
-    fn page<'i>(
+    fn list_page<'i>(
         &self,
         listing: &Listing,
         repeats_key: bool,
@@ -135,7 +135,7 @@ impl Index {
             let group = entry.key[scope.len()..].find(delimiter).filter(|_| !delimiter.is_empty());
             if let Some(at) = group {
                 entry.key.truncate(scope.len() + at + delimiter.len());
-                rows = from(successor(&entry.key));
+                rows = from(prefix_successor(&entry.key));
                 entry = Entry { key: entry.key, is_prefix: true, ..Entry::default() };
             }
             entry.key.drain(..key_start);

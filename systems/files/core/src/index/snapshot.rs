@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use squall_node::WireError;
 use squall_node::binary::put_bytes;
-use squall_replica::{Source, Table};
+use squall_replica::{SnapshotSource, Table};
 
 use super::commands::text_bytes;
 use super::{Index, MultipartUpload, Object, Writer};
@@ -26,8 +26,8 @@ enum Row {
     Setting(String, String),
 }
 
-fn row<K, V>(table: &Table<K, V>, at: u64, make: fn(&K, &V) -> Row) -> Option<(Row, u64)> {
-    table.at(at).map(|((key, value), next)| (make(key, value), next))
+fn row_at<K, V>(table: &Table<K, V>, at: u64, make: fn(&K, &V) -> Row) -> Option<(Row, u64)> {
+    table.entry_at(at).map(|((key, value), next)| (make(key, value), next))
 }
 
 impl Index {
@@ -35,17 +35,17 @@ impl Index {
     pub(super) fn write_row(&self, cursor: u64, sink: &mut dyn FnMut(&[u8])) -> Option<u64> {
         let (table, at) = (cursor >> TABLE_SHIFT, cursor & ((1 << TABLE_SHIFT) - 1));
         let found = match table {
-            0 => row(&self.buckets, at, |name, time_ms| Row::Bucket(name.clone(), *time_ms)),
-            1 => {
-                row(&self.objects, at, |path, it| Row::Object(path.to_string(), Object::clone(it)))
-            }
-            2 => row(&self.uploads, at, |key, it| {
+            0 => row_at(&self.buckets, at, |name, time_ms| Row::Bucket(name.clone(), *time_ms)),
+            1 => row_at(&self.objects, at, |path, it| {
+                Row::Object(path.to_string(), Object::clone(it))
+            }),
+            2 => row_at(&self.uploads, at, |key, it| {
                 Row::Upload(key.clone(), MultipartUpload::clone(it))
             }),
-            3 => row(&self.parts, at, |key, part| Row::Part(*key, Object::clone(part))),
-            4 => row(&self.extents, at, |id, layout| Row::Extent(*id, layout.clone())),
-            5 => row(&self.writers, at, |member, writer| Row::Writer(*member, writer.clone())),
-            6 => row(&self.settings, at, |path, it| Row::Setting(path.clone(), (**it).into())),
+            3 => row_at(&self.parts, at, |key, part| Row::Part(*key, Object::clone(part))),
+            4 => row_at(&self.extents, at, |id, layout| Row::Extent(*id, layout.clone())),
+            5 => row_at(&self.writers, at, |member, writer| Row::Writer(*member, writer.clone())),
+            6 => row_at(&self.settings, at, |path, it| Row::Setting(path.clone(), (**it).into())),
             _ => Some((Row::End(self.applied), 0)),
         };
         let Some((row, next)) = found else { return Some((table + 1) << TABLE_SHIFT) };
@@ -56,10 +56,10 @@ impl Index {
     }
 
     /// Reads one row, and returns whether more follow.
-    pub(super) fn read_row(&mut self, from: &mut Source<'_>) -> Result<bool, WireError> {
+    pub(super) fn read_row(&mut self, from: &mut SnapshotSource<'_>) -> Result<bool, WireError> {
         match decode(&mut &from.bytes()?[..])? {
             Row::Bucket(name, time_ms) => drop(self.buckets.insert(name, time_ms)),
-            Row::Object(path, object) => self.set(&path, Some(object)),
+            Row::Object(path, object) => self.set_object(&path, Some(object)),
             Row::Upload(key, upload) => {
                 self.text_bytes += text_bytes(&key.0, &upload.headers);
                 self.uploads.insert(key, Arc::new(upload));

@@ -12,7 +12,7 @@ use futures_util::stream::FuturesOrdered;
 
 use super::{Error, Store};
 use crate::index::{Object, Query, Response};
-use crate::{ExtentId, Layout, ShardError, ShardName, ShardRequest, code};
+use crate::{ExtentId, Layout, ShardError, ShardName, ShardRequest, erasure};
 
 /// Maximum number of a download's extents that are being read at once.
 const WINDOW: usize = 3;
@@ -41,7 +41,7 @@ impl fmt::Debug for Download {
     }
 }
 
-fn replaced() -> Error {
+fn file_replaced_error() -> Error {
     Error::Unavailable("the file was replaced during the read".to_owned())
 }
 
@@ -75,13 +75,14 @@ impl Download {
                 if !self.layouts.contains_key(&extent) {
                     let later = self.unread.iter().map(|(extent, _)| *extent).take(LAYOUTS_MAX - 1);
                     let wanted = [extent].into_iter().chain(later).collect();
-                    self.layouts = self.store.layouts(wanted).await?.into_iter().collect();
+                    self.layouts = self.store.fetch_layouts(wanted).await?.into_iter().collect();
                 }
                 let (store, layout) = (Arc::clone(&self.store), self.layouts.remove(&extent));
-                let layout = layout.ok_or_else(replaced)?;
+                let layout = layout.ok_or_else(file_replaced_error)?;
                 self.requested.push_back((extent, range.clone(), layout.clone()));
-                self.reading
-                    .push_back(Box::pin(async move { store.read(extent, layout, range).await }));
+                self.reading.push_back(Box::pin(async move {
+                    store.read_extent(extent, layout, range).await
+                }));
             }
             self.ready.extend(self.reading.next().await.transpose()?.unwrap_or_default());
             self.window = WINDOW.min(self.window + 1);
@@ -126,7 +127,7 @@ impl Store {
         Download { store, unread, layouts, requested, window, reading, ready }
     }
 
-    pub(super) async fn layouts(
+    pub(super) async fn fetch_layouts(
         &self,
         extents: Vec<ExtentId>,
     ) -> Result<Vec<(ExtentId, Layout)>, Error> {
@@ -137,18 +138,19 @@ impl Store {
     }
 
     /// Reads a range of an extent. Its shards may be gone because it has a new layout.
-    async fn read(
+    async fn read_extent(
         &self,
         extent: ExtentId,
         mut layout: Layout,
         range: Range<usize>,
     ) -> Result<Vec<Bytes>, Error> {
         loop {
-            let error = match self.read_layout(extent, &layout, range.clone()).await {
+            let error = match self.read_with_layout(extent, &layout, range.clone()).await {
                 Ok(pieces) => return Ok(pieces),
                 Err(error) => error,
             };
-            let (_, current) = self.layouts(vec![extent]).await?.pop().ok_or_else(replaced)?;
+            let (_, current) =
+                self.fetch_layouts(vec![extent]).await?.pop().ok_or_else(file_replaced_error)?;
             if current == layout {
                 return Err(error);
             }
@@ -157,19 +159,19 @@ impl Store {
     }
 
     /// Returns a shard's payload, if its checksum is right.
-    pub(super) async fn get(&self, member: u8, name: ShardName) -> Result<Bytes, ShardError> {
-        let shard = self.shard(member, ShardRequest::Get(name), Bytes::new()).await?;
-        code::unseal(name, &shard).ok_or(ShardError::Missing)
+    pub(super) async fn get_shard(&self, member: u8, name: ShardName) -> Result<Bytes, ShardError> {
+        let shard = self.call_shard(member, ShardRequest::Get(name), Bytes::new()).await?;
+        erasure::unseal(name, &shard).ok_or(ShardError::Missing)
     }
 
-    pub(super) async fn read_layout(
+    pub(super) async fn read_with_layout(
         &self,
         extent: ExtentId,
         layout: &Layout,
         range: Range<usize>,
     ) -> Result<Vec<Bytes>, Error> {
         let (length, data) =
-            (code::payload_bytes(layout.size as usize, layout.data), usize::from(layout.data));
+            (erasure::payload_bytes(layout.size as usize, layout.data), usize::from(layout.data));
         let wanted = range.start / length..range.end.div_ceil(length);
         let mut untried: Vec<_> = layout.shards(extent).enumerate().collect();
         untried.sort_by_key(|(at, (member, _))| {
@@ -178,7 +180,7 @@ impl Store {
         let (mut shards, mut count, mut missing) = (BTreeMap::new(), wanted.len(), 0);
         while !wanted.clone().all(|at| shards.contains_key(&at)) {
             if shards.len() >= data {
-                code::restore(layout, &mut shards).ok_or(Error::Damaged)?;
+                erasure::reconstruct_shards(layout, &mut shards).ok_or(Error::Damaged)?;
                 break;
             } else if untried.len() < count {
                 let why = "too few members with shards of this file can be reached";
@@ -192,7 +194,7 @@ impl Store {
             let (mut positions, mut gets) = (Vec::new(), Vec::new());
             for (at, (member, name)) in untried.drain(..count) {
                 positions.push(at);
-                gets.push(self.get(member, name));
+                gets.push(self.get_shard(member, name));
             }
             for (at, result) in positions.into_iter().zip(join_all(gets).await) {
                 missing += u8::from(result == Err(ShardError::Missing));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use squall_node::{Duration, Instant};
 
-use super::upkeep::{Pace, VISIT_BYTES};
+use super::maintenance::{RateLimiter, VISIT_BYTES};
 use super::{Error, Store};
 use crate::index::{PAGE_MAX, Query, Response};
 use crate::{ShardName, ShardRequest};
@@ -13,11 +13,11 @@ use crate::{ShardName, ShardRequest};
 impl Store {
     /// Removes the shards that have been garbage for long enough. `seen` has the time at which each
     /// of the others was first found.
-    pub(super) async fn collect(
+    pub(super) async fn collect_garbage(
         &self,
         seen: &mut BTreeMap<ShardName, Instant>,
         is_thorough: bool,
-        pace: &Pace<'_>,
+        pace: &RateLimiter<'_>,
     ) -> Result<(), Error> {
         let (me, mut group, mut kept) = (self.config.me, 0, BTreeMap::new());
         let grace =
@@ -30,7 +30,7 @@ impl Store {
                     return Err(Error::unexpected());
                 };
                 pace.charge(VISIT_BYTES * page.len() as u64);
-                pace.pay().await;
+                pace.throttle().await;
                 let since = |name: &ShardName| seen.get(name).copied();
                 let is_due = |name: &ShardName| {
                     since(name).map_or(Duration(0), |since| self.host.now().since(since)) >= grace
@@ -40,7 +40,10 @@ impl Store {
                     if !may_remove || !is_due(&name) {
                         let since = since(&name).unwrap_or_else(|| self.host.now());
                         kept.insert(name, since);
-                    } else if self.shard(me, ShardRequest::Remove(name), Bytes::new()).await.is_ok()
+                    } else if self
+                        .call_shard(me, ShardRequest::Remove(name), Bytes::new())
+                        .await
+                        .is_ok()
                     {
                         self.state().health.collected += 1;
                     }

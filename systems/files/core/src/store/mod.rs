@@ -3,11 +3,11 @@
 
 mod download;
 mod garbage;
+mod maintenance;
 mod redundancy;
 mod removal;
 mod reports;
 mod settings;
-mod upkeep;
 mod upload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +22,7 @@ use squall_node::{Duration, Instant};
 pub use self::download::Download;
 pub use self::redundancy::Redundancy;
 use self::reports::{Inventory, Report};
-pub use self::upload::{Upload, Written};
+pub use self::upload::{Upload, WrittenBlob};
 use crate::index::{Command, Query, Rejection, Request, Response, Writer};
 use crate::{ExtentId, Host, Membership, Scheme, ShardError, ShardRequest, WriteId};
 
@@ -59,7 +59,7 @@ pub struct Config {
 impl Config {
     /// Returns the code for an extent of this size on this many members.
     pub(crate) fn scheme(&self, members: usize, size: usize) -> Scheme {
-        let coded = Scheme::of(u8::try_from(members).unwrap_or(u8::MAX));
+        let coded = Scheme::for_members(u8::try_from(members).unwrap_or(u8::MAX));
         if size < self.small_bytes { Scheme { data: 1, ..coded } } else { coded }
     }
 }
@@ -101,7 +101,7 @@ pub struct Store {
     host: Box<dyn Host>,
     config: Config,
     state: Mutex<State>,
-    epoch_turn: futures_util::lock::Mutex<()>,
+    epoch_lock: futures_util::lock::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
@@ -122,12 +122,12 @@ struct State {
     /// This member's open writes, each with the number of retired members when it began.
     open_writes: BTreeMap<WriteId, usize>,
     /// The time of each member's latest response.
-    heard: BTreeMap<u8, Instant>,
+    last_response: BTreeMap<u8, Instant>,
     /// The extents in which reads have found damage.
     damaged: BTreeSet<ExtentId>,
     /// Whether the next pass is due at once, and whether it is a scrub that keeps no garbage.
-    is_urgent: bool,
-    is_thorough: bool,
+    is_pass_due: bool,
+    is_scrub_requested: bool,
     health: Health,
 }
 
@@ -138,13 +138,13 @@ impl fmt::Debug for Store {
 }
 
 impl Store {
-    /// Creates a store. The host must also run [`Store::keep_up`].
+    /// Creates a store. The host must also run [`Store::run_maintenance`].
     pub fn new(host: impl Host, config: Config) -> Arc<Self> {
         Arc::new(Self {
             host: Box::new(host),
             config,
             state: Mutex::default(),
-            epoch_turn: Default::default(),
+            epoch_lock: Default::default(),
         })
     }
 
@@ -158,8 +158,8 @@ impl Store {
     ///
     /// # Errors
     /// Fails if the index rejects the command or is unavailable.
-    pub async fn change(&self, command: Command) -> Result<Response, Error> {
-        let result = self.ask(Request::Change(command)).await;
+    pub async fn execute(&self, command: Command) -> Result<Response, Error> {
+        let result = self.call_index(Request::Change(command)).await;
         if result == Err(Error::Rejected(Rejection::Closed)) {
             // A late request of an earlier incarnation has ended this epoch.
             self.state().writer = None;
@@ -172,10 +172,10 @@ impl Store {
     /// # Errors
     /// Fails if the index rejects the query or is unavailable.
     pub async fn query(&self, query: Query) -> Result<Response, Error> {
-        self.ask(Request::Read(query)).await.map_err(Error::without_effect)
+        self.call_index(Request::Read(query)).await.map_err(Error::into_definite)
     }
 
-    async fn ask(&self, request: Request) -> Result<Response, Error> {
+    async fn call_index(&self, request: Request) -> Result<Response, Error> {
         match self.host.index(request).await {
             Ok(Response::Rejected(why)) => Err(Error::Rejected(why)),
             Ok(response) => Ok(response),
@@ -189,16 +189,19 @@ impl Store {
     ///
     /// # Errors
     /// Fails if the disk does, or if the member does not respond.
-    pub async fn shard(
+    pub async fn call_shard(
         &self,
         member: u8,
         request: ShardRequest,
         bytes: Bytes,
     ) -> Result<Bytes, ShardError> {
         let (is_ping, sent) = (request == ShardRequest::Ping, self.host.now());
-        let limit =
-            if is_ping { self.config.ping_interval.times(2) } else { self.config.shard_timeout };
-        let patience = pin!(async {
+        let limit = if is_ping {
+            self.config.ping_interval.saturating_mul(2)
+        } else {
+            self.config.shard_timeout
+        };
+        let timeout = pin!(async {
             for _ in 0..limit.0.div_ceil(LOOK_INTERVAL.0) {
                 self.host.sleep(LOOK_INTERVAL).await;
                 if !is_ping && self.is_down(member) {
@@ -206,7 +209,7 @@ impl Store {
                 }
             }
         });
-        let result = match select(self.host.shard(member, request, bytes), patience).await {
+        let result = match select(self.host.shard(member, request, bytes), timeout).await {
             Either::Left((result, _)) => result,
             Either::Right(_) => Err(ShardError::Unreachable),
         };
@@ -220,10 +223,10 @@ impl Store {
             _ => {}
         }
         if result != Err(ShardError::Unreachable) {
-            state.heard.insert(member, self.host.now());
+            state.last_response.insert(member, self.host.now());
             // Extents that were written in its absence can now be encoded.
-            state.is_urgent |= state.down.remove(&member);
-        } else if !is_ping || state.heard.get(&member).is_none_or(|&heard| heard <= sent) {
+            state.is_pass_due |= state.down.remove(&member);
+        } else if !is_ping || state.last_response.get(&member).is_none_or(|&heard| heard <= sent) {
             // A lost ping proves nothing if the member has responded since.
             state.down.insert(member);
             state.reports.remove(&member);
@@ -232,7 +235,7 @@ impl Store {
     }
 
     /// Waits before another attempt.
-    pub(crate) async fn pause(&self) {
+    pub(crate) async fn wait_before_retry(&self) {
         self.host.sleep(self.config.ping_interval).await;
     }
 
@@ -284,7 +287,7 @@ impl Store {
 
 impl Error {
     /// Converts the error of a request that changes no file.
-    fn without_effect(self) -> Self {
+    fn into_definite(self) -> Self {
         match self {
             Self::Unknown(why) => Self::Unavailable(why),
             other => other,

@@ -27,7 +27,7 @@ pub struct Redundancy {
 
 /// The state of one member's shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Shards {
+enum ShardStatus {
     Intact,
     /// The member lacks this many. Since they could be any, none of its shards count.
     Missing(u64),
@@ -39,8 +39,8 @@ enum Shards {
     Unreported,
 }
 
-impl Shards {
-    fn of(report: Option<&Report>, is_down: bool) -> Self {
+impl ShardStatus {
+    fn from_report(report: Option<&Report>, is_down: bool) -> Self {
         match report {
             _ if is_down => Self::Absent,
             None => Self::Unreported,
@@ -57,14 +57,14 @@ impl Shards {
 impl Store {
     /// Returns a copy of the index that has every acknowledged change, if the host provides one.
     pub(crate) async fn current_index(&self) -> Result<Option<Index>, Error> {
-        self.layouts(Vec::new()).await?;
+        self.fetch_layouts(Vec::new()).await?;
         Ok(self.host.snapshot().await)
     }
 
     /// Asks all members for their state, and assesses every extent. It waits for at most two ping
     /// intervals.
     pub async fn redundancy(&self) -> Redundancy {
-        let timeout = self.host.sleep(self.config.ping_interval.times(2));
+        let timeout = self.host.sleep(self.config.ping_interval.saturating_mul(2));
         let current = pin!(self.current_index());
         let index = match join(select(current, timeout), self.refresh_reports()).await.0 {
             Either::Left((Ok(Some(index)), _)) => Some(index),
@@ -79,40 +79,50 @@ impl Store {
             (state.reports.clone(), state.down.clone())
         };
         let Membership { active, retired } = self.membership();
-        let state = |member: &u8| (*member, Shards::of(reports.get(member), down.contains(member)));
+        let state = |member: &u8| {
+            (*member, ShardStatus::from_report(reports.get(member), down.contains(member)))
+        };
         let members: BTreeMap<_, _> = active.iter().chain(&retired).map(state).collect();
-        let (margin, degraded) = self.assess(&index, &members, &active);
+        let (margin, degraded) = self.assess_redundancy(&index, &members, &active);
 
         let inventories = || reports.values().filter_map(|report| report.inventory.as_ref());
         let listed = inventories().flat_map(|it| it.lost_extents.iter().copied());
         let listed: BTreeSet<ExtentId> = listed.filter(|it| index.has_extent(*it)).collect();
         let unlisted = inventories().map(|it| it.lost - it.lost_extents.len() as u64).max();
         let lost = listed.len() as u64 + unlisted.unwrap_or(0);
-        let is_unknown = |it: &Shards| matches!(it, Shards::Unchecked | Shards::Unreported);
+        let is_unknown =
+            |it: &ShardStatus| matches!(it, ShardStatus::Unchecked | ShardStatus::Unreported);
         let is_known = is_current && !members.values().any(is_unknown);
         Redundancy {
             disks_may_fail: if lost > 0 { Some(0) } else { is_known.then_some(margin) },
             degraded: degraded + lost,
             lost,
-            lost_files: index.paths_of(&listed),
+            lost_files: index.paths_containing(&listed),
         }
     }
 
     /// Returns the number of disks that may fail, and the number of degraded extents.
-    fn assess(&self, index: &Index, members: &BTreeMap<u8, Shards>, active: &[u8]) -> (usize, u64) {
-        let state = |member: &u8| members.get(member).copied().unwrap_or(Shards::Absent);
+    fn assess_redundancy(
+        &self,
+        index: &Index,
+        members: &BTreeMap<u8, ShardStatus>,
+        active: &[u8],
+    ) -> (usize, u64) {
+        let state = |member: &u8| members.get(member).copied().unwrap_or(ShardStatus::Absent);
         // Every committed entry of the index is on a majority, which includes the absent members.
-        let absent = active.iter().filter(|member| state(member) == Shards::Absent).count();
-        let parity = Scheme::of(u8::try_from(active.len()).unwrap_or(u8::MAX)).parity;
+        let absent = active.iter().filter(|member| state(member) == ShardStatus::Absent).count();
+        let parity = Scheme::for_members(u8::try_from(active.len()).unwrap_or(u8::MAX)).parity;
         let mut margin = (active.len() / 2).saturating_sub(absent).min(parity.into());
-        let missing = members.values().map(|it| if let Shards::Missing(n) = it { *n } else { 0 });
+        let missing =
+            members.values().map(|it| if let ShardStatus::Missing(n) = it { *n } else { 0 });
         let mut degraded: u64 = missing.sum();
         for (_, layout) in index.extents() {
             let homes = || layout.homes.iter().map(state);
-            let intact = homes().filter(|it| *it == Shards::Intact).count();
+            let intact = homes().filter(|it| *it == ShardStatus::Intact).count();
             margin = margin.min(intact.saturating_sub(layout.data.into()));
             let wanted = self.config.scheme(active.len(), layout.size as usize);
-            let is_doubtful = homes().any(|it| matches!(it, Shards::Absent | Shards::Unchecked));
+            let is_doubtful =
+                homes().any(|it| matches!(it, ShardStatus::Absent | ShardStatus::Unchecked));
             degraded += u64::from(is_doubtful || layout.scheme().parity < wanted.parity);
         }
         (margin, degraded)

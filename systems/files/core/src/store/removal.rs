@@ -24,7 +24,7 @@ impl Store {
         if !retired.contains(&member) {
             return Ok(Some(format!("moving data away from {name}")));
         }
-        if let Some(progress) = self.moving_progress(member, name).await? {
+        if let Some(progress) = self.migration_progress(member, name).await? {
             return Ok(Some(progress));
         }
         // An upload that began before the member started to leave may have shards on it.
@@ -35,12 +35,12 @@ impl Store {
         }
         // The uploads of a member that cannot report on them must fail instead.
         for other in active.iter().chain(&retired).filter(|it| !reports.contains_key(it)) {
-            self.change(Command::BeginEpoch(*other)).await?;
+            self.execute(Command::BeginEpoch(*other)).await?;
         }
-        self.moving_progress(member, name).await
+        self.migration_progress(member, name).await
     }
 
-    async fn moving_progress(&self, member: u8, name: &str) -> Result<Option<String>, Error> {
+    async fn migration_progress(&self, member: u8, name: &str) -> Result<Option<String>, Error> {
         let Some(index) = self.current_index().await? else {
             let is_needed = self.depends_on(member).await?;
             return Ok(is_needed.then(|| format!("moving data away from {name}")));
@@ -48,19 +48,24 @@ impl Store {
         let remaining = || index.extents().filter(|(_, layout)| layout.homes.contains(&member));
         let count = remaining().count();
         let probed: Vec<_> = remaining().take(PROBED_MAX).collect();
-        let advice = self.advice(&index, &probed).await;
+        let advice = self.describe_unreadable_files(&index, &probed).await;
         let extents = if count == 1 { "extent" } else { "extents" };
         Ok((count > 0)
             .then(|| format!("moving data away from {name}: {count} {extents} left{advice}")))
     }
 
     /// Names the files among these extents that cannot be read, if there are any.
-    async fn advice(&self, index: &Index, extents: &[&(ExtentId, Layout)]) -> String {
+    async fn describe_unreadable_files(
+        &self,
+        index: &Index,
+        extents: &[&(ExtentId, Layout)],
+    ) -> String {
         let lost =
             self.state().reports.values().filter_map(|it| it.inventory.clone()).collect::<Vec<_>>();
         let mut unreadable = BTreeSet::new();
         for (extent, layout) in extents {
-            let has = |(member, shard)| self.shard(member, ShardRequest::Has(shard), Bytes::new());
+            let has =
+                |(member, shard)| self.call_shard(member, ShardRequest::Has(shard), Bytes::new());
             let reachable = layout.shards(*extent).filter(|(member, _)| !self.is_down(*member));
             let found = join_all(reachable.map(has).collect::<Vec<_>>()).await;
             if found.iter().flatten().count() < layout.data.into()
@@ -69,8 +74,11 @@ impl Store {
                 unreadable.insert(*extent);
             }
         }
-        let paths: String =
-            index.paths_of(&unreadable).iter().map(|path| format!("\n  {path:?}")).collect();
+        let paths: String = index
+            .paths_containing(&unreadable)
+            .iter()
+            .map(|path| format!("\n  {path:?}"))
+            .collect();
         match paths.is_empty() {
             true => paths,
             false => format!(

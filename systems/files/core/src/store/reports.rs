@@ -37,9 +37,9 @@ pub(super) struct Report {
 }
 
 /// Keeps all members from removing garbage while it exists.
-pub(crate) struct Pin<'s>(&'s Store);
+pub(crate) struct GarbagePin<'s>(&'s Store);
 
-impl Drop for Pin<'_> {
+impl Drop for GarbagePin<'_> {
     fn drop(&mut self) {
         self.0.state().pins -= 1;
     }
@@ -56,7 +56,7 @@ impl State {
         if !report.accepts_shards {
             self.full.insert(member);
         } else if self.full.remove(&member) {
-            self.is_urgent = true;
+            self.is_pass_due = true;
         }
         let before = self.reports.get(&member).map(|report| report.epoch);
         self.restarts += u64::from(report.is_rebuilding || before != Some(report.epoch));
@@ -70,7 +70,7 @@ impl Store {
     pub fn report(&self) -> Bytes {
         let retired = self.membership().retired.len();
         let (is_rebuilding, accepts_shards) =
-            (self.host.rebuild().is_some(), self.host.accepts_shards());
+            (self.host.pending_rebuild().is_some(), self.host.accepts_shards());
         let state = self.state();
         let report = Report {
             epoch: state.writer.as_ref().map_or(0, |writer| writer.epoch),
@@ -87,14 +87,14 @@ impl Store {
     pub(super) async fn refresh_reports(&self) {
         let Membership { active, retired } = self.membership();
         let members = active.into_iter().chain(retired).filter(|member| !self.is_down(*member));
-        let pings = members.map(|member| self.shard(member, ShardRequest::Ping, Bytes::new()));
+        let pings = members.map(|member| self.call_shard(member, ShardRequest::Ping, Bytes::new()));
         join_all(pings.collect::<Vec<_>>()).await;
     }
 
     /// Keeps the shards of every later snapshot of the index, as long as this member is reachable.
-    pub(crate) fn pin_garbage(&self) -> Pin<'_> {
+    pub(crate) fn pin_garbage(&self) -> GarbagePin<'_> {
         self.state().pins += 1;
-        Pin(self)
+        GarbagePin(self)
     }
 
     /// Returns whether a backup may need the shards that were found to be garbage just now.

@@ -14,7 +14,9 @@ use squall_node::mix;
 
 use super::{Error, Store};
 use crate::index::{Command, Content, Object, Response, Writer};
-use crate::{Blob, ExtentId, Layout, Scheme, ShardError, ShardName, ShardRequest, WriteId, code};
+use crate::{
+    Blob, ExtentId, Layout, Scheme, ShardError, ShardName, ShardRequest, WriteId, erasure,
+};
 
 /// Maximum number of an upload's extents that are being stored at once. The next one waits.
 const WINDOW: usize = 4;
@@ -51,13 +53,13 @@ pub struct Upload {
 
 /// A blob whose shards are synced. Keep it until the index has responded to the command about it.
 #[derive(Debug)]
-pub struct Written {
+pub struct WrittenBlob {
     blob: Blob,
     layouts: Vec<Layout>,
     _write: OpenWrite,
 }
 
-impl Written {
+impl WrittenBlob {
     /// Returns `object` with this blob as its bytes.
     #[must_use]
     pub fn content(&self, object: Object) -> Content {
@@ -87,7 +89,7 @@ impl Upload {
     }
 
     /// Waits for `future`, such as the arrival of the next extent, and keeps storing meanwhile.
-    pub async fn meanwhile<F: Future>(&mut self, future: F) -> F::Output {
+    pub async fn drive<F: Future>(&mut self, future: F) -> F::Output {
         let mut future = pin!(future);
         poll_fn(|cx| {
             while let Poll::Ready(Some(result)) = self.storing.poll_next_unpin(cx) {
@@ -102,7 +104,7 @@ impl Upload {
     ///
     /// # Errors
     /// Fails if one could not be.
-    pub async fn finish(mut self) -> Result<Written, Error> {
+    pub async fn finish(mut self) -> Result<WrittenBlob, Error> {
         self.drain(0).await?;
         let (write, extent_bytes) = (self.write.1, self.write.0.config.extent_bytes);
         let blob = Blob { write, size: self.size, extent_bytes };
@@ -111,10 +113,10 @@ impl Upload {
         // A member that replaced its disk meanwhile has rebuilt only the shards in the index.
         if store.state().restarts != self.restarts {
             for (number, layout) in (0..).zip(&layouts) {
-                store.complete_shards(ExtentId(write, number), layout).await?;
+                store.rebuild_missing_shards(ExtentId(write, number), layout).await?;
             }
         }
-        Ok(Written { blob, layouts, _write: self.write })
+        Ok(WrittenBlob { blob, layouts, _write: self.write })
     }
 
     async fn drain(&mut self, down_to: usize) -> Result<(), Error> {
@@ -143,10 +145,10 @@ impl Store {
                 return Ok(OpenWrite(Arc::clone(self), id));
             }
             // Two requests for an epoch at once would close each other's writes.
-            let _turn = self.epoch_turn.lock().await;
+            let _turn = self.epoch_lock.lock().await;
             if self.state().writer.is_none() {
-                let response = self.change(Command::BeginEpoch(self.config.me)).await;
-                let Response::Number(epoch) = response.map_err(Error::without_effect)? else {
+                let response = self.execute(Command::BeginEpoch(self.config.me)).await;
+                let Response::Number(epoch) = response.map_err(Error::into_definite)? else {
                     return Err(Error::unexpected());
                 };
                 self.state().writer = Some(Writer { epoch, ..Writer::default() });
@@ -183,21 +185,25 @@ impl Store {
         // A member that seems to be down or full is tried only if there is no other way.
         members.truncate(up.max(2));
         let mut candidates = Candidates { members, is_any_full: false };
-        if usual.data > 1 && candidates.members.len() >= usual.shards() {
+        if usual.data > 1 && candidates.members.len() >= usual.shard_count() {
             let name = ShardName { extent, version, data: usual.data, position: 0 };
-            let homes = self.place(name, code::split(&bytes, usual), &mut candidates).await;
-            if homes.len() == usual.shards() {
+            let homes = self
+                .place_shards(name, erasure::encode_shards(&bytes, usual), &mut candidates)
+                .await;
+            if homes.len() == usual.shard_count() {
                 return Ok(Layout { version, size, data: usual.data, homes });
             }
         }
         let mut copies = Scheme { data: 1, ..usual };
-        let needed = copies.shards().min(2);
+        let needed = copies.shard_count().min(2);
         loop {
             let name = ShardName { extent, version, data: 1, position: 0 };
-            let homes = self.place(name, code::split(&bytes, copies), &mut candidates).await;
-            if homes.len() == copies.shards() {
+            let homes = self
+                .place_shards(name, erasure::encode_shards(&bytes, copies), &mut candidates)
+                .await;
+            if homes.len() == copies.shard_count() {
                 return Ok(Layout { version, size, data: 1, homes });
-            } else if copies.shards() > needed && candidates.members.len() >= needed {
+            } else if copies.shard_count() > needed && candidates.members.len() >= needed {
                 copies.parity -= 1;
             } else if candidates.is_any_full {
                 return Err(Error::Full);
@@ -209,7 +215,7 @@ impl Store {
 
     /// Stores each payload on another of the candidates, and removes those that fail. Returns the
     /// homes by position, which are too few on failure.
-    async fn place(
+    async fn place_shards(
         &self,
         name: ShardName,
         payloads: Vec<Bytes>,
@@ -225,8 +231,8 @@ impl Store {
             let mut puts = Vec::new();
             for &(position, member) in &tries {
                 let name = ShardName { position, ..name };
-                let shard = code::seal(name, &payloads[usize::from(position)]);
-                puts.push(self.shard(member, ShardRequest::Put(name), shard));
+                let shard = erasure::seal(name, &payloads[usize::from(position)]);
+                puts.push(self.call_shard(member, ShardRequest::Put(name), shard));
             }
             for ((position, member), result) in tries.into_iter().zip(join_all(puts).await) {
                 *is_any_full |= result == Err(ShardError::Full);

@@ -16,11 +16,11 @@ use percent_encoding::utf8_percent_encode;
 use tokio::time::timeout;
 
 use self::policy::PostPolicy;
-use super::auth::{RESERVED, RESERVED_IN_PATH, Signed};
+use super::auth::{RESERVED, RESERVED_IN_PATH, SignedPayload};
 use super::error::Error;
 use super::operation::Operation;
 use super::payload::Payload;
-use super::request::{Call, KEY_BYTES_MAX, STORED_HEADERS};
+use super::request::{KEY_BYTES_MAX, S3Request, STORED_HEADERS};
 use super::xml::{Xml, element};
 use super::{Reply, Server, execute};
 
@@ -30,7 +30,7 @@ const FIELDS_TIMEOUT: Duration = Duration::from_secs(60);
 /// The text fields of a form, by their names in lower case.
 pub(super) type Fields = BTreeMap<String, String>;
 
-pub(super) fn is_form(call: &Call<'_>) -> bool {
+pub(super) fn is_form(call: &S3Request<'_>) -> bool {
     call.head.method == Method::POST
         && !call.bucket.is_empty()
         && call.key.is_empty()
@@ -38,7 +38,7 @@ pub(super) fn is_form(call: &Call<'_>) -> bool {
         && call.check_supported().is_ok()
 }
 
-pub(super) async fn upload(server: &Server, call: &Call<'_>, body: Body) -> Reply {
+pub(super) async fn upload(server: &Server, call: &S3Request<'_>, body: Body) -> Reply {
     server.credentials.check_host(call)?;
     let form =
         timeout(FIELDS_TIMEOUT, reader::read(call.header("content-type").unwrap_or(""), body));
@@ -46,22 +46,22 @@ pub(super) async fn upload(server: &Server, call: &Call<'_>, body: Body) -> Repl
     let caller = server.credentials.verify_form(&fields)?;
     let policy = PostPolicy::parse(fields.get("policy").map_or("", String::as_str))?;
     if file.name.len() > KEY_BYTES_MAX {
-        return Err(Error::argument("A file name can have at most 1,024 bytes"));
+        return Err(Error::invalid_argument("A file name can have at most 1,024 bytes"));
     }
     for value in fields.values_mut() {
         *value = value.replace("${filename}", &file.name);
     }
     if fields.insert("bucket".to_owned(), call.bucket.clone()).is_some_and(|it| it != call.bucket) {
-        return Err(Error::argument("The field bucket differs from the bucket in the URL"));
+        return Err(Error::invalid_argument("The field bucket differs from the bucket in the URL"));
     }
     let key = fields.get("key").filter(|key| !key.is_empty());
-    let key = key.ok_or_else(|| Error::argument("A form needs a key before its file"))?;
+    let key = key.ok_or_else(|| Error::invalid_argument("A form needs a key before its file"))?;
     policy.check(&fields)?;
 
     let (head, redirect) = (put_request(&call.bucket, key, &fields)?, redirect(&fields)?);
-    let put = &Call::parse(&head)?;
+    let put = &S3Request::parse(&head)?;
     put.check_supported()?;
-    let payload = Payload::new(put, Signed::NOTHING, file.into_body(policy.sizes))?;
+    let payload = Payload::new(put, SignedPayload::NOTHING, file.into_body(policy.sizes))?;
     let stored = execute(server, caller, Operation::PutObject, put, payload).await?;
     Ok(response(put, stored, redirect, fields.get("success_action_status")))
 }
@@ -84,7 +84,8 @@ fn put_request(bucket: &str, key: &str, fields: &Fields) -> Result<Parts, Error>
         request = request.header(header, value.as_bytes());
     }
     let request = request.body(());
-    let request = request.map_err(|_| Error::argument("A field is not a valid HTTP header"))?;
+    let request =
+        request.map_err(|_| Error::invalid_argument("A field is not a valid HTTP header"))?;
     Ok(request.into_parts().0)
 }
 
@@ -95,13 +96,15 @@ fn redirect(fields: &Fields) -> Result<Option<&str>, Error> {
     let is_http = |uri: Uri| matches!(uri.scheme_str(), Some("http" | "https"));
     match url.parse().is_ok_and(is_http) && HeaderValue::from_str(url).is_ok() {
         true => Ok(Some(url)),
-        false => Err(Error::argument("success_action_redirect must be an http or https URL")),
+        false => {
+            Err(Error::invalid_argument("success_action_redirect must be an http or https URL"))
+        }
     }
 }
 
 /// Converts the response to `PutObject` into the one that the form asks for.
 fn response(
-    put: &Call<'_>,
+    put: &S3Request<'_>,
     mut response: Response,
     redirect: Option<&str>,
     status: Option<&String>,
@@ -125,7 +128,7 @@ fn response(
                 element("ETag", &etag),
             ];
             let headers = std::mem::take(response.headers_mut());
-            response = Xml::from_iter(fields).response_without_namespace("PostResponse");
+            response = Xml::from_iter(fields).into_response_without_namespace("PostResponse");
             response.headers_mut().extend(headers);
             StatusCode::CREATED
         }

@@ -44,7 +44,7 @@ fn invalid(why: impl Display) -> Error {
 }
 
 fn violated(why: impl Display) -> Error {
-    Error::denied(format!("Invalid according to Policy: {why}"))
+    Error::access_denied(format!("Invalid according to Policy: {why}"))
 }
 
 fn size(value: &Value) -> Result<u64, Error> {

@@ -58,7 +58,7 @@ fn too_long() -> Error {
 }
 
 fn not_one_file() -> Error {
-    Error::argument("A form needs exactly one field named file, after all others")
+    Error::invalid_argument("A form needs exactly one field named file, after all others")
 }
 
 /// Reads the fields that precede the file.
@@ -87,9 +87,10 @@ pub(super) async fn read(content_type: &str, body: Body) -> Result<(Fields, File
             return Err(too_long());
         }
         let value = String::from_utf8(input.drive(field.bytes()).await?.into());
-        let value = value.map_err(|_| Error::argument(format!("{name} is not valid UTF-8")))?;
+        let value =
+            value.map_err(|_| Error::invalid_argument(format!("{name} is not valid UTF-8")))?;
         if fields.insert(name.clone(), value).is_some() {
-            return Err(Error::argument(format!("The field {name} appears twice")));
+            return Err(Error::invalid_argument(format!("The field {name} appears twice")));
         }
     }
 }
@@ -160,7 +161,8 @@ impl Input {
     async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         while self.unread.is_empty() {
             let Some(frame) = self.body.frame().await else { return Ok(None) };
-            self.unread = frame.map_err(|_| Error::incomplete())?.into_data().unwrap_or_default();
+            self.unread =
+                frame.map_err(|_| Error::incomplete_body())?.into_data().unwrap_or_default();
         }
         let length = self.unread.len().min(self.allowance).min(FIELDS_BYTES_MAX);
         self.allowance -= length;

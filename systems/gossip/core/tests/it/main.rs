@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use squall_node::Duration;
 use squall_swim::{Config, State};
 
-use self::network::{Network, index};
+use self::network::{Network, member_index};
 
 #[test]
 fn with_loss_every_crash_is_detected_and_no_healthy_member_is_declared_dead() {
@@ -20,7 +20,7 @@ fn with_loss_every_crash_is_detected_and_no_healthy_member_is_declared_dead() {
         for victim in 1..=10 {
             network.members[victim] = None;
             network.run(60);
-            assert!(network.is_agreed(), "seed {seed}, crash {victim}");
+            assert!(network.has_converged(), "seed {seed}, crash {victim}");
             assert_eq!(network.declared_dead(), BTreeSet::from_iter(1..=victim), "seed {seed}");
         }
     }
@@ -52,7 +52,7 @@ fn a_partition_heals_by_itself() {
         assert_eq!(network.declared_dead().len(), 20, "seed {seed}");
         // The seed address must not be needed.
         (network.cut, network.members[0]) = (0, network.members[0].take().filter(|_| cut == 1));
-        network.run_until_agreed(90);
+        network.run_until_converged(90);
     }
 }
 
@@ -60,9 +60,9 @@ fn a_partition_heals_by_itself() {
 fn a_restarted_member_returns_and_one_that_leaves_is_never_suspected() {
     let mut network = Network::new(10, Config::default(), 1);
     network.members[3] = None;
-    network.run_until_agreed(30);
+    network.run_until_converged(30);
     network.start(3);
-    network.run_until_agreed(3);
+    network.run_until_converged(3);
 
     network.changes.clear();
     network.members[5].as_mut().unwrap().leave();
@@ -70,7 +70,7 @@ fn a_restarted_member_returns_and_one_that_leaves_is_never_suspected() {
     network.run(1);
     network.members[5] = None;
     network.run(60);
-    let changes = network.changes.iter().map(|(_, _, claim)| (index(claim), claim.state));
+    let changes = network.changes.iter().map(|(_, _, claim)| (member_index(claim), claim.state));
     assert_eq!(changes.collect::<Vec<_>>(), [(5, State::Left); 9]);
 }
 
@@ -104,7 +104,7 @@ fn lifeguard_keeps_an_isolated_member_from_condemning_the_group() {
         network.cut = 1;
         network.run(20);
         network.cut = 0;
-        network.run_until_agreed(90);
+        network.run_until_converged(90);
         network.declared_dead().into_iter().filter(|member| *member != 0).count()
     });
     assert!(with == 0 && without >= 10, "{with} with Lifeguard, {without} without");

@@ -21,12 +21,12 @@ pub(crate) struct Network {
     config: Config,
     random: Random,
     /// The packets in flight, by arrival time and serial number.
-    flying: BTreeMap<(Instant, u64), (usize, Packet)>,
+    in_flight: BTreeMap<(Instant, u64), (usize, Packet)>,
     timers: BTreeSet<(Instant, usize)>,
     armed: Vec<Instant>,
 }
 
-pub(crate) fn index(claim: &Claim) -> usize {
+pub(crate) fn member_index(claim: &Claim) -> usize {
     claim.member.name().parse().unwrap()
 }
 
@@ -34,7 +34,7 @@ impl Network {
     /// Starts a group whose members join through the first one, and waits until all know each
     /// other.
     pub(crate) fn new(count: usize, config: Config, seed: u64) -> Self {
-        let (changes, flying, timers) = Default::default();
+        let (changes, in_flight, timers) = Default::default();
         let mut network = Self {
             now: Instant(0),
             members: vec![None; count],
@@ -46,12 +46,12 @@ impl Network {
             packets: 0,
             config,
             random: Random::new(seed),
-            flying,
+            in_flight,
             timers,
             armed: vec![Instant(0); count],
         };
         (0..count).for_each(|at| network.start(at));
-        network.run_until_agreed(120);
+        network.run_until_converged(120);
         network.changes.clear();
         network
     }
@@ -81,7 +81,7 @@ impl Network {
                     let is_cut = (at < self.cut) != (to < self.cut);
                     if !is_cut && self.random.below(100) >= self.loss_percent {
                         let due = self.now + Duration::from_micros(self.random.range(200..5_000));
-                        self.flying.insert((due, self.packets), (to, packet));
+                        self.in_flight.insert((due, self.packets), (to, packet));
                     }
                 }
                 _ => {}
@@ -92,15 +92,16 @@ impl Network {
     pub(crate) fn run(&mut self, seconds: u64) {
         let end = self.now + Duration::from_secs(seconds);
         loop {
-            let packet = self.flying.first_key_value().map_or(Instant(u64::MAX), |(key, _)| key.0);
+            let packet =
+                self.in_flight.first_key_value().map_or(Instant(u64::MAX), |(key, _)| key.0);
             let (timer, mut at) = self.timers.first().copied().unwrap_or((Instant(u64::MAX), 0));
             self.now = packet.min(timer).min(end);
             if self.now == end {
                 return;
             } else if packet <= timer {
-                let ((_, serial), (to, packet)) = self.flying.pop_first().unwrap();
+                let ((_, serial), (to, packet)) = self.in_flight.pop_first().unwrap();
                 if self.paused[to] > self.now {
-                    self.flying.insert((self.paused[to], serial), (to, packet));
+                    self.in_flight.insert((self.paused[to], serial), (to, packet));
                     continue;
                 }
                 self.members[to].iter_mut().for_each(|it| it.receive(packet.clone(), self.now));
@@ -113,19 +114,20 @@ impl Network {
     }
 
     /// Returns whether every running member considers exactly the running members live.
-    pub(crate) fn is_agreed(&self) -> bool {
+    pub(crate) fn has_converged(&self) -> bool {
         let running = self.members.iter().flatten().count();
         self.members.iter().flatten().all(|member| {
             let live = || member.members().filter(|claim| claim.state.is_live());
-            live().count() == running && live().all(|claim| self.members[index(claim)].is_some())
+            live().count() == running
+                && live().all(|claim| self.members[member_index(claim)].is_some())
         })
     }
 
     /// Returns the number of seconds until all views are right. Panics after `limit`.
     #[track_caller]
-    pub(crate) fn run_until_agreed(&mut self, limit: u64) -> u64 {
+    pub(crate) fn run_until_converged(&mut self, limit: u64) -> u64 {
         for seconds in 0..=limit {
-            if self.is_agreed() {
+            if self.has_converged() {
                 return seconds;
             }
             self.run(1);
@@ -136,6 +138,6 @@ impl Network {
     /// Returns the members that someone has declared dead.
     pub(crate) fn declared_dead(&self) -> BTreeSet<usize> {
         let claims = self.changes.iter().map(|(_, _, claim)| claim);
-        claims.filter(|claim| claim.state == State::Dead).map(index).collect()
+        claims.filter(|claim| claim.state == State::Dead).map(member_index).collect()
     }
 }

@@ -10,8 +10,8 @@ use std::ops::RangeInclusive;
 
 use super::{Group, Id, Pending, Stream};
 use crate::backup::save::TOO_LONG;
-use crate::backup::target::Failed;
-use crate::client::{Answer, Client};
+use crate::backup::target::AttemptError;
+use crate::client::{Client, RedisReply};
 
 /// Maximum number of entries per reply. It is halved while replies are too long.
 const PAGE: usize = 1_024;
@@ -22,7 +22,7 @@ enum Error {
     /// The stream must be read again.
     Changed,
     TooLong,
-    Failed(Failed),
+    Failed(AttemptError),
 }
 
 type Result<T> = std::result::Result<T, Error>;
@@ -31,13 +31,15 @@ type Result<T> = std::result::Result<T, Error>;
 pub(in crate::backup) fn read(
     client: &mut Client,
     key: &[u8],
-) -> std::result::Result<Option<Stream>, Failed> {
+) -> std::result::Result<Option<Stream>, AttemptError> {
     match (Reader { client, key }).stream() {
         Ok(stream) => Ok(Some(stream)),
         Err(Error::Changed) => Ok(None),
         Err(Error::TooLong) => {
             let key = String::from_utf8_lossy(&key[..key.len().min(100)]);
-            Err(Failed::fatal(format!("a part of the stream {key:?} does not fit in a reply")))
+            Err(AttemptError::fatal(format!(
+                "a part of the stream {key:?} does not fit in a reply"
+            )))
         }
         Err(Error::Failed(failed)) => Err(failed),
     }
@@ -63,12 +65,12 @@ impl Reader<'_> {
         for group in &mut groups {
             group.pending = self.pending(&group.name, last_id)?;
             let consumers = self.request(&[b"XINFO", b"CONSUMERS", key, &group.name])?;
-            let names = list(&consumers)?.iter().map(|it| bytes(field(it, "name")?));
+            let names = handle_command_info(&consumers)?.iter().map(|it| bytes(field(it, "name")?));
             group.consumers = names.collect::<Result<_>>()?;
         }
         let entries = self.entries(last_id)?;
-        let entries_added = number(field(&info, "entries-added")?)?;
-        let expiry_ms = number(&self.request(&[b"PEXPIRETIME", key])?)?;
+        let entries_added = parse_integer_arg(field(&info, "entries-added")?)?;
+        let expiry_ms = parse_integer_arg(&self.request(&[b"PEXPIRETIME", key])?)?;
         // The old position of a group that has moved back would skip entries.
         let later = self.groups()?;
         let is_rewound = |now: &Group| {
@@ -87,10 +89,10 @@ impl Reader<'_> {
 
     /// Returns the groups without their consumers and pending entries.
     fn groups(&mut self) -> Result<Vec<Group>> {
-        let group = |info: &Answer| {
+        let group = |info: &RedisReply| {
             let entries_read = match field(info, "entries-read")? {
-                Answer::Value(None) => -1,
-                count => number(count)?,
+                RedisReply::Value(None) => -1,
+                count => parse_integer_arg(count)?,
             };
             Ok(Group {
                 name: bytes(field(info, "name")?)?,
@@ -100,7 +102,10 @@ impl Reader<'_> {
                 pending: Vec::new(),
             })
         };
-        list(&self.request(&[b"XINFO", b"GROUPS", self.key])?)?.iter().map(group).collect()
+        handle_command_info(&self.request(&[b"XINFO", b"GROUPS", self.key])?)?
+            .iter()
+            .map(group)
+            .collect()
     }
 
     fn pending(&mut self, group: &[u8], last_id: Id) -> Result<Vec<Pending>> {
@@ -110,14 +115,14 @@ impl Reader<'_> {
             // The reply has idle times, which are relative to the server's clock.
             let now_ms = self.now_ms()?;
             for row in &page {
-                let [entry, consumer, idle_ms, deliveries] = list(row)? else {
+                let [entry, consumer, idle_ms, deliveries] = handle_command_info(row)? else {
                     return Err(malformed());
                 };
                 all.push(Pending {
                     id: id(entry)?,
                     consumer: bytes(consumer)?,
-                    delivered_ms: now_ms.saturating_sub(number(idle_ms)?).max(0),
-                    deliveries: number(deliveries)?.max(0),
+                    delivered_ms: now_ms.saturating_sub(parse_integer_arg(idle_ms)?).max(0),
+                    deliveries: parse_integer_arg(deliveries)?.max(0),
                 });
             }
         }
@@ -129,8 +134,11 @@ impl Reader<'_> {
         let command: [&[u8]; 2] = [b"XRANGE", self.key];
         while let Some(page) = pages.next(self, &command, &[b"COUNT"])? {
             for row in &page {
-                let [entry, fields] = list(row)? else { return Err(malformed()) };
-                all.push((id(entry)?, list(fields)?.iter().map(bytes).collect::<Result<_>>()?));
+                let [entry, fields] = handle_command_info(row)? else { return Err(malformed()) };
+                all.push((
+                    id(entry)?,
+                    handle_command_info(fields)?.iter().map(bytes).collect::<Result<_>>()?,
+                ));
             }
         }
         Ok(all)
@@ -138,18 +146,18 @@ impl Reader<'_> {
 
     fn now_ms(&mut self) -> Result<i64> {
         let time = self.request(&[b"TIME"])?;
-        let [seconds, microseconds] = list(&time)? else { return Err(malformed()) };
-        let parse = |part| crate::store::integer(&bytes(part)?).ok_or_else(malformed);
+        let [seconds, microseconds] = handle_command_info(&time)? else { return Err(malformed()) };
+        let parse = |part| crate::store::parse_i64(&bytes(part)?).ok_or_else(malformed);
         Ok(parse(seconds)?.saturating_mul(1_000).saturating_add(parse(microseconds)? / 1_000))
     }
 
-    fn request(&mut self, command: &[&[u8]]) -> Result<Answer> {
-        match self.client.ask(command).map_err(|error| Error::Failed(error.into()))? {
-            Answer::Error(text) if CHANGED.iter().any(|it| text.starts_with(it)) => {
+    fn request(&mut self, command: &[&[u8]]) -> Result<RedisReply> {
+        match self.client.call(command).map_err(|error| Error::Failed(error.into()))? {
+            RedisReply::Error(text) if CHANGED.iter().any(|it| text.starts_with(it)) => {
                 Err(Error::Changed)
             }
-            Answer::Error(text) if text.contains(TOO_LONG) => Err(Error::TooLong),
-            error @ Answer::Error(_) => Err(Error::Failed(Failed::by(&error))),
+            RedisReply::Error(text) if text.contains(TOO_LONG) => Err(Error::TooLong),
+            error @ RedisReply::Error(_) => Err(Error::Failed(AttemptError::from_reply(&error))),
             answer => Ok(answer),
         }
     }
@@ -173,19 +181,19 @@ impl Pages {
         reader: &mut Reader<'_>,
         command: &[&[u8]],
         option: &[&[u8]],
-    ) -> Result<Option<Vec<Answer>>> {
+    ) -> Result<Option<Vec<RedisReply>>> {
         let Some(left) = self.left.take() else { return Ok(None) };
         let [start, end] = [left.start(), left.end()].map(Id::to_string);
         let rows = loop {
             let (range, count) = ([start.as_bytes(), end.as_bytes()], self.count.to_string());
             match reader.request(&[command, &range, option, &[count.as_bytes()]].concat()) {
                 Err(Error::TooLong) if self.count > 1 => self.count /= 2,
-                Ok(Answer::List(rows)) => break rows,
+                Ok(RedisReply::List(rows)) => break rows,
                 other => return other.and_then(|_| Err(malformed())),
             }
         };
         if let Some(row) = rows.get(self.count - 1) {
-            let Id(ms, sequence) = id(list(row)?.first().ok_or_else(malformed)?)?;
+            let Id(ms, sequence) = id(handle_command_info(row)?.first().ok_or_else(malformed)?)?;
             let next = sequence.checked_add(1).map(|sequence| Id(ms, sequence));
             let next = next.or_else(|| Some(Id(ms.checked_add(1)?, 0)));
             self.left = next.filter(|next| left.contains(next)).map(|next| next..=*left.end());
@@ -197,36 +205,36 @@ impl Pages {
 }
 
 fn malformed() -> Error {
-    Error::Failed(Failed::fatal("unexpected reply to a stream command"))
+    Error::Failed(AttemptError::fatal("unexpected reply to a stream command"))
 }
 
-fn list(answer: &Answer) -> Result<&[Answer]> {
-    if let Answer::List(items) = answer { Ok(items) } else { Err(malformed()) }
+fn handle_command_info(answer: &RedisReply) -> Result<&[RedisReply]> {
+    if let RedisReply::List(items) = answer { Ok(items) } else { Err(malformed()) }
 }
 
-fn number(answer: &Answer) -> Result<i64> {
-    if let Answer::Number(number) = answer { Ok(*number) } else { Err(malformed()) }
+fn parse_integer_arg(answer: &RedisReply) -> Result<i64> {
+    if let RedisReply::Number(number) = answer { Ok(*number) } else { Err(malformed()) }
 }
 
-fn text(answer: &Answer) -> Result<&[u8]> {
+fn string_value(answer: &RedisReply) -> Result<&[u8]> {
     match answer {
-        Answer::Value(Some(bytes)) => Ok(bytes),
-        Answer::Text(text) => Ok(text.as_bytes()),
+        RedisReply::Value(Some(bytes)) => Ok(bytes),
+        RedisReply::Text(text) => Ok(text.as_bytes()),
         _ => Err(malformed()),
     }
 }
 
-fn bytes(answer: &Answer) -> Result<Vec<u8>> {
-    text(answer).map(<[u8]>::to_vec)
+fn bytes(answer: &RedisReply) -> Result<Vec<u8>> {
+    string_value(answer).map(<[u8]>::to_vec)
 }
 
-fn id(answer: &Answer) -> Result<Id> {
-    Id::parse(text(answer)?).ok_or_else(malformed)
+fn id(answer: &RedisReply) -> Result<Id> {
+    Id::parse(string_value(answer)?).ok_or_else(malformed)
 }
 
 /// Looks up a name in a list of alternating names and values.
-fn field<'a>(answer: &'a Answer, name: &str) -> Result<&'a Answer> {
-    let mut pairs = list(answer)?.as_chunks::<2>().0.iter();
-    let pair = pairs.find(|[it, _]| text(it).is_ok_and(|it| it == name.as_bytes()));
+fn field<'a>(answer: &'a RedisReply, name: &str) -> Result<&'a RedisReply> {
+    let mut pairs = handle_command_info(answer)?.as_chunks::<2>().0.iter();
+    let pair = pairs.find(|[it, _]| string_value(it).is_ok_and(|it| it == name.as_bytes()));
     pair.map(|[_, value]| value).ok_or_else(malformed)
 }

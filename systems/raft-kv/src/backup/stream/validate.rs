@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{CREATE_EMPTY, Id};
-use crate::store::integer;
+use crate::store::parse_i64;
 
 /// The part of a stream that the latest command belongs to.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -81,7 +81,7 @@ impl Validator {
         let is_valid = match (self.part, action, args) {
             (Part::Groups, b"CREATE", [id, b"ENTRIESREAD", read]) => {
                 Id::parse(id).is_some()
-                    && integer(read)? >= -1
+                    && parse_i64(read)? >= -1
                     && self.groups.insert(group.to_vec())
             }
             (Part::Groups, b"CREATECONSUMER", [_]) => self.groups.contains(group),
@@ -92,5 +92,5 @@ impl Validator {
 }
 
 fn count(text: &[u8]) -> Option<usize> {
-    usize::try_from(integer(text)?).ok()
+    usize::try_from(parse_i64(text)?).ok()
 }

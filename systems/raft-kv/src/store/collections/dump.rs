@@ -2,14 +2,14 @@
 
 use super::super::Database;
 use super::super::deadlines::Deadline;
-use super::Head;
-use super::parts::{Row, name};
-use crate::words::Expiry;
+use super::CollectionMeta;
+use super::elements::{Row, element_name};
+use crate::operations::Expiry;
 
 /// The contents of a key.
 pub(in crate::store) struct KeyDump {
     value: Vec<u8>,
-    collection: Option<(Head, Vec<Row>)>,
+    collection: Option<(CollectionMeta, Vec<Row>)>,
     deadline: Option<Deadline>,
 }
 
@@ -18,20 +18,20 @@ impl Database {
         let value = self.value(key)?.to_vec();
         let collection = self
             .collections
-            .head(key)
+            .metadata(key)
             .map(|head| (head, self.collections.rows(head).cloned().collect()));
-        Some(KeyDump { value, collection, deadline: self.deadlines.of(key) })
+        Some(KeyDump { value, collection, deadline: self.deadlines.get(key) })
     }
 
     /// Creates or replaces a key.
     pub(in crate::store) fn restore_key(&mut self, key: &[u8], dump: KeyDump) {
         self.set(key, &dump.value, Expiry::Never);
         if let Some((source, rows)) = dump.collection {
-            let head = Head { number: self.collections.begin(source.kind).number, ..source };
+            let head = CollectionMeta { id: self.collections.create(source.kind).id, ..source };
             for (element, value) in rows {
-                self.collections.put(head, name(&element), &value);
+                self.collections.put(head, element_name(&element), &value);
             }
-            self.keep(key, head);
+            self.store_collection(key, head);
         }
         if let Some(deadline) = dump.deadline {
             self.deadlines.put(key.into(), deadline);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use squall_node::mix;
 
-use super::parts::{Row, Rows};
+use super::elements::{Row, Rows};
 
 /// Maximum magnitude of a negative count. A longer reply would exceed the size limit.
 pub(super) const REPEATS_MAX: i64 = 2_600_000;
@@ -12,7 +12,8 @@ pub(super) const REPEATS_MAX: i64 = 2_600_000;
 /// Picks up to `count` distinct rows, out of a total of `all`. If `count` is negative, rows may
 /// repeat.
 pub(super) fn sample(mut rows: Rows<'_>, all: u64, count: i64, seed: u64) -> Vec<&Row> {
-    let mut picks: Vec<(u64, usize)> = positions(seed, count, all).into_iter().zip(0..).collect();
+    let mut picks: Vec<(u64, usize)> =
+        sample_positions(seed, count, all).into_iter().zip(0..).collect();
     picks.sort_unstable();
     let (mut found, mut row, mut next) = (vec![None; picks.len()], None, 0);
     for (position, turn) in picks {
@@ -24,7 +25,7 @@ pub(super) fn sample(mut rows: Rows<'_>, all: u64, count: i64, seed: u64) -> Vec
     found.into_iter().flatten().collect()
 }
 
-fn positions(seed: u64, count: i64, all: u64) -> Vec<u64> {
+fn sample_positions(seed: u64, count: i64, all: u64) -> Vec<u64> {
     let draw = |turn: u64, below: u64| mix(seed ^ mix(turn)) % below;
     if count < 0 && all > 0 {
         return (0..count.unsigned_abs()).map(|turn| draw(turn, all)).collect();

@@ -7,7 +7,7 @@ use squall_node::{Refusal, hash_bytes};
 use squall_replica::Table;
 
 use super::super::glob::Pattern;
-use super::parts::{Collections, Head, Part, name};
+use super::elements::{CollectionMeta, Collections, Element, element_name};
 use super::sorted::BY_MEMBER;
 use crate::store::ValueType;
 
@@ -20,7 +20,7 @@ const VISITS_PER_RESULT_MAX: usize = 10;
 /// Number of hash bits in a cursor, limited because some clients store cursors as floats.
 const CURSOR_BITS: u32 = 53;
 
-/// A collection's id, an element's cursor, and that element's key in [`Collections::parts`].
+/// A collection's id, an element's cursor, and that element's key in [`Collections::elements`].
 type Entry = (u64, u64, Arc<[u8]>);
 
 /// The elements of large collections in the order of their cursors. It is derived from the data,
@@ -37,49 +37,49 @@ impl PartialEq for ScanIndex {
 impl Eq for ScanIndex {}
 
 /// Returns the name under which a scan returns the element with this key, if it does.
-fn scanned_name(head: Head, key: &[u8]) -> Option<&[u8]> {
+fn scanned_name(head: CollectionMeta, key: &[u8]) -> Option<&[u8]> {
     match head.kind {
-        ValueType::SortedSet => name(key).strip_prefix(&[BY_MEMBER]),
+        ValueType::SortedSet => element_name(key).strip_prefix(&[BY_MEMBER]),
         ValueType::List | ValueType::Stream => None,
-        _ => Some(name(key)),
+        _ => Some(element_name(key)),
     }
 }
 
-fn entry(head: Head, key: &Arc<[u8]>) -> Option<Entry> {
+fn index_entry(head: CollectionMeta, key: &Arc<[u8]>) -> Option<Entry> {
     let cursor = hash_bytes(scanned_name(head, key)?) >> (u64::BITS - CURSOR_BITS);
-    Some((head.number, cursor, Arc::clone(key)))
+    Some((head.id, cursor, Arc::clone(key)))
 }
 
 impl ScanIndex {
-    fn from(&self, number: u64, cursor: u64) -> impl Iterator<Item = &Entry> {
+    fn iter_from(&self, number: u64, cursor: u64) -> impl Iterator<Item = &Entry> {
         let entries = self.0.range_from(&(number, cursor, Arc::default())).map(|(entry, ())| entry);
         entries.take_while(move |entry| entry.0 == number)
     }
 
-    fn covers(&self, head: Head) -> bool {
+    fn is_indexed(&self, head: CollectionMeta) -> bool {
         head.kind != ValueType::List
             && !self.0.is_empty()
-            && self.from(head.number, 0).next().is_some()
+            && self.iter_from(head.id, 0).next().is_some()
     }
 
-    pub(super) fn remove(&mut self, head: Head, key: &Arc<[u8]>) {
+    pub(super) fn remove(&mut self, head: CollectionMeta, key: &Arc<[u8]>) {
         if !self.0.is_empty() {
-            entry(head, key).inspect(|entry| drop(self.0.remove(entry)));
+            index_entry(head, key).inspect(|entry| drop(self.0.remove(entry)));
         }
     }
 
     /// Frees up to `count` entries of a deleted collection.
     pub(super) fn sweep(&mut self, number: u64, count: usize) {
-        let gone: Vec<Entry> = self.from(number, 0).take(count).cloned().collect();
+        let gone: Vec<Entry> = self.iter_from(number, 0).take(count).cloned().collect();
         gone.iter().for_each(|entry| drop(self.0.remove(entry)));
     }
 }
 
 impl Collections {
     /// Records a new element.
-    pub(super) fn index_element(&mut self, head: Head, key: &Arc<[u8]>) {
-        match entry(head, key) {
-            Some(entry) if self.scan_index.covers(head) => {
+    pub(super) fn index_element(&mut self, head: CollectionMeta, key: &Arc<[u8]>) {
+        match index_entry(head, key) {
+            Some(entry) if self.scan_index.is_indexed(head) => {
                 self.scan_index.0.insert(entry, ());
             }
             Some(_) => self.index_if_large(head),
@@ -87,7 +87,7 @@ impl Collections {
         }
     }
 
-    pub(super) fn index_if_large(&mut self, head: Head) {
+    pub(super) fn index_if_large(&mut self, head: CollectionMeta) {
         if head.count >= INDEXED_MIN && !matches!(head.kind, ValueType::List | ValueType::Stream) {
             for entry in self.sorted_entries(head) {
                 self.scan_index.0.insert(entry, ());
@@ -95,26 +95,27 @@ impl Collections {
         }
     }
 
-    fn sorted_entries(&self, head: Head) -> Vec<Entry> {
-        let mut entries: Vec<_> = self.rows(head).filter_map(|(key, _)| entry(head, key)).collect();
+    fn sorted_entries(&self, head: CollectionMeta) -> Vec<Entry> {
+        let mut entries: Vec<_> =
+            self.rows(head).filter_map(|(key, _)| index_entry(head, key)).collect();
         entries.sort_unstable();
         entries
     }
 
     /// Returns the next cursor and a page of the elements that match a pattern.
-    pub(super) fn page(
+    pub(super) fn scan_page(
         &self,
-        head: Head,
+        head: CollectionMeta,
         (cursor, pattern, count): (u64, Option<Vec<u8>>, usize),
-    ) -> Result<(u64, Vec<Part<'_>>), Refusal> {
+    ) -> Result<(u64, Vec<Element<'_>>), Refusal> {
         let pattern = Pattern::new(pattern.as_deref())?;
         let small =
-            if self.scan_index.covers(head) { Vec::new() } else { self.sorted_entries(head) };
+            if self.scan_index.is_indexed(head) { Vec::new() } else { self.sorted_entries(head) };
         let small = small.iter().filter(|entry| entry.1 >= cursor);
         let (mut parts, mut bytes, mut last, mut next) = (Vec::new(), 0, None, 0);
-        let entries = self.scan_index.from(head.number, cursor).chain(small);
+        let entries = self.scan_index.iter_from(head.id, cursor).chain(small);
         for (visited, (_, at, key)) in entries.enumerate() {
-            let Some((key, value)) = self.parts.get(key) else { continue };
+            let Some((key, value)) = self.elements.get(key) else { continue };
             bytes += key.len() + value.len();
             let is_full = parts.len() >= count
                 || visited / VISITS_PER_RESULT_MAX >= count

@@ -6,10 +6,10 @@
 
 use squall_history::Value;
 
-use crate::engines::isolation::transactions::{Access, NONE, Transactions, number};
+use crate::engines::isolation::transactions::{Access, NONE, Transactions, to_u32};
 
 /// The longest consistent read of one key.
-struct Longest<'h> {
+struct LongestRead<'h> {
     /// The list of which all consistent reads are prefixes.
     elements: Vec<u32>,
     /// The values of `elements`, as they appear in the history.
@@ -22,29 +22,29 @@ struct Longest<'h> {
 
 /// The reads of all keys.
 #[derive(Default)]
-pub(in crate::engines::isolation) struct Lists<'h> {
-    by_key: Vec<Longest<'h>>,
-    odd: Vec<u32>,
+pub(in crate::engines::isolation) struct ListReads<'h> {
+    by_key: Vec<LongestRead<'h>>,
+    conflicting_elements: Vec<u32>,
     /// Reads that conflict with their key's list.
     pub odd_reads: Vec<u32>,
 }
 
-impl Lists<'_> {
+impl ListReads<'_> {
     pub(in crate::engines::isolation) fn add_key(&mut self) {
-        let none = Longest { elements: Vec::new(), items: &[], mop: NONE, duplicate_len: None };
+        let none = LongestRead { elements: Vec::new(), items: &[], mop: NONE, duplicate_len: None };
         self.by_key.push(none);
     }
 
     /// Returns the elements that a read observed; see [`Access::List`].
     pub(in crate::engines::isolation) fn contents(&self, key: u32, len: u32, odd: u32) -> &[u32] {
         match odd {
-            NONE => &self.of_key(key)[..len as usize],
-            odd => &self.odd[odd as usize..][..len as usize],
+            NONE => &self.longest_list(key)[..len as usize],
+            odd => &self.conflicting_elements[odd as usize..][..len as usize],
         }
     }
 
     /// Returns the list of which all consistent reads of a key are prefixes.
-    pub(super) fn of_key(&self, key: u32) -> &[u32] {
+    pub(super) fn longest_list(&self, key: u32) -> &[u32] {
         &self.by_key[key as usize].elements
     }
 
@@ -62,23 +62,23 @@ impl Lists<'_> {
 
 impl<'h> Transactions<'h> {
     /// Records the result of a list read.
-    pub(in crate::engines::isolation) fn read_list(
+    pub(in crate::engines::isolation) fn record_list_read(
         &mut self,
         key: u32,
         items: &'h [Value],
         mop: u32,
     ) -> Access {
-        let len = number(items.len());
+        let len = to_u32(items.len());
         let list = self.lists.by_key[key as usize].items;
         let same_count = list.iter().zip(items).take_while(|(known, item)| known == item).count();
         if same_count == items.len() {
             return Access::List { len, odd: NONE };
         }
         if same_count < list.len() {
-            let odd = number(self.lists.odd.len());
+            let odd = to_u32(self.lists.conflicting_elements.len());
             for value in items {
                 let element = self.observed_element(key, value, mop);
-                self.lists.odd.push(element);
+                self.lists.conflicting_elements.push(element);
             }
             self.lists.odd_reads.push(mop);
             return Access::List { len, odd };
@@ -86,7 +86,7 @@ impl<'h> Transactions<'h> {
         for value in &items[same_count..] {
             let element = self.observed_element(key, value, mop);
             let longest = &mut self.lists.by_key[key as usize];
-            let place = number(longest.elements.len());
+            let place = to_u32(longest.elements.len());
             longest.elements.push(element);
             let element = &mut self.elements[element as usize];
             if element.place == NONE {

@@ -4,82 +4,82 @@ pub(super) mod lists;
 
 mod orders;
 
-mod alone;
+mod direct_anomalies;
 
-use super::alone::Finder;
+use super::direct_anomalies::AnomalyFinder;
 use super::evidence::{CandidateEdge, Evidence, Proof, Vocabulary};
 use super::graph::{RW, WR, WW};
-use super::transactions::{Access, Fate, MicroOp, NONE, Transactions, number};
+use super::transactions::{Access, MicroOp, NONE, Transactions, TxnOutcome, to_u32};
 use crate::base::anomaly::{Anomalies, EdgeKind};
-use orders::Orders;
+use orders::ElementOrders;
 
 /// Dependency evidence for list-append transactions.
 pub(super) struct ListAppend<'a, 'h> {
     txns: &'a Transactions<'h>,
-    orders: Orders,
+    orders: ElementOrders,
 }
 
 impl<'a, 'h> ListAppend<'a, 'h> {
-    pub(super) fn of(txns: &'a Transactions<'h>) -> Self {
-        Self { txns, orders: Orders::of(txns) }
+    pub(super) fn new(txns: &'a Transactions<'h>) -> Self {
+        Self { txns, orders: ElementOrders::infer(txns) }
     }
 
     /// Adds the anomalies that need no graph.
     pub(super) fn find_direct_anomalies(&self, found: &mut Anomalies) {
-        let finder = Finder { txns: self.txns, words: self.words() };
+        let finder = AnomalyFinder { txns: self.txns, words: self.vocabulary() };
         finder.find(true, found);
-        alone::find(&finder, &self.orders, found);
+        direct_anomalies::find_list_anomalies(&finder, &self.orders, found);
     }
 
     /// Returns a transaction's micro-operations with their step numbers, for only tainted keys or
     /// only untainted keys.
     fn accesses(&self, txn: u32, tainted: bool) -> impl Iterator<Item = (u32, MicroOp)> {
-        let mops = self.txns.mops_of(txn);
+        let mops = self.txns.mop_range(txn);
         let all = (0..).zip(self.txns.mops[mops].iter().copied());
         all.filter(move |(_, mop)| self.orders.is_tainted[mop.key as usize] == tainted)
     }
 
-    fn ww(&self, a: u32, b: u32, tainted: bool) -> Option<Proof> {
+    fn ww_proof(&self, a: u32, b: u32, tainted: bool) -> Option<Proof> {
         self.accesses(b, tainted).find_map(|(step, mop)| {
             let Access::Write(element) = mop.access else { return None };
             if self.txns.possible_writer(element) != Some(b) {
                 return None;
             }
-            let before = self.orders.before(self.txns, element).flatten()?;
+            let before = self.orders.predecessor(self.txns, element).flatten()?;
             (self.txns.possible_writer(before) == Some(a)).then(|| Proof {
                 key: Some(mop.key),
                 before: Some(before),
                 after: Some(element),
-                from_mop: Some(self.step_of_write(before)),
+                from_mop: Some(self.write_step(before)),
                 to_mop: Some(step),
             })
         })
     }
 
-    fn wr(&self, a: u32, b: u32, tainted: bool) -> Option<Proof> {
+    fn wr_proof(&self, a: u32, b: u32, tainted: bool) -> Option<Proof> {
         self.accesses(b, tainted).find_map(|(step, mop)| {
-            let element = self.txns.version(mop)??;
+            let element = self.txns.observed_version(mop)??;
             (self.txns.possible_writer(element) == Some(a)).then(|| Proof {
                 key: Some(mop.key),
                 before: Some(element),
                 after: None,
-                from_mop: Some(self.step_of_write(element)),
+                from_mop: Some(self.write_step(element)),
                 to_mop: Some(step),
             })
         })
     }
 
-    fn rw(&self, a: u32, b: u32, tainted: bool) -> Option<Proof> {
+    fn rw_proof(&self, a: u32, b: u32, tainted: bool) -> Option<Proof> {
         self.accesses(a, tainted).find_map(|(step, mop)| {
-            let version = self.txns.version(mop)?;
-            let mut after = self.orders.after(mop.key, version).iter().copied();
+            let version = self.txns.observed_version(mop)?;
+            let mut after = self.orders.successors(mop.key, version).iter().copied();
             let element = after.find(|&next| self.txns.possible_writer(next) == Some(b))?;
             Some(Proof {
                 key: Some(mop.key),
                 before: version,
                 after: Some(element),
                 from_mop: Some(step),
-                to_mop: Some(self.step_of_write(element)),
+                to_mop: Some(self.write_step(element)),
             })
         })
     }
@@ -90,39 +90,42 @@ impl<'h> Evidence<'h> for ListAppend<'_, 'h> {
         self.txns
     }
 
-    fn words(&self) -> &'static Vocabulary {
+    fn vocabulary(&self) -> &'static Vocabulary {
         &Vocabulary::APPEND
     }
 
     /// Counts the rw edges. Only these can be numerous, which happens if many reads miss many
     /// appends that are never read.
-    fn edges_count_min(&self) -> u64 {
-        let reads =
-            self.txns.mops.iter().filter_map(|mop| Some((mop.key, self.txns.version(*mop)?)));
-        reads.map(|(key, version)| self.orders.after(key, version).len() as u64).sum()
+    fn min_edge_count(&self) -> u64 {
+        let reads = self
+            .txns
+            .mops
+            .iter()
+            .filter_map(|mop| Some((mop.key, self.txns.observed_version(*mop)?)));
+        reads.map(|(key, version)| self.orders.successors(key, version).len() as u64).sum()
     }
 
-    fn each(&self, emit: &mut dyn FnMut(CandidateEdge)) {
+    fn for_each_edge(&self, emit: &mut dyn FnMut(CandidateEdge)) {
         let writer = |element: u32| self.txns.possible_writer(element);
-        for (txn, _) in (0..).zip(&self.txns.fates).filter(|(_, fate)| **fate == Fate::Ok) {
-            for read in &self.txns.mops[self.txns.mops_of(txn)] {
-                let Some(version) = self.txns.version(*read) else { continue };
+        for (txn, _) in (0..).zip(&self.txns.fates).filter(|(_, fate)| **fate == TxnOutcome::Ok) {
+            for read in &self.txns.mops[self.txns.mop_range(txn)] {
+                let Some(version) = self.txns.observed_version(*read) else { continue };
                 let key = read.key;
                 if let Some(element) = version {
                     emit(CandidateEdge { from: writer(element), to: Some(txn), kind: WR, key });
                 }
-                for &next in self.orders.after(key, version) {
+                for &next in self.orders.successors(key, version) {
                     emit(CandidateEdge { from: Some(txn), to: writer(next), kind: RW, key });
                 }
             }
         }
-        for key in 0..number(self.txns.keys_count()) {
-            let order = self.orders.of_key(key);
+        for key in 0..to_u32(self.txns.key_count()) {
+            let order = self.orders.ordered_elements(key);
             for pair in order.windows(2) {
                 emit(CandidateEdge { from: writer(pair[0]), to: writer(pair[1]), kind: WW, key });
             }
             if let Some(&last) = order.last() {
-                for &next in self.orders.unread_of_key(key) {
+                for &next in self.orders.unread_elements(key) {
                     emit(CandidateEdge { from: writer(last), to: writer(next), kind: WW, key });
                 }
             }
@@ -135,20 +138,20 @@ impl<'h> Evidence<'h> for ListAppend<'_, 'h> {
 
     fn proof(&self, a: u32, b: u32, kind: EdgeKind, is_tainted: bool) -> Option<Proof> {
         match kind {
-            EdgeKind::Ww => self.ww(a, b, is_tainted),
-            EdgeKind::Wr => self.wr(a, b, is_tainted),
-            EdgeKind::Rw => self.rw(a, b, is_tainted),
+            EdgeKind::Ww => self.ww_proof(a, b, is_tainted),
+            EdgeKind::Wr => self.wr_proof(a, b, is_tainted),
+            EdgeKind::Rw => self.rw_proof(a, b, is_tainted),
             EdgeKind::Process | EdgeKind::Realtime => None,
         }
     }
 
-    fn why(&self, (a, b): (&str, &str), kind: EdgeKind, proof: &Proof) -> String {
+    fn explain_proof(&self, (a, b): (&str, &str), kind: EdgeKind, proof: &Proof) -> String {
         let key = proof.key.map_or_else(String::new, |key| self.txns.key_name(key).to_edn());
-        let text = |element: Option<u32>| self.text(None, element).to_edn();
+        let text = |element: Option<u32>| self.element_value(None, element).to_edn();
         let (before, after) = (text(proof.before), text(proof.after));
         match kind {
             EdgeKind::Wr => {
-                format!("{b} read {}, which {a} appended", (self.words().saw)(&key, &before))
+                format!("{b} read {}, which {a} appended", (self.vocabulary().saw)(&key, &before))
             }
             EdgeKind::Ww => format!("{b} appended {after} to key {key} after {a}'s {before}"),
             EdgeKind::Rw | EdgeKind::Process | EdgeKind::Realtime => {
@@ -157,7 +160,7 @@ impl<'h> Evidence<'h> for ListAppend<'_, 'h> {
         }
     }
 
-    fn is_placed(&self, element: u32) -> bool {
+    fn has_known_position(&self, element: u32) -> bool {
         self.orders.places[element as usize] != NONE
     }
 }

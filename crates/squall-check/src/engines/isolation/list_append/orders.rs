@@ -1,9 +1,9 @@
 //! Infers the order of each key's elements from the reads.
 
-use crate::engines::isolation::transactions::{Access, NONE, Transactions, number};
+use crate::engines::isolation::transactions::{Access, NONE, Transactions, to_u32};
 
 /// Two reads of one key, neither of which is a prefix of the other.
-pub(super) struct Incompatible {
+pub(super) struct IncompatibleReads {
     pub longest_mop: u32,
     pub mop: u32,
     /// The first index at which the reads differ.
@@ -11,7 +11,7 @@ pub(super) struct Incompatible {
 }
 
 /// The element order of every key: its longest read, without duplicates.
-pub(super) struct Orders {
+pub(super) struct ElementOrders {
     starts: Vec<u32>,
     elements: Vec<u32>,
     /// Each element's position in its key's order, or [`NONE`].
@@ -21,12 +21,12 @@ pub(super) struct Orders {
     /// Elements that may have been appended but were never read, grouped by key.
     unread: Vec<u32>,
     unread_starts: Vec<u32>,
-    pub incompatible: Vec<Incompatible>,
+    pub incompatible: Vec<IncompatibleReads>,
 }
 
-impl Orders {
-    pub(super) fn of(txns: &Transactions<'_>) -> Self {
-        let keys = || 0..number(txns.keys_count());
+impl ElementOrders {
+    pub(super) fn infer(txns: &Transactions<'_>) -> Self {
+        let keys = || 0..to_u32(txns.key_count());
         let mut orders = Self {
             starts: vec![0],
             elements: Vec::new(),
@@ -37,22 +37,22 @@ impl Orders {
             incompatible: Vec::new(),
         };
         // For each key, the longest read, if it conflicts with the key's list.
-        let mut longest_odd = vec![NONE; txns.keys_count()];
+        let mut longest_odd = vec![NONE; txns.key_count()];
         for &mop in &txns.lists.odd_reads {
             let key = txns.mops[mop as usize].key as usize;
             orders.is_tainted[key] = true;
             let longest = match longest_odd[key] {
-                NONE => txns.lists.of_key(number(key)).len(),
-                longest => txns.contents(txns.mops[longest as usize]).len(),
+                NONE => txns.lists.longest_list(to_u32(key)).len(),
+                longest => txns.list_contents(txns.mops[longest as usize]).len(),
             };
-            if txns.contents(txns.mops[mop as usize]).len() > longest {
+            if txns.list_contents(txns.mops[mop as usize]).len() > longest {
                 longest_odd[key] = mop;
             }
         }
         for (key, &odd) in keys().zip(&longest_odd) {
             let list = match odd {
-                NONE => txns.lists.of_key(key),
-                odd => txns.contents(txns.mops[odd as usize]),
+                NONE => txns.lists.longest_list(key),
+                odd => txns.list_contents(txns.mops[odd as usize]),
             };
             let mut place = 0;
             for &element in list {
@@ -62,42 +62,42 @@ impl Orders {
                     place += 1;
                 }
             }
-            orders.starts.push(number(orders.elements.len()));
+            orders.starts.push(to_u32(orders.elements.len()));
         }
         orders.collect_unread(txns);
-        orders.compare(txns, &longest_odd);
+        orders.compare_conflicting_reads(txns, &longest_odd);
         orders
     }
 
     /// Returns the elements of a key in order.
-    pub(super) fn of_key(&self, key: u32) -> &[u32] {
+    pub(super) fn ordered_elements(&self, key: u32) -> &[u32] {
         let key = key as usize;
         &self.elements[self.starts[key] as usize..self.starts[key + 1] as usize]
     }
 
     /// Returns the unread elements of a key. They follow all others, in an unknown order.
-    pub(super) fn unread_of_key(&self, key: u32) -> &[u32] {
+    pub(super) fn unread_elements(&self, key: u32) -> &[u32] {
         let key = key as usize;
         &self.unread[self.unread_starts[key] as usize..self.unread_starts[key + 1] as usize]
     }
 
     /// Returns the possible successors of a version, which is an element or `None` for the empty
     /// list.
-    pub(super) fn after(&self, key: u32, version: Option<u32>) -> &[u32] {
-        let order = self.of_key(key);
+    pub(super) fn successors(&self, key: u32, version: Option<u32>) -> &[u32] {
+        let order = self.ordered_elements(key);
         let place = match version.map(|element| self.places[element as usize]) {
             None => 0,
             Some(NONE) => return &[],
             Some(place) => place as usize + 1,
         };
-        if place < order.len() { &order[place..=place] } else { self.unread_of_key(key) }
+        if place < order.len() { &order[place..=place] } else { self.unread_elements(key) }
     }
 
     /// Returns the predecessor of an appended element: `None` if it is unknown, or `Some(None)` if
     /// it is the empty list.
-    pub(super) fn before(&self, txns: &Transactions<'_>, element: u32) -> Option<Option<u32>> {
+    pub(super) fn predecessor(&self, txns: &Transactions<'_>, element: u32) -> Option<Option<u32>> {
         let known = &txns.elements[element as usize];
-        let order = self.of_key(known.key);
+        let order = self.ordered_elements(known.key);
         match self.places[element as usize] {
             NONE if known.reader_mop == NONE => Some(order.last().copied()),
             NONE => None,
@@ -111,8 +111,8 @@ impl Orders {
             let known = &txns.elements[*element as usize];
             known.reader_mop == NONE && txns.possible_writer(*element).is_some()
         };
-        let all = 0..number(txns.elements.len());
-        let mut ends = vec![0_u32; txns.keys_count() + 1];
+        let all = 0..to_u32(txns.elements.len());
+        let mut ends = vec![0_u32; txns.key_count() + 1];
         for element in all.clone().filter(is_unread) {
             ends[txns.elements[element as usize].key as usize + 1] += 1;
         }
@@ -129,7 +129,7 @@ impl Orders {
     }
 
     /// For keys with conflicting reads, compares each read with the longest one.
-    fn compare(&mut self, txns: &Transactions<'_>, longest_odd: &[u32]) {
+    fn compare_conflicting_reads(&mut self, txns: &Transactions<'_>, longest_odd: &[u32]) {
         if txns.lists.odd_reads.is_empty() {
             return;
         }
@@ -140,11 +140,11 @@ impl Orders {
                 NONE => txns.lists.longest_mop(read.key),
                 longest => longest,
             };
-            let longest = txns.contents(txns.mops[longest_mop as usize]);
-            let contents = txns.contents(*read);
+            let longest = txns.list_contents(txns.mops[longest_mop as usize]);
+            let contents = txns.list_contents(*read);
             let place = contents.iter().zip(longest).take_while(|(a, b)| a == b).count();
             if place < contents.len() {
-                self.incompatible.push(Incompatible { longest_mop, mop, place });
+                self.incompatible.push(IncompatibleReads { longest_mop, mop, place });
             }
         }
     }

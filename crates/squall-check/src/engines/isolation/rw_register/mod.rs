@@ -5,17 +5,17 @@ mod versions;
 
 use squall_history::Value;
 
-use super::alone::Finder;
 use super::cycles;
+use super::direct_anomalies::AnomalyFinder;
 use super::evidence::{CandidateEdge, Evidence, Proof, Vocabulary};
 use super::graph::{RW, WR, WW};
-use super::transactions::{Access, Fate, INITIAL, NONE, Transactions, number};
+use super::transactions::{Access, INITIAL, NONE, Transactions, TxnOutcome, to_u32};
 use super::{Options, Registers, ThinAir};
 use crate::base::anomaly::{Anomalies, Anomaly, CYCLIC_VERSIONS, Class, EdgeKind, OPS_MAX};
 use crate::engines::consistency::{self, Model};
 use versions::{
-    GIVEN, INITIAL_FIRST, LINEARIZABLE, Read, Reread, SEQUENTIAL, SOURCES, VersionCycle, Versions,
-    WFR,
+    ExternalRead, GIVEN, INITIAL_FIRST, LINEARIZABLE, Reread, SEQUENTIAL, SOURCES, VersionCycle,
+    Versions, WFR,
 };
 
 /// Sources that rely on a guarantee that the checked models do not provide.
@@ -41,11 +41,11 @@ pub(super) struct RwRegister<'a, 'h> {
     sources: u8,
     is_strict: bool,
     order: KeyOrder,
-    is_explained: bool,
+    has_serial_order: bool,
 }
 
 impl<'a, 'h> RwRegister<'a, 'h> {
-    pub(super) fn of(
+    pub(super) fn new(
         txns: &'a Transactions<'h>,
         options: &Options,
         registers: &Registers,
@@ -56,36 +56,36 @@ impl<'a, 'h> RwRegister<'a, 'h> {
             KeyOrder::Sessions => SEQUENTIAL,
             KeyOrder::RealTime => LINEARIZABLE,
         };
-        let sources = sources(options, registers) | implied;
-        let versions = Versions::of(txns, registers, sources);
+        let sources = allowed_sources(options, registers) | implied;
+        let versions = Versions::infer(txns, registers, sources);
         let is_strict = registers.thin_air == ThinAir::Broken;
-        Self { txns, versions, sources, is_strict, order, is_explained: false }
+        Self { txns, versions, sources, is_strict, order, has_serial_order: false }
     }
 
     /// Records that a valid serial order of all transactions was found.
-    pub(super) fn explained(self) -> Self {
-        Self { is_explained: true, ..self }
+    pub(super) fn with_serial_order(self) -> Self {
+        Self { has_serial_order: true, ..self }
     }
 
     /// Adds the anomalies that need no dependency graph.
     pub(super) fn find_direct_anomalies(&self, found: &mut Anomalies) {
-        let finder = Finder { txns: self.txns, words: self.words() };
+        let finder = AnomalyFinder { txns: self.txns, words: self.vocabulary() };
         finder.find(self.is_strict, found);
-        self.walk(&finder, found);
+        self.check_internal_consistency(&finder, found);
         for version_cycle in &self.versions.circles {
-            found.add(&CYCLIC_VERSIONS, || self.version_cycle(&finder, version_cycle));
+            found.add(&CYCLIC_VERSIONS, || self.version_cycle_anomaly(&finder, version_cycle));
         }
     }
 
     /// Checks each committed transaction for internal consistency.
-    fn walk(&self, finder: &Finder<'_, '_>, found: &mut Anomalies) {
+    fn check_internal_consistency(&self, finder: &AnomalyFinder<'_, '_>, found: &mut Anomalies) {
         // For each key, the current transaction's first access, if it was a read, and the version
         // it last read or wrote.
-        let mut first_read = vec![(NONE, NONE); self.txns.keys_count()];
-        let mut latest = vec![(NONE, NONE); self.txns.keys_count()];
-        for (txn, _) in (0..).zip(&self.txns.fates).filter(|(_, fate)| **fate == Fate::Ok) {
-            let mops = self.txns.mops_of(txn);
-            for (mop, access) in (number(mops.start)..).zip(&self.txns.mops[mops]) {
+        let mut first_read = vec![(NONE, NONE); self.txns.key_count()];
+        let mut latest = vec![(NONE, NONE); self.txns.key_count()];
+        for (txn, _) in (0..).zip(&self.txns.fates).filter(|(_, fate)| **fate == TxnOutcome::Ok) {
+            let mops = self.txns.mop_range(txn);
+            for (mop, access) in (to_u32(mops.start)..).zip(&self.txns.mops[mops]) {
                 let key = access.key as usize;
                 let before = (latest[key].0 == txn).then_some(latest[key].1);
                 let now = match access.access {
@@ -93,17 +93,18 @@ impl<'a, 'h> RwRegister<'a, 'h> {
                         if before.is_none() {
                             first_read[key] = (txn, mop);
                         } else if before != Some(version) {
-                            finder.internal(mop, found);
+                            finder.report_internal(mop, found);
                         }
                         version
                     }
                     Access::Write(element) => {
                         let (by, read) = first_read[key];
-                        let returned = |read: u32| self.txns.version(self.txns.mops[read as usize]);
+                        let returned =
+                            |read: u32| self.txns.observed_version(self.txns.mops[read as usize]);
                         if by == txn && returned(read) == Some(Some(element)) {
-                            finder.future_read(read, element, found);
+                            finder.report_future_read(read, element, found);
                         }
-                        self.written(access.key, element)
+                        self.version_after_write(access.key, element)
                     }
                     Access::List { .. } | Access::Unread => continue,
                 };
@@ -113,22 +114,26 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     }
 
     /// Returns the version that a read should observe immediately after `element` is written.
-    fn written(&self, key: u32, element: u32) -> u32 {
+    fn version_after_write(&self, key: u32, element: u32) -> u32 {
         let value = self.txns.elements[element as usize].value;
         if self.txns.is_initial(key, value) { INITIAL } else { element }
     }
 
     /// Builds the anomaly for a cycle of versions, listing their writers and readers.
-    fn version_cycle(&self, finder: &Finder<'_, '_>, version_cycle: &VersionCycle) -> Anomaly {
+    fn version_cycle_anomaly(
+        &self,
+        finder: &AnomalyFinder<'_, '_>,
+        version_cycle: &VersionCycle,
+    ) -> Anomaly {
         let key = self.txns.key_name(version_cycle.key);
         let mut txns = Vec::new();
         let mut values = Vec::new();
         for &version in version_cycle.versions.iter().take(OPS_MAX) {
             let element = self.versions.element(version);
-            values.push(self.text(Some(version_cycle.key), element));
+            values.push(self.element_value(Some(version_cycle.key), element));
             let Some(element) = element else { continue };
             let known = &self.txns.elements[element as usize];
-            let reader = (known.reader_mop != NONE).then(|| self.txns.txn_of(known.reader_mop));
+            let reader = (known.reader_mop != NONE).then(|| self.txns.txn_index(known.reader_mop));
             txns.extend(self.txns.possible_writer(element).into_iter().chain(reader));
         }
         txns.sort_unstable();
@@ -143,14 +148,14 @@ impl<'a, 'h> RwRegister<'a, 'h> {
         let details = [
             ("key", key.clone()),
             ("scc", Value::list(values)),
-            ("sources", names(version_cycle.sources)),
+            ("sources", source_names(version_cycle.sources)),
         ];
-        finder.about(&CYCLIC_VERSIONS, title, txns, &details)
+        finder.build_anomaly(&CYCLIC_VERSIONS, title, txns, &details)
     }
 
     /// Returns the writes of a transaction that may have committed, with their step numbers.
     fn writes(&self, txn: u32) -> impl Iterator<Item = (u32, u32)> {
-        let mops = self.txns.mops_of(txn);
+        let mops = self.txns.mop_range(txn);
         let elements =
             (0..).zip(&self.txns.mops[mops]).filter_map(|(step, mop)| match mop.access {
                 Access::Write(element) => Some((step, element)),
@@ -160,8 +165,8 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     }
 
     /// Returns a successor of `version` that was written by `writer`.
-    fn next_by(&self, version: u32, writer: u32) -> Option<u32> {
-        let mut after = self.versions.after(version).iter();
+    fn successor_written_by(&self, version: u32, writer: u32) -> Option<u32> {
+        let mut after = self.versions.successors(version).iter();
         after.find_map(|arc| {
             let element = self.versions.element(arc.to)?;
             (self.txns.possible_writer(element) == Some(writer)).then_some(element)
@@ -169,66 +174,67 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     }
 
     /// Returns the step in which a transaction first accessed a key.
-    fn step_of_key(&self, txn: u32, key: u32) -> Option<u32> {
-        let mops = &self.txns.mops[self.txns.mops_of(txn)];
-        mops.iter().position(|mop| mop.key == key).map(number)
+    fn first_access_step(&self, txn: u32, key: u32) -> Option<u32> {
+        let mops = &self.txns.mops[self.txns.mop_range(txn)];
+        mops.iter().position(|mop| mop.key == key).map(to_u32)
     }
 
-    fn ww(&self, a: u32, b: u32) -> Option<Proof> {
+    fn ww_proof(&self, a: u32, b: u32) -> Option<Proof> {
         self.writes(a).find_map(|(step, before)| {
-            let after = self.next_by(before, b)?;
+            let after = self.successor_written_by(before, b)?;
             Some(Proof {
                 key: Some(self.txns.elements[before as usize].key),
                 before: Some(before),
                 after: Some(after),
                 from_mop: Some(step),
-                to_mop: Some(self.step_of_write(after)),
+                to_mop: Some(self.write_step(after)),
             })
         })
     }
 
     /// Returns the step in which a transaction read a version.
-    fn step_of_read(&self, txn: u32, read: &Read) -> Option<u32> {
+    fn read_step(&self, txn: u32, read: &ExternalRead) -> Option<u32> {
         match read.mop {
-            Some(mop) => Some(self.txns.step_of(mop)),
-            None => self.step_of_key(txn, read.key),
+            Some(mop) => Some(self.txns.step_index(mop)),
+            None => self.first_access_step(txn, read.key),
         }
     }
 
-    fn wr(&self, a: u32, b: u32) -> Option<Proof> {
-        self.versions.reads_of(b).find_map(|read| {
+    fn wr_proof(&self, a: u32, b: u32) -> Option<Proof> {
+        self.versions.external_reads(b).find_map(|read| {
             let element = self.versions.element(read.version)?;
             (self.txns.possible_writer(element) == Some(a)).then(|| Proof {
                 key: Some(read.key),
                 before: Some(element),
                 after: None,
-                from_mop: Some(self.step_of_write(element)),
-                to_mop: self.step_of_read(b, &read),
+                from_mop: Some(self.write_step(element)),
+                to_mop: self.read_step(b, &read),
             })
         })
     }
 
-    fn rw(&self, a: u32, b: u32) -> Option<Proof> {
-        let known = self.versions.reads_of(a).find_map(|read| {
-            let after = self.next_by(read.version, b)?;
+    fn rw_proof(&self, a: u32, b: u32) -> Option<Proof> {
+        let known = self.versions.external_reads(a).find_map(|read| {
+            let after = self.successor_written_by(read.version, b)?;
             Some(Proof {
                 key: Some(read.key),
                 before: self.versions.element(read.version),
                 after: Some(after),
-                from_mop: self.step_of_read(a, &read),
-                to_mop: Some(self.step_of_write(after)),
+                from_mop: self.read_step(a, &read),
+                to_mop: Some(self.write_step(after)),
             })
         });
         known.or_else(|| {
-            let again = self.versions.rereads_of(a).iter().find(|a| self.missed(a) == Some(b))?;
+            let again =
+                self.versions.txn_rereads(a).iter().find(|a| self.reread_writer(a) == Some(b))?;
             let after = self.versions.element(again.version)?;
             let key = self.txns.elements[after as usize].key;
             Some(Proof {
                 key: Some(key),
                 before: self.versions.element(again.first),
                 after: Some(after),
-                from_mop: self.step_of_key(a, key),
-                to_mop: Some(self.step_of_write(after)),
+                from_mop: self.first_access_step(a, key),
+                to_mop: Some(self.write_step(after)),
             })
         })
     }
@@ -236,7 +242,7 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     /// Returns the writer of the second of two versions that a transaction read from one key, if
     /// two different transactions wrote them. Whichever version is newer, the reader both saw and
     /// missed that write. Treating the second as the newer one yields the same cycles.
-    fn missed(&self, again: &Reread) -> Option<u32> {
+    fn reread_writer(&self, again: &Reread) -> Option<u32> {
         let [first, second] = [again.first, again.version].map(|version| {
             self.versions.element(version).and_then(|element| self.txns.possible_writer(element))
         });
@@ -261,10 +267,10 @@ impl<'a, 'h> RwRegister<'a, 'h> {
     }
 
     /// Returns the sources that order the second version of a proof after the first.
-    fn sources_of(&self, proof: &Proof) -> u8 {
+    fn proof_sources(&self, proof: &Proof) -> u8 {
         let (Some(key), Some(after)) = (proof.key, proof.after) else { return 0 };
-        let before = self.versions.number(key, proof.before);
-        let arc = self.versions.after(before).iter().find(|arc| arc.to == after);
+        let before = self.versions.version_id(key, proof.before);
+        let arc = self.versions.successors(before).iter().find(|arc| arc.to == after);
         arc.map_or(0, |arc| arc.kinds)
     }
 }
@@ -274,36 +280,42 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         self.txns
     }
 
-    fn words(&self) -> &'static Vocabulary {
+    fn vocabulary(&self) -> &'static Vocabulary {
         &Vocabulary::WRITE
     }
 
     /// Counts the successors of every version read. The total is large if many transactions read a
     /// version that many others overwrote.
-    fn edges_count_min(&self) -> u64 {
-        let reads = (0..number(self.txns.count())).flat_map(|txn| self.versions.reads_of(txn));
-        reads.map(|read| self.versions.after(read.version).len() as u64).sum()
+    fn min_edge_count(&self) -> u64 {
+        let reads =
+            (0..to_u32(self.txns.count())).flat_map(|txn| self.versions.external_reads(txn));
+        reads.map(|read| self.versions.successors(read.version).len() as u64).sum()
     }
 
-    fn each(&self, emit: &mut dyn FnMut(CandidateEdge)) {
+    fn for_each_edge(&self, emit: &mut dyn FnMut(CandidateEdge)) {
         let writer = |version: u32| {
             self.versions.element(version).and_then(|element| self.txns.possible_writer(element))
         };
-        for txn in 0..number(self.txns.count()) {
-            for Read { key, version, .. } in self.versions.reads_of(txn) {
+        for txn in 0..to_u32(self.txns.count()) {
+            for ExternalRead { key, version, .. } in self.versions.external_reads(txn) {
                 emit(CandidateEdge { from: writer(version), to: Some(txn), kind: WR, key });
-                for arc in self.versions.after(version) {
+                for arc in self.versions.successors(version) {
                     emit(CandidateEdge { from: Some(txn), to: writer(arc.to), kind: RW, key });
                 }
             }
-            for again in self.versions.rereads_of(txn) {
+            for again in self.versions.txn_rereads(txn) {
                 let key = self.txns.mops[again.mop as usize].key;
-                emit(CandidateEdge { from: Some(txn), to: self.missed(again), kind: RW, key });
+                emit(CandidateEdge {
+                    from: Some(txn),
+                    to: self.reread_writer(again),
+                    kind: RW,
+                    key,
+                });
             }
         }
-        for element in 0..number(self.txns.elements.len()) {
+        for element in 0..to_u32(self.txns.elements.len()) {
             let key = self.txns.elements[element as usize].key;
-            for arc in self.versions.after(element) {
+            for arc in self.versions.successors(element) {
                 emit(CandidateEdge { from: writer(element), to: writer(arc.to), kind: WW, key });
             }
         }
@@ -316,18 +328,18 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
 
     fn proof(&self, a: u32, b: u32, kind: EdgeKind, _is_tainted: bool) -> Option<Proof> {
         match kind {
-            EdgeKind::Ww => self.ww(a, b),
-            EdgeKind::Wr => self.wr(a, b),
-            EdgeKind::Rw => self.rw(a, b),
+            EdgeKind::Ww => self.ww_proof(a, b),
+            EdgeKind::Wr => self.wr_proof(a, b),
+            EdgeKind::Rw => self.rw_proof(a, b),
             EdgeKind::Process | EdgeKind::Realtime => None,
         }
     }
 
-    fn why(&self, (a, b): (&str, &str), kind: EdgeKind, proof: &Proof) -> String {
+    fn explain_proof(&self, (a, b): (&str, &str), kind: EdgeKind, proof: &Proof) -> String {
         let k = proof.key.map_or_else(String::new, |key| self.txns.key_name(key).to_edn());
-        let text = |element: Option<u32>| self.text(proof.key, element).to_edn();
+        let text = |element: Option<u32>| self.element_value(proof.key, element).to_edn();
         let (before, after) = (text(proof.before), text(proof.after));
-        let sources = self.sources_of(proof);
+        let sources = self.proof_sources(proof);
         let assumption_clause = self.assumption_clause(sources);
         match kind {
             EdgeKind::Wr => format!("{b} read {before} from key {k}, which {a} wrote"),
@@ -350,29 +362,29 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         }
     }
 
-    fn class(&self, class: &'static Class) -> &'static Class {
+    fn reported_class(&self, class: &'static Class) -> &'static Class {
         match self.order {
             KeyOrder::Asked => class,
-            KeyOrder::Sessions => cycles::in_sessions(class),
-            KeyOrder::RealTime => cycles::in_real_time(class),
+            KeyOrder::Sessions => cycles::process_variant(class),
+            KeyOrder::RealTime => cycles::realtime_variant(class),
         }
     }
 
-    fn is_placed(&self, element: u32) -> bool {
-        self.versions.is_placed(element)
+    fn has_known_position(&self, element: u32) -> bool {
+        self.versions.has_known_position(element)
     }
 
-    fn blind_count(&self) -> u64 {
-        self.versions.blind_count(self.txns)
+    fn blind_write_count(&self) -> u64 {
+        self.versions.count_blind_writes(self.txns)
     }
 
-    fn is_explained(&self) -> bool {
-        self.is_explained
+    fn has_serial_order(&self) -> bool {
+        self.has_serial_order
     }
 
     /// Writes follow reads only from read-committed up, so anomalies inferred from that rule do not
     /// rule out weaker models. The same edges also demonstrate cyclic information flow (`G1c`).
-    fn refuting(&self, class: &'static str) -> &'static str {
+    fn refuting_class(&self, class: &'static str) -> &'static str {
         if self.order == KeyOrder::RealTime && class == "cyclic-versions" {
             return "G2-item-realtime";
         }
@@ -394,23 +406,23 @@ impl<'h> Evidence<'h> for RwRegister<'_, 'h> {
         }
     }
 
-    fn more(&self) -> Vec<(&'static str, Value)> {
-        let mut pairs = vec![("version-sources", names(self.sources))];
+    fn extra_fields(&self) -> Vec<(&'static str, Value)> {
+        let mut pairs = vec![("version-sources", source_names(self.sources))];
         let assumed = match self.order {
             KeyOrder::Asked => self.sources & ASSUMED,
             KeyOrder::Sessions => self.sources & LINEARIZABLE,
             KeyOrder::RealTime => self.sources & SEQUENTIAL,
         };
         if assumed != 0 {
-            pairs.push(("assumed", names(assumed)));
+            pairs.push(("assumed", source_names(assumed)));
         }
         pairs
     }
 }
 
 /// Returns the version-order sources that the options allow.
-fn sources(options: &Options, registers: &Registers) -> u8 {
-    let read_committed = Model::named("read-committed").expect("the name is in `MODELS`");
+fn allowed_sources(options: &Options, registers: &Registers) -> u8 {
+    let read_committed = Model::from_name("read-committed").expect("the name is in `MODELS`");
     let is_weaker =
         |model: &Model| consistency::has_rules(*model) && !model.implies(read_committed);
     let has_wfr = registers.wfr_keys && !options.models.iter().any(is_weaker);
@@ -424,7 +436,7 @@ fn sources(options: &Options, registers: &Registers) -> u8 {
     used.iter().filter(|(_, is_used)| *is_used).map(|(source, _)| source).sum()
 }
 
-fn names(sources: u8) -> Value {
+fn source_names(sources: u8) -> Value {
     let used = SOURCES.iter().filter(|(source, _)| sources & source != 0);
     used.map(|(_, name)| Value::keyword(*name)).collect()
 }

@@ -18,10 +18,10 @@
 //! An initial version has edges only to versions without a written predecessor; the others follow
 //! by transitivity.
 
-use crate::engines::isolation::components::components;
-use crate::engines::isolation::cycles::groups;
-use crate::engines::isolation::graph::{Arc, Graph, Moment, moments};
-use crate::engines::isolation::transactions::{Access, Fate, NONE, Transactions, number};
+use crate::engines::isolation::components::strongly_connected_components;
+use crate::engines::isolation::cycles::nontrivial_components;
+use crate::engines::isolation::graph::{Graph, GraphArc, TimelineEvent, timeline_events};
+use crate::engines::isolation::transactions::{Access, NONE, Transactions, TxnOutcome, to_u32};
 use crate::engines::isolation::{Registers, ThinAir};
 
 /// A key's initial version precedes all others.
@@ -46,7 +46,7 @@ pub(super) const SOURCES: [(u8, &str); 5] = [
 
 /// A transaction's external read and write of one key.
 #[derive(Clone, Copy)]
-pub(super) struct Touch {
+pub(super) struct KeyAccess {
     pub key: u32,
     /// The version returned by the first access, or [`NONE`] if that was not a read.
     pub read: u32,
@@ -54,12 +54,12 @@ pub(super) struct Touch {
     pub write: u32,
 }
 
-impl Touch {
-    fn first(self) -> u32 {
+impl KeyAccess {
+    fn first_version(self) -> u32 {
         if self.read == NONE { self.write } else { self.read }
     }
 
-    fn last(self) -> u32 {
+    fn last_version(self) -> u32 {
         if self.write == NONE { self.read } else { self.write }
     }
 }
@@ -67,8 +67,8 @@ impl Touch {
 /// A read of another transaction's version from a key that the reader had already accessed.
 #[derive(Clone, Copy)]
 pub(super) struct Reread {
-    /// Index of the reader's [`Touch`] of the key.
-    touch: u32,
+    /// Index of the reader's [`KeyAccess`] of the key.
+    access: u32,
     /// The micro-operation.
     pub mop: u32,
     pub version: u32,
@@ -77,7 +77,7 @@ pub(super) struct Reread {
 }
 
 /// A read of a version that the reader did not write itself.
-pub(super) struct Read {
+pub(super) struct ExternalRead {
     pub key: u32,
     pub version: u32,
     /// The micro-operation, or `None` if it is the transaction's first access to the key.
@@ -93,7 +93,7 @@ pub(super) struct VersionCycle {
 
 /// An edge in the version order, with the sources that support it.
 #[derive(Clone, Copy)]
-struct Order {
+struct VersionEdge {
     from: u32,
     to: u32,
     sources: u8,
@@ -103,95 +103,97 @@ struct Order {
 /// initial version per key.
 pub(super) struct Versions {
     elements_count: u32,
-    touches: Vec<Touch>,
+    accesses: Vec<KeyAccess>,
     /// Offset of each transaction's first touch, followed by the total count.
-    first_touch: Vec<u32>,
+    first_access: Vec<u32>,
     /// Sorted by transaction. Empty for a correct database, in which reads are repeatable.
     rereads: Vec<Reread>,
     graph: Graph,
     pub circles: Vec<VersionCycle>,
-    is_placed: Vec<bool>,
+    has_known_position: Vec<bool>,
 }
 
 impl Versions {
     /// Counts blind writes (those not preceded by a read of the key) to keys with several writers.
-    pub(super) fn blind_count(&self, txns: &Transactions<'_>) -> u64 {
+    pub(super) fn count_blind_writes(&self, txns: &Transactions<'_>) -> u64 {
         let is_write =
-            |touch: &&Touch| touch.write != NONE && txns.possible_writer(touch.write).is_some();
-        let mut writes_count = vec![0_u64; txns.keys_count()];
-        self.touches.iter().filter(is_write).for_each(|t| writes_count[t.key as usize] += 1);
-        let is_blind = |touch: &&Touch| touch.read == NONE && writes_count[touch.key as usize] > 1;
-        self.touches.iter().filter(is_write).filter(is_blind).count() as u64
+            |touch: &&KeyAccess| touch.write != NONE && txns.possible_writer(touch.write).is_some();
+        let mut writes_count = vec![0_u64; txns.key_count()];
+        self.accesses.iter().filter(is_write).for_each(|t| writes_count[t.key as usize] += 1);
+        let is_blind =
+            |touch: &&KeyAccess| touch.read == NONE && writes_count[touch.key as usize] > 1;
+        self.accesses.iter().filter(is_write).filter(is_blind).count() as u64
     }
 
     /// Infers the version order from the given sources.
-    pub(super) fn of(txns: &Transactions<'_>, registers: &Registers, sources: u8) -> Self {
+    pub(super) fn infer(txns: &Transactions<'_>, registers: &Registers, sources: u8) -> Self {
         let mut versions = Self {
-            elements_count: number(txns.elements.len()),
-            touches: Vec::new(),
-            first_touch: vec![0],
+            elements_count: to_u32(txns.elements.len()),
+            accesses: Vec::new(),
+            first_access: vec![0],
             rereads: Vec::new(),
             graph: Graph::default(),
             circles: Vec::new(),
-            is_placed: vec![false; txns.elements.len()],
+            has_known_position: vec![false; txns.elements.len()],
         };
-        versions.collect_touches(txns);
+        versions.collect_accesses(txns);
         versions.collect_rereads(txns);
-        let mut orders = versions.steps(txns, sources);
+        let mut orders = versions.read_write_edges(txns, sources);
         if sources & SEQUENTIAL != 0 {
-            versions.add_processes(txns, &mut orders);
+            versions.add_process_edges(txns, &mut orders);
         }
         if sources & LINEARIZABLE != 0 {
-            versions.add_real_time(txns, &mut orders);
+            versions.add_real_time_edges(txns, &mut orders);
         }
         if sources & GIVEN != 0 {
-            versions.add_given(txns, registers, &mut orders);
+            versions.add_given_edges(txns, registers, &mut orders);
         }
         let begun = |element: u32| {
             let known = &txns.elements[element as usize];
             let may_be_first = known.writer == NONE && registers.thin_air == ThinAir::Initial;
             !known.is_twice && !may_be_first && !txns.is_initial_written(known.key)
         };
-        let accepted = versions.accepted(txns, &orders, sources, begun);
-        let key_of = |version: u32| versions.key_of(txns, version) as usize;
+        let accepted = versions.consistent_sources(txns, &orders, sources, begun);
+        let key_of = |version: u32| versions.version_key(txns, version) as usize;
         orders.retain_mut(|order| {
             order.sources &= accepted[key_of(order.from)];
             order.sources != 0
         });
-        versions.place(txns, &orders);
-        versions.finish(txns, &orders, begun);
+        versions.mark_known_positions(txns, &orders);
+        versions.build_graph(txns, &orders, begun);
         versions
     }
 
     /// Returns a transaction's accesses to its keys. A failed transaction has none.
-    pub(super) fn touches_of(&self, txn: u32) -> &[Touch] {
-        let [begin, end] = [txn, txn + 1].map(|txn| self.first_touch[txn as usize] as usize);
-        &self.touches[begin..end]
+    pub(super) fn txn_accesses(&self, txn: u32) -> &[KeyAccess] {
+        let [begin, end] = [txn, txn + 1].map(|txn| self.first_access[txn as usize] as usize);
+        &self.accesses[begin..end]
     }
 
     /// Returns the transaction's repeated reads that observed a different version.
-    pub(super) fn rereads_of(&self, txn: u32) -> &[Reread] {
+    pub(super) fn txn_rereads(&self, txn: u32) -> &[Reread] {
         let [begin, end] = [txn, txn + 1].map(|txn| {
-            let touch = self.first_touch[txn as usize];
-            self.rereads.partition_point(|again| again.touch < touch)
+            let touch = self.first_access[txn as usize];
+            self.rereads.partition_point(|again| again.access < touch)
         });
         &self.rereads[begin..end]
     }
 
     /// Returns all external reads of a transaction.
-    pub(super) fn reads_of(&self, txn: u32) -> impl Iterator<Item = Read> {
-        let first = self.touches_of(txn).iter().filter(|touch| touch.read != NONE);
-        let first = first.map(|touch| Read { key: touch.key, version: touch.read, mop: None });
-        first.chain(self.rereads_of(txn).iter().map(|again| Read {
-            key: self.touches[again.touch as usize].key,
+    pub(super) fn external_reads(&self, txn: u32) -> impl Iterator<Item = ExternalRead> {
+        let first = self.txn_accesses(txn).iter().filter(|touch| touch.read != NONE);
+        let first =
+            first.map(|touch| ExternalRead { key: touch.key, version: touch.read, mop: None });
+        first.chain(self.txn_rereads(txn).iter().map(|again| ExternalRead {
+            key: self.accesses[again.access as usize].key,
             version: again.version,
             mop: Some(again.mop),
         }))
     }
 
     /// Returns the successors of a version, each with its sources.
-    pub(super) fn after(&self, version: u32) -> &[Arc] {
-        self.graph.arcs_of(version)
+    pub(super) fn successors(&self, version: u32) -> &[GraphArc] {
+        self.graph.outgoing_arcs(version)
     }
 
     /// Returns the element for a version, or `None` for an initial version.
@@ -200,116 +202,116 @@ impl Versions {
     }
 
     /// Returns the version for an element, or the key's initial version if `element` is `None`.
-    pub(super) fn number(&self, key: u32, element: Option<u32>) -> u32 {
+    pub(super) fn version_id(&self, key: u32, element: Option<u32>) -> u32 {
         element.unwrap_or(self.elements_count + key)
     }
 
     /// Returns whether anything is known about an element's position, other than that it follows
     /// the initial version.
-    pub(super) fn is_placed(&self, element: u32) -> bool {
-        self.is_placed[element as usize]
+    pub(super) fn has_known_position(&self, element: u32) -> bool {
+        self.has_known_position[element as usize]
     }
 
-    fn key_of(&self, txns: &Transactions<'_>, version: u32) -> u32 {
+    fn version_key(&self, txns: &Transactions<'_>, version: u32) -> u32 {
         match self.element(version) {
             Some(element) => txns.elements[element as usize].key,
             None => version - self.elements_count,
         }
     }
 
-    fn collect_touches(&mut self, txns: &Transactions<'_>) {
+    fn collect_accesses(&mut self, txns: &Transactions<'_>) {
         // For each key, the index of the current transaction's touch.
-        let mut places = vec![NONE; txns.keys_count()];
+        let mut places = vec![NONE; txns.key_count()];
         for (txn, fate) in (0..).zip(&txns.fates) {
-            let begin = number(self.touches.len());
-            let mops = txns.mops_of(txn);
-            for mop in txns.mops[mops].iter().filter(|_| *fate != Fate::Failed) {
+            let begin = to_u32(self.accesses.len());
+            let mops = txns.mop_range(txn);
+            for mop in txns.mops[mops].iter().filter(|_| *fate != TxnOutcome::Failed) {
                 let place = &mut places[mop.key as usize];
                 if *place == NONE || *place < begin {
-                    *place = number(self.touches.len());
-                    let version = txns.version(*mop);
-                    let read = version.map_or(NONE, |version| self.number(mop.key, version));
-                    self.touches.push(Touch { key: mop.key, read, write: NONE });
+                    *place = to_u32(self.accesses.len());
+                    let version = txns.observed_version(*mop);
+                    let read = version.map_or(NONE, |version| self.version_id(mop.key, version));
+                    self.accesses.push(KeyAccess { key: mop.key, read, write: NONE });
                 }
                 if let Access::Write(element) = mop.access {
                     let is_known = txns.possible_writer(element).is_some();
-                    let touch = &mut self.touches[*place as usize];
+                    let touch = &mut self.accesses[*place as usize];
                     touch.write = if is_known { element } else { NONE };
                 }
             }
-            self.first_touch.push(number(self.touches.len()));
+            self.first_access.push(to_u32(self.accesses.len()));
         }
     }
 
     fn collect_rereads(&mut self, txns: &Transactions<'_>) {
         // For each key, the index of the current transaction's touch, and the latest reader with
         // the first external version it read.
-        let mut places = vec![NONE; txns.keys_count()];
-        let mut first_read = vec![(NONE, NONE); txns.keys_count()];
-        for (txn, _) in (0..).zip(&txns.fates).filter(|(_, fate)| **fate == Fate::Ok) {
-            let mops = txns.mops_of(txn);
-            if mops.len() == self.touches_of(txn).len() {
+        let mut places = vec![NONE; txns.key_count()];
+        let mut first_read = vec![(NONE, NONE); txns.key_count()];
+        for (txn, _) in (0..).zip(&txns.fates).filter(|(_, fate)| **fate == TxnOutcome::Ok) {
+            let mops = txns.mop_range(txn);
+            if mops.len() == self.txn_accesses(txn).len() {
                 continue;
             }
-            let begin = self.first_touch[txn as usize];
+            let begin = self.first_access[txn as usize];
             let mut next = begin;
-            for (mop, access) in (number(mops.start)..).zip(&txns.mops[mops]) {
+            for (mop, access) in (to_u32(mops.start)..).zip(&txns.mops[mops]) {
                 let place = &mut places[access.key as usize];
                 let is_touched = *place != NONE && *place >= begin;
                 if !is_touched {
                     *place = next;
                     next += 1;
                 }
-                let Some(version) = txns.version(*access) else { continue };
+                let Some(version) = txns.observed_version(*access) else { continue };
                 if version.is_some_and(|element| txns.elements[element as usize].writer == txn) {
                     continue;
                 }
-                let version = self.number(access.key, version);
+                let version = self.version_id(access.key, version);
                 let (by, first) = &mut first_read[access.key as usize];
                 let before = if *by == txn { *first } else { NONE };
                 if before == NONE {
                     (*by, *first) = (txn, version);
                 }
                 if is_touched && version != before {
-                    self.rereads.push(Reread { touch: *place, mop, version, first: before });
+                    self.rereads.push(Reread { access: *place, mop, version, first: before });
                 }
             }
         }
     }
 
     /// Orders each version that a transaction read before the version it then wrote.
-    fn steps(&self, txns: &Transactions<'_>, sources: u8) -> Vec<Order> {
+    fn read_write_edges(&self, txns: &Transactions<'_>, sources: u8) -> Vec<VersionEdge> {
         let sources = sources & (WFR | SEQUENTIAL | LINEARIZABLE);
         let mut orders = Vec::new();
         for (txn, _) in (0..).zip(&txns.fates).filter(|_| sources != 0) {
-            for touch in self.touches_of(txn) {
-                push(&mut orders, touch.read, touch.write, sources);
+            for touch in self.txn_accesses(txn) {
+                push_edge(&mut orders, touch.read, touch.write, sources);
             }
         }
         for again in self.rereads.iter().filter(|_| sources != 0) {
-            let write = self.touches[again.touch as usize].write;
+            let write = self.accesses[again.access as usize].write;
             if write != NONE && txns.elements[write as usize].writer_mop > again.mop {
-                push(&mut orders, again.version, write, sources);
+                push_edge(&mut orders, again.version, write, sources);
             }
         }
         orders
     }
 
-    fn add_processes(&self, txns: &Transactions<'_>, orders: &mut Vec<Order>) {
-        let mut order: Vec<u32> = (0..number(txns.count())).collect();
+    fn add_process_edges(&self, txns: &Transactions<'_>, orders: &mut Vec<VersionEdge>) {
+        let mut order: Vec<u32> = (0..to_u32(txns.count())).collect();
         let process = |txn: u32| &txns.ops[txn as usize].invocation.process;
         order.sort_by(|&a, &b| process(a).cmp(process(b)).then(a.cmp(&b)));
         // For each key, the last version touched, tagged with its process's first transaction.
-        let mut last = vec![(NONE, NONE); txns.keys_count()];
+        let mut last = vec![(NONE, NONE); txns.key_count()];
         for group in order.chunk_by(|&a, &b| process(a) == process(b)) {
             for &txn in group {
-                for touch in self.touches_of(txn) {
+                for touch in self.txn_accesses(txn) {
                     let (by, version) = &mut last[touch.key as usize];
                     if *by == group[0] {
-                        push(orders, *version, touch.first(), SEQUENTIAL);
+                        push_edge(orders, *version, touch.first_version(), SEQUENTIAL);
                     }
-                    if txns.fates[txn as usize] == Fate::Ok && touch.last() != NONE {
-                        (*by, *version) = (group[0], touch.last());
+                    if txns.fates[txn as usize] == TxnOutcome::Ok && touch.last_version() != NONE {
+                        (*by, *version) = (group[0], touch.last_version());
                     }
                 }
             }
@@ -319,56 +321,64 @@ impl Versions {
     /// Adds real-time order. Each key's frontier holds the versions last touched by completed
     /// transactions. An entry is dropped once a transaction that began after it completes, so there
     /// is at most one per client.
-    fn add_real_time(&self, txns: &Transactions<'_>, orders: &mut Vec<Order>) {
-        let mut frontiers: Vec<Vec<(usize, u32)>> = vec![Vec::new(); txns.keys_count()];
-        for (place, moment) in moments(&txns.ops, &txns.fates).into_iter().enumerate() {
+    fn add_real_time_edges(&self, txns: &Transactions<'_>, orders: &mut Vec<VersionEdge>) {
+        let mut frontiers: Vec<Vec<(usize, u32)>> = vec![Vec::new(); txns.key_count()];
+        for (place, moment) in timeline_events(&txns.ops, &txns.fates).into_iter().enumerate() {
             match moment {
-                Moment::Idle => {}
-                Moment::Begin(txn) => {
-                    for touch in self.touches_of(txn) {
+                TimelineEvent::Idle => {}
+                TimelineEvent::Begin(txn) => {
+                    for touch in self.txn_accesses(txn) {
                         for &(_, version) in &frontiers[touch.key as usize] {
-                            push(orders, version, touch.first(), LINEARIZABLE);
+                            push_edge(orders, version, touch.first_version(), LINEARIZABLE);
                         }
                     }
                 }
-                Moment::End(txn) => {
+                TimelineEvent::End(txn) => {
                     let start = txns.ops[txn as usize].start;
-                    for touch in self.touches_of(txn).iter().filter(|t| t.last() != NONE) {
+                    for touch in self.txn_accesses(txn).iter().filter(|t| t.last_version() != NONE)
+                    {
                         let frontier = &mut frontiers[touch.key as usize];
-                        frontier.retain(|&(end, version)| end > start && version != touch.last());
-                        frontier.push((place, touch.last()));
+                        frontier.retain(|&(end, version)| {
+                            end > start && version != touch.last_version()
+                        });
+                        frontier.push((place, touch.last_version()));
                     }
                 }
             }
         }
     }
 
-    fn add_given(&self, txns: &Transactions<'_>, given: &Registers, orders: &mut Vec<Order>) {
+    fn add_given_edges(
+        &self,
+        txns: &Transactions<'_>,
+        given: &Registers,
+        orders: &mut Vec<VersionEdge>,
+    ) {
         for (name, values) in &given.version_order {
             let mut before = NONE;
             for value in values {
-                let Some((key, element)) = txns.known(name, value) else { break };
+                let Some((key, element)) = txns.lookup_ids(name, value) else { break };
                 let version = match element {
-                    _ if txns.is_initial(key, value) => self.number(key, None),
+                    _ if txns.is_initial(key, value) => self.version_id(key, None),
                     Some(element) if !txns.elements[element as usize].is_twice => element,
                     _ => continue,
                 };
-                push(orders, before, version, GIVEN);
+                push_edge(orders, before, version, GIVEN);
                 before = version;
             }
         }
     }
 
     /// Returns, for each key, the sources that are consistent with each other.
-    fn accepted(
+    fn consistent_sources(
         &mut self,
         txns: &Transactions<'_>,
-        orders: &[Order],
+        orders: &[VersionEdge],
         sources: u8,
         begun: impl Fn(u32) -> bool + Copy,
     ) -> Vec<u8> {
-        let mut accepted = vec![sources; txns.keys_count()];
-        let all = self.circles(txns, orders, begun, &accepted);
+        let mut accepted = vec![sources; txns.key_count()];
+        let all = self.find_cycles(txns, orders, begun, &accepted);
         for version_cycle in &all {
             accepted[version_cycle.key as usize] = 0;
         }
@@ -380,7 +390,7 @@ impl Versions {
                 .iter()
                 .map(|&accepted| if accepted == sources { accepted } else { accepted | source })
                 .collect();
-            let circles = self.circles(txns, orders, begun, &tried);
+            let circles = self.find_cycles(txns, orders, begun, &tried);
             let before = std::mem::replace(&mut accepted, tried);
             for version_cycle in circles {
                 accepted[version_cycle.key as usize] = before[version_cycle.key as usize];
@@ -391,58 +401,63 @@ impl Versions {
     }
 
     /// Finds cycles in the version order that `sources` imply for each key.
-    fn circles(
+    fn find_cycles(
         &self,
         txns: &Transactions<'_>,
-        orders: &[Order],
+        orders: &[VersionEdge],
         begun: impl Fn(u32) -> bool,
         sources: &[u8],
     ) -> Vec<VersionCycle> {
-        let versions_count = txns.elements.len() + txns.keys_count();
-        let graph = Graph::of(versions_count, usize::MAX, |emit| {
+        let versions_count = txns.elements.len() + txns.key_count();
+        let graph = Graph::from_arcs(versions_count, usize::MAX, |emit| {
             for element in (0..self.elements_count).filter(|&element| begun(element)) {
                 let key = txns.elements[element as usize].key;
-                emit(self.number(key, None), Arc { to: element, kinds: INITIAL_FIRST });
+                emit(self.version_id(key, None), GraphArc { to: element, kinds: INITIAL_FIRST });
             }
             for order in orders {
-                let key = self.key_of(txns, order.from) as usize;
+                let key = self.version_key(txns, order.from) as usize;
                 if order.sources & sources[key] != 0 {
-                    emit(order.from, Arc { to: order.to, kinds: order.sources });
+                    emit(order.from, GraphArc { to: order.to, kinds: order.sources });
                 }
             }
         });
         let Some(graph) = graph else { return Vec::new() };
-        let component = components(versions_count, |version, cursor| {
-            let arc = graph.arcs_of(version).get(*cursor as usize)?;
+        let component = strongly_connected_components(versions_count, |version, cursor| {
+            let arc = graph.outgoing_arcs(version).get(*cursor as usize)?;
             *cursor += 1;
             Some(arc.to)
         });
         let version_cycle = |versions: Vec<u32>| {
-            let key = self.key_of(txns, versions[0]);
+            let key = self.version_key(txns, versions[0]);
             VersionCycle { key, versions, sources: sources[key as usize] }
         };
-        groups(&component, versions_count).into_iter().map(version_cycle).collect()
+        nontrivial_components(&component, versions_count).into_iter().map(version_cycle).collect()
     }
 
     /// Marks the elements whose position is known.
-    fn place(&mut self, txns: &Transactions<'_>, orders: &[Order]) {
+    fn mark_known_positions(&mut self, txns: &Transactions<'_>, orders: &[VersionEdge]) {
         for version in orders.iter().flat_map(|order| [order.from, order.to]) {
             if let Some(element) = self.element(version) {
-                self.is_placed[element as usize] = true;
+                self.has_known_position[element as usize] = true;
             }
         }
         // If a key has only one write, it must directly follow the initial version.
-        let mut written = vec![(0_u32, NONE); txns.keys_count()];
+        let mut written = vec![(0_u32, NONE); txns.key_count()];
         for element in (0..self.elements_count).filter(|&e| txns.possible_writer(e).is_some()) {
             let (count, last) = &mut written[txns.elements[element as usize].key as usize];
             (*count, *last) = (*count + 1, element);
         }
         for (_, only) in written.into_iter().filter(|(count, _)| *count == 1) {
-            self.is_placed[only as usize] = true;
+            self.has_known_position[only as usize] = true;
         }
     }
 
-    fn finish(&mut self, txns: &Transactions<'_>, orders: &[Order], begun: impl Fn(u32) -> bool) {
+    fn build_graph(
+        &mut self,
+        txns: &Transactions<'_>,
+        orders: &[VersionEdge],
+        begun: impl Fn(u32) -> bool,
+    ) {
         let is_written = |version: u32| {
             self.element(version).is_some_and(|element| txns.possible_writer(element).is_some())
         };
@@ -458,14 +473,14 @@ impl Versions {
             is_written(*element) && is_seen && !follows[*element as usize] && begun(*element)
         };
         let next: Vec<u32> = (0..self.elements_count).filter(is_next).collect();
-        let versions_count = txns.elements.len() + txns.keys_count();
-        let graph = Graph::of(versions_count, usize::MAX, |emit| {
+        let versions_count = txns.elements.len() + txns.key_count();
+        let graph = Graph::from_arcs(versions_count, usize::MAX, |emit| {
             for &element in &next {
                 let key = txns.elements[element as usize].key;
-                emit(self.number(key, None), Arc { to: element, kinds: INITIAL_FIRST });
+                emit(self.version_id(key, None), GraphArc { to: element, kinds: INITIAL_FIRST });
             }
             for order in orders {
-                emit(order.from, Arc { to: order.to, kinds: order.sources });
+                emit(order.from, GraphArc { to: order.to, kinds: order.sources });
             }
         });
         self.graph = graph.expect("the number of edges is bounded by the size of the columns");
@@ -473,8 +488,8 @@ impl Versions {
 }
 
 /// Records that `from` precedes `to`, if both versions are known and distinct.
-fn push(orders: &mut Vec<Order>, from: u32, to: u32, sources: u8) {
+fn push_edge(orders: &mut Vec<VersionEdge>, from: u32, to: u32, sources: u8) {
     if from != NONE && to != NONE && from != to {
-        orders.push(Order { from, to, sources });
+        orders.push(VersionEdge { from, to, sources });
     }
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use squall_history::Value;
 
-use super::integer;
-use crate::engines::linear::spec::{Call, Misfit, Spec};
+use super::parse_integer;
+use crate::engines::linear::spec::{Call, OpParseError, Spec};
 
 /// A store in which every change has a revision number, starting from 1:
 ///
@@ -66,12 +66,12 @@ struct Comparison {
     field: Field,
     relation: Relation,
     key: Value,
-    with: Value,
+    operand: Value,
 }
 
 /// One action in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Act {
+enum TxnAction {
     /// Sets a key.
     Put(Value, Value),
     /// Returns an entry.
@@ -98,20 +98,20 @@ pub enum Op {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Txn {
     compare: Vec<Comparison>,
-    then: Vec<Act>,
-    otherwise: Vec<Act>,
-    answer: Option<TxnAnswer>,
+    then: Vec<TxnAction>,
+    otherwise: Vec<TxnAction>,
+    response: Option<TxnResponse>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct TxnAnswer {
+struct TxnResponse {
     has_succeeded: bool,
     revision: i64,
     results: Vec<Value>,
 }
 
 impl Comparison {
-    fn of(value: &Value) -> Option<Self> {
+    fn parse(value: &Value) -> Option<Self> {
         let [field, relation, key, with] = value.as_list()? else { return None };
         let field = match field.as_text()? {
             "value" => Field::Value,
@@ -127,7 +127,7 @@ impl Comparison {
             ">" => Relation::Greater,
             _ => return None,
         };
-        Some(Self { field, relation, key: key.clone(), with: with.clone() })
+        Some(Self { field, relation, key: key.clone(), operand: with.clone() })
     }
 
     fn holds(&self, state: &State) -> bool {
@@ -141,7 +141,7 @@ impl Comparison {
             Field::Created => Value::Int(entry.created),
             Field::Modified => Value::Int(entry.modified),
         };
-        let order = own.cmp(&self.with);
+        let order = own.cmp(&self.operand);
         match self.relation {
             Relation::Equal => order == Ordering::Equal,
             Relation::Unequal => order != Ordering::Equal,
@@ -151,8 +151,8 @@ impl Comparison {
     }
 }
 
-impl Act {
-    fn of(value: &Value) -> Option<Self> {
+impl TxnAction {
+    fn parse(value: &Value) -> Option<Self> {
         match value.as_list()? {
             [f, key, value] if f.as_text() == Some("put") => {
                 Some(Self::Put(key.clone(), value.clone()))
@@ -165,26 +165,26 @@ impl Act {
 }
 
 /// Parses every item of a list, or returns `None` if any is invalid.
-fn each<T>(value: &Value, read: impl Fn(&Value) -> Option<T>) -> Option<Vec<T>> {
+fn parse_list<T>(value: &Value, read: impl Fn(&Value) -> Option<T>) -> Option<Vec<T>> {
     value.as_list()?.iter().map(read).collect()
 }
 
 impl Txn {
-    fn of(call: &Call<'_>) -> Result<Self, Misfit> {
-        const SHAPE: Misfit =
-            Misfit::Shape("a txn must have three lists: comparisons, then and else");
+    fn parse(call: &Call<'_>) -> Result<Self, OpParseError> {
+        const SHAPE: OpParseError =
+            OpParseError::Shape("a txn must have three lists: comparisons, then and else");
         let Some([compare, then, otherwise]) = call.argument.as_list() else { return Err(SHAPE) };
         let txn = Self {
-            compare: each(compare, Comparison::of).ok_or(SHAPE)?,
-            then: each(then, Act::of).ok_or(SHAPE)?,
-            otherwise: each(otherwise, Act::of).ok_or(SHAPE)?,
-            answer: call.answer()?.map(TxnAnswer::of).transpose()?,
+            compare: parse_list(compare, Comparison::parse).ok_or(SHAPE)?,
+            then: parse_list(then, TxnAction::parse).ok_or(SHAPE)?,
+            otherwise: parse_list(otherwise, TxnAction::parse).ok_or(SHAPE)?,
+            response: call.response()?.map(TxnResponse::parse).transpose()?,
         };
         for acts in [&txn.then, &txn.otherwise] {
             let mut keys: Vec<&Value> = Vec::new();
             keys.extend(acts.iter().filter_map(|act| match act {
-                Act::Put(key, _) => Some(key),
-                Act::Get(_) | Act::Delete(_) => None,
+                TxnAction::Put(key, _) => Some(key),
+                TxnAction::Get(_) | TxnAction::Delete(_) => None,
             }));
             keys.sort();
             if keys.windows(2).any(|pair| pair[0] == pair[1]) {
@@ -195,16 +195,16 @@ impl Txn {
     }
 
     fn is_observer(&self) -> bool {
-        self.then.iter().chain(&self.otherwise).all(|act| matches!(act, Act::Get(_)))
+        self.then.iter().chain(&self.otherwise).all(|act| matches!(act, TxnAction::Get(_)))
     }
 }
 
-impl TxnAnswer {
-    fn of(value: &Value) -> Result<Self, Misfit> {
+impl TxnResponse {
+    fn parse(value: &Value) -> Result<Self, OpParseError> {
         match value.as_list() {
             Some([branch, revision, results]) => Ok(Self {
-                has_succeeded: super::boolean(branch)?,
-                revision: integer(revision)?,
+                has_succeeded: super::parse_bool(branch)?,
+                revision: parse_integer(revision)?,
                 results: results.as_list().unwrap_or_default().to_vec(),
             }),
             _ => Err("a txn must return the branch taken, a revision and a list of results".into()),
@@ -246,18 +246,18 @@ impl State {
     }
 
     /// Runs one branch of a transaction. Returns the results and whether anything changed.
-    fn run(&mut self, acts: &[Act], revision: i64) -> (Vec<Value>, bool) {
+    fn run_branch(&mut self, acts: &[TxnAction], revision: i64) -> (Vec<Value>, bool) {
         let mut has_changed = false;
         let mut results = Vec::with_capacity(acts.len());
         for act in acts {
             results.push(match act {
-                Act::Put(key, value) => {
+                TxnAction::Put(key, value) => {
                     self.put(key, value, revision);
                     has_changed = true;
                     Value::Nil
                 }
-                Act::Get(key) => self.entry(key).to_value(),
-                Act::Delete(key) => {
+                TxnAction::Get(key) => self.entry(key).to_value(),
+                TxnAction::Delete(key) => {
                     let count = self.delete(key, None);
                     has_changed |= 0 < count;
                     Value::Int(count)
@@ -267,14 +267,14 @@ impl State {
         (results, has_changed)
     }
 
-    fn txn(&self, txn: &Txn) -> Option<Self> {
+    fn apply_txn(&self, txn: &Txn) -> Option<Self> {
         let has_succeeded = txn.compare.iter().all(|comparison| comparison.holds(self));
         let acts = if has_succeeded { &txn.then } else { &txn.otherwise };
         let mut after = self.clone();
-        let (results, has_changed) = after.run(acts, self.revision + 1);
+        let (results, has_changed) = after.run_branch(acts, self.revision + 1);
         after.revision += i64::from(has_changed);
-        let answer = TxnAnswer { has_succeeded, revision: after.revision, results };
-        txn.answer.as_ref().is_none_or(|own| *own == answer).then_some(after)
+        let answer = TxnResponse { has_succeeded, revision: after.revision, results };
+        txn.response.as_ref().is_none_or(|own| *own == answer).then_some(after)
     }
 }
 
@@ -286,26 +286,30 @@ impl Spec for EtcdKv {
         State { entries: BTreeMap::new(), revision: 1 }
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
-        let answer = call.answer()?;
+    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
+        let answer = call.response()?;
         match call.f {
             "put" => {
                 let (key, value) = call
                     .argument
                     .as_pair()
-                    .ok_or(Misfit::Shape("a put must have a key and a value"))?;
-                Ok(Some(Op::Put(key.clone(), value.clone(), answer.map(integer).transpose()?)))
+                    .ok_or(OpParseError::Shape("a put must have a key and a value"))?;
+                Ok(Some(Op::Put(
+                    key.clone(),
+                    value.clone(),
+                    answer.map(parse_integer).transpose()?,
+                )))
             }
             "get" => match answer.map(|answer| answer.as_list()) {
                 None => Ok(None),
                 Some(Some([value, modified, created, version, revision])) => {
                     let entry = Entry {
                         value: value.clone(),
-                        modified: integer(modified)?,
-                        created: integer(created)?,
-                        version: integer(version)?,
+                        modified: parse_integer(modified)?,
+                        created: parse_integer(created)?,
+                        version: parse_integer(version)?,
                     };
-                    Ok(Some(Op::Get(call.argument.clone(), entry, integer(revision)?)))
+                    Ok(Some(Op::Get(call.argument.clone(), entry, parse_integer(revision)?)))
                 }
                 Some(_) => Err("a get must return a value and four numbers".into()),
             },
@@ -317,11 +321,13 @@ impl Spec for EtcdKv {
                 let answer = match answer.map(Value::as_pair) {
                     None => None,
                     Some(None) => return Err("a delete must return two numbers".into()),
-                    Some(Some((count, revision))) => Some((integer(count)?, integer(revision)?)),
+                    Some(Some((count, revision))) => {
+                        Some((parse_integer(count)?, parse_integer(revision)?))
+                    }
                 };
                 Ok(Some(Op::Delete(from.clone(), to, answer)))
             }
-            "txn" => Ok(Some(Op::Txn(Box::new(Txn::of(call)?)))),
+            "txn" => Ok(Some(Op::Txn(Box::new(Txn::parse(call)?)))),
             _ => Err("this store supports only put, get, delete and txn".into()),
         }
     }
@@ -342,7 +348,7 @@ impl Spec for EtcdKv {
                 after.revision += i64::from(0 < count);
                 answer.is_none_or(|own| own == (count, after.revision)).then_some(after)
             }
-            Op::Txn(txn) => state.txn(txn),
+            Op::Txn(txn) => state.apply_txn(txn),
         }
     }
 
@@ -360,6 +366,6 @@ impl Spec for EtcdKv {
     }
 
     fn state_size(&self, state: &State) -> usize {
-        super::map_size::<Value, Entry>(state.entries.len())
+        super::estimate_map_size::<Value, Entry>(state.entries.len())
     }
 }

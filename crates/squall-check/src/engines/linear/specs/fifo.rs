@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use squall_history::Value;
 
-use crate::engines::linear::spec::{Call, Misfit, Spec, Special, Timed};
-use crate::engines::linear::special::queue;
+use crate::engines::linear::spec::{Call, OpParseError, Spec, SpecialCaseResult, TimedOp};
+use crate::engines::linear::special_cases::check_queue;
 
 /// A queue. `enqueue` adds a non-nil value, `dequeue` removes and returns the oldest one, and
 /// `peek` returns it without removing it. An empty queue returns nil.
@@ -33,11 +33,11 @@ impl Spec for Fifo {
         VecDeque::new()
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
+    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
         match (call.f, call.result) {
             ("enqueue", _) if call.argument.is_nil() => Err("nil cannot be enqueued".into()),
             ("enqueue", _) => {
-                call.answer()?;
+                call.response()?;
                 Ok(Some(Op::Enqueue(call.argument.clone())))
             }
             ("dequeue", Some(result)) => Ok(Some(Op::Dequeue(result.clone()))),
@@ -85,7 +85,7 @@ impl Spec for Fifo {
         (state.len() + 2) * size_of::<Value>()
     }
 
-    fn special_case(&self, ops: &[Timed<'_, Op>]) -> Special {
-        queue(ops)
+    fn special_case(&self, ops: &[TimedOp<'_, Op>]) -> SpecialCaseResult {
+        check_queue(ops)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use squall_history::Value;
 
 use crate::base::anomaly::DUPLICATE_ID;
-use crate::engines::linear::spec::{Call, Misfit, Pattern, Spec, Special, Timed};
+use crate::engines::linear::spec::{Call, OpParseError, Pattern, Spec, SpecialCaseResult, TimedOp};
 
 /// An ID generator whose `next` returns an ID that has not been issued before.
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +21,7 @@ impl Spec for IdGen {
         BTreeSet::new()
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Value>, Misfit> {
+    fn read(&self, call: &Call<'_>) -> Result<Option<Value>, OpParseError> {
         match call.f {
             "next" => Ok(call.result.cloned()),
             _ => Err("an ID generator supports only next".into()),
@@ -42,15 +42,15 @@ impl Spec for IdGen {
         Some(vec![id.clone()])
     }
 
-    fn special_case(&self, ops: &[Timed<'_, Value>]) -> Special {
+    fn special_case(&self, ops: &[TimedOp<'_, Value>]) -> SpecialCaseResult {
         let mut seen = BTreeSet::new();
         match ops.iter().position(|op| !seen.insert(op.op)) {
-            None => Special::Linearizable,
+            None => SpecialCaseResult::Linearizable,
             Some(second) => {
                 let first = ops.iter().position(|op| op.op == ops[second].op).unwrap_or(second);
                 let text = format!("got {}, which was issued twice", ops[second].op.to_edn());
                 let ops = vec![second, first];
-                Special::Broken(Pattern { class: &DUPLICATE_ID, ops, text })
+                SpecialCaseResult::Broken(Pattern { class: &DUPLICATE_ID, ops, text })
             }
         }
     }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use squall_history::Value;
 
-use crate::base::intern::FixedMap;
-use crate::engines::linear::spec::{Call, Misfit, OnText, Spec};
+use crate::base::intern::DeterministicMap;
+use crate::engines::linear::spec::{Call, OpParseError, Spec, StringOp};
 
 /// A string store with `get`, `put` and `append`. Values are pairs of key and string, and an
 /// unwritten key reads as `""`. The state is the id of a rope, which consists of a previous string
@@ -15,7 +15,7 @@ use crate::engines::linear::spec::{Call, Misfit, OnText, Spec};
 /// for each history.
 #[derive(Debug, Default)]
 pub struct Kv {
-    ropes: RefCell<Ropes>,
+    ropes: RefCell<RopeInterner>,
 }
 
 /// A string with its precomputed hash.
@@ -47,34 +47,34 @@ const EMPTY: u32 = 0;
 
 /// Interned strings, each stored as an earlier string plus an appended piece.
 #[derive(Debug)]
-struct Ropes {
+struct RopeInterner {
     ropes: Vec<Rope>,
     /// The most recent rope with each length and hash.
-    last_by_hash: FixedMap<(usize, u64), u32>,
+    last_by_hash: DeterministicMap<(usize, u64), u32>,
 }
 
 #[derive(Debug)]
 struct Rope {
-    before: u32,
+    prefix: u32,
     piece: Arc<str>,
     len: usize,
     hash: u64,
     /// The next rope with the same length and hash.
-    other: Option<u32>,
+    next_collision: Option<u32>,
 }
 
 /// A cursor that moves backward through a rope: the preceding rope, and the unconsumed part of the
 /// current piece.
 #[derive(Clone, Copy)]
-struct Rest<'r> {
-    before: u32,
+struct RopeCursor<'r> {
+    prefix: u32,
     piece: &'r [u8],
 }
 
-impl Default for Ropes {
+impl Default for RopeInterner {
     fn default() -> Self {
-        let empty = Rope { before: EMPTY, piece: "".into(), len: 0, hash: 0, other: None };
-        Self { ropes: vec![empty], last_by_hash: FixedMap::default() }
+        let empty = Rope { prefix: EMPTY, piece: "".into(), len: 0, hash: 0, next_collision: None };
+        Self { ropes: vec![empty], last_by_hash: DeterministicMap::default() }
     }
 }
 
@@ -93,7 +93,7 @@ const POWERS: [u64; 8] = {
 
 /// Extends a string's hash with `piece`. The result does not depend on how the string is split into
 /// pieces.
-fn hash_on(hash: u64, piece: &str) -> u64 {
+fn extend_hash(hash: u64, piece: &str) -> u64 {
     let (chunks, rest) = piece.as_bytes().as_chunks::<8>();
     // Process eight bytes at a time, since their products are independent.
     let hash = chunks.iter().fold(hash, |hash, chunk| {
@@ -104,46 +104,46 @@ fn hash_on(hash: u64, piece: &str) -> u64 {
     rest.iter().fold(hash, |hash, &b| hash.wrapping_mul(BASE).wrapping_add(b.into()))
 }
 
-impl Ropes {
+impl RopeInterner {
     /// Returns the id of the string `before` followed by `piece`.
-    fn join(&mut self, before: u32, piece: &Arc<str>) -> u32 {
+    fn concat(&mut self, prefix: u32, piece: &Arc<str>) -> u32 {
         if piece.is_empty() {
-            return before;
+            return prefix;
         }
-        let start = &self.ropes[before as usize];
-        let (len, hash) = (start.len + piece.len(), hash_on(start.hash, piece));
+        let start = &self.ropes[prefix as usize];
+        let (len, hash) = (start.len + piece.len(), extend_hash(start.hash, piece));
         let last = self.last_by_hash.get(&(len, hash)).copied();
         let mut candidate = last;
         while let Some(id) = candidate {
             let rope = &self.ropes[id as usize];
-            let own = Rest { before: rope.before, piece: rope.piece.as_bytes() };
-            if self.is_equal(own, Rest { before, piece: piece.as_bytes() }) {
+            let own = RopeCursor { prefix: rope.prefix, piece: rope.piece.as_bytes() };
+            if self.is_equal(own, RopeCursor { prefix, piece: piece.as_bytes() }) {
                 return id;
             }
-            candidate = rope.other;
+            candidate = rope.next_collision;
         }
         let id =
             u32::try_from(self.ropes.len()).expect("memory runs out before there are 2^32 strings");
-        self.ropes.push(Rope { before, piece: Arc::clone(piece), len, hash, other: last });
+        self.ropes.push(Rope { prefix, piece: Arc::clone(piece), len, hash, next_collision: last });
         self.last_by_hash.insert((len, hash), id);
         id
     }
 
-    fn is_text(&self, id: u32, text: &Text) -> bool {
+    fn equals_text(&self, id: u32, text: &Text) -> bool {
         let rope = &self.ropes[id as usize];
         (rope.len, rope.hash) == (text.text.len(), text.hash)
             && self.is_equal(
-                Rest { before: rope.before, piece: rope.piece.as_bytes() },
-                Rest { before: EMPTY, piece: text.text.as_bytes() },
+                RopeCursor { prefix: rope.prefix, piece: rope.piece.as_bytes() },
+                RopeCursor { prefix: EMPTY, piece: text.text.as_bytes() },
             )
     }
 
     /// Compares two strings, starting from their ends.
-    fn is_equal<'r>(&'r self, mut a: Rest<'r>, mut b: Rest<'r>) -> bool {
+    fn is_equal<'r>(&'r self, mut a: RopeCursor<'r>, mut b: RopeCursor<'r>) -> bool {
         loop {
             self.advance(&mut a);
             self.advance(&mut b);
-            if a.before == b.before && a.piece.len() == b.piece.len() {
+            if a.prefix == b.prefix && a.piece.len() == b.piece.len() {
                 return a.piece == b.piece;
             }
             let len = a.piece.len().min(b.piece.len());
@@ -158,32 +158,32 @@ impl Ropes {
     }
 
     /// Moves to the previous piece if the current one is exhausted.
-    fn advance<'r>(&'r self, rest: &mut Rest<'r>) {
-        if rest.piece.is_empty() && rest.before != EMPTY {
-            let rope = &self.ropes[rest.before as usize];
-            *rest = Rest { before: rope.before, piece: rope.piece.as_bytes() };
+    fn advance<'r>(&'r self, rest: &mut RopeCursor<'r>) {
+        if rest.piece.is_empty() && rest.prefix != EMPTY {
+            let rope = &self.ropes[rest.prefix as usize];
+            *rest = RopeCursor { prefix: rope.prefix, piece: rope.piece.as_bytes() };
         }
     }
 
-    fn text(&self, mut id: u32) -> String {
+    fn materialize(&self, mut id: u32) -> String {
         let mut pieces = Vec::new();
         while id != EMPTY {
             let rope = &self.ropes[id as usize];
             pieces.push(&*rope.piece);
-            id = rope.before;
+            id = rope.prefix;
         }
         pieces.reverse();
         pieces.concat()
     }
 }
 
-fn text(value: &Value) -> Result<Arc<str>, Misfit> {
+fn parse_text(value: &Value) -> Result<Arc<str>, OpParseError> {
     match value {
         Value::Str(text) => Ok(Arc::clone(text)),
-        Value::Nil => Err(Misfit::Shape(
+        Value::Nil => Err(OpParseError::Shape(
             "the value must be a string; use kv-delete for a store whose missing keys read as nil",
         )),
-        _ => Err(Misfit::Shape("the value must be a string")),
+        _ => Err(OpParseError::Shape("the value must be a string")),
     }
 }
 
@@ -195,32 +195,32 @@ impl Spec for Kv {
         EMPTY
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
+    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
         match (call.f, call.result) {
             ("get", None) => Ok(None),
             ("get", Some(result)) => {
-                let text = text(result)?;
-                Ok(Some(Op::Get(Text { hash: hash_on(0, &text), text })))
+                let text = parse_text(result)?;
+                Ok(Some(Op::Get(Text { hash: extend_hash(0, &text), text })))
             }
             ("put" | "append", _) => {
-                call.answer()?;
-                let text = text(call.argument)?;
+                call.response()?;
+                let text = parse_text(call.argument)?;
                 Ok(Some(if call.f == "put" { Op::Put(text) } else { Op::Append(text) }))
             }
-            _ => Err(Misfit::Shape("a string store supports only get, put and append")),
+            _ => Err(OpParseError::Shape("a string store supports only get, put and append")),
         }
     }
 
     fn step(&self, state: &u32, op: &Op) -> Option<u32> {
         match op {
-            Op::Get(text) => self.ropes.borrow().is_text(*state, text).then_some(*state),
-            Op::Put(text) => Some(self.ropes.borrow_mut().join(EMPTY, text)),
-            Op::Append(text) => Some(self.ropes.borrow_mut().join(*state, text)),
+            Op::Get(text) => self.ropes.borrow().equals_text(*state, text).then_some(*state),
+            Op::Put(text) => Some(self.ropes.borrow_mut().concat(EMPTY, text)),
+            Op::Append(text) => Some(self.ropes.borrow_mut().concat(*state, text)),
         }
     }
 
     fn describe_state(&self, state: &u32) -> String {
-        Value::from(self.ropes.borrow().text(*state)).to_edn()
+        Value::from(self.ropes.borrow().materialize(*state)).to_edn()
     }
 
     fn is_observer(&self, op: &Op) -> bool {
@@ -235,11 +235,11 @@ impl Spec for Kv {
         true
     }
 
-    fn on_text<'o>(&self, op: &'o Op) -> Option<OnText<'o>> {
+    fn on_text<'o>(&self, op: &'o Op) -> Option<StringOp<'o>> {
         Some(match op {
-            Op::Get(text) => OnText::Get(&text.text),
-            Op::Put(text) => OnText::Put(text),
-            Op::Append(text) => OnText::Append(text),
+            Op::Get(text) => StringOp::Get(&text.text),
+            Op::Put(text) => StringOp::Put(text),
+            Op::Append(text) => StringOp::Append(text),
         })
     }
 

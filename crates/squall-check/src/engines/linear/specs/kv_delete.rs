@@ -2,8 +2,8 @@
 
 use squall_history::Value;
 
-use super::boolean_answer;
-use crate::engines::linear::spec::{Call, Misfit, Spec};
+use super::parse_bool_response;
+use crate::engines::linear::spec::{Call, OpParseError, Spec};
 
 /// A store whose keys can be deleted. It supports `get` (nil if missing), `put`, `delete` (returns
 /// whether the key existed), `put-if-absent` (returns whether it was absent) and `get-and-set`
@@ -26,7 +26,7 @@ pub enum Op {
     GetAndSet(Value, Option<Value>),
 }
 
-fn present(value: &Value) -> Result<Value, Misfit> {
+fn require_non_nil(value: &Value) -> Result<Value, OpParseError> {
     if value.is_nil() { Err("nil cannot be stored".into()) } else { Ok(value.clone()) }
 }
 
@@ -39,23 +39,27 @@ impl Spec for KvDelete {
         Value::Nil
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
+    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
         Ok(Some(match call.f {
             "get" => match call.result {
                 Some(result) => Op::Get(result.clone()),
                 None => return Ok(None),
             },
             "put" => {
-                call.answer()?;
-                Op::Put(present(call.argument)?)
+                call.response()?;
+                Op::Put(require_non_nil(call.argument)?)
             }
             // A delete has no argument other than its key.
             "delete" => match call.result {
                 None | Some(Value::Nil) => Op::Delete(None),
-                Some(existed) => Op::Delete(Some(super::boolean(existed)?)),
+                Some(existed) => Op::Delete(Some(super::parse_bool(existed)?)),
             },
-            "put-if-absent" => Op::PutIfAbsent(present(call.argument)?, boolean_answer(call)?),
-            "get-and-set" => Op::GetAndSet(present(call.argument)?, call.answer()?.cloned()),
+            "put-if-absent" => {
+                Op::PutIfAbsent(require_non_nil(call.argument)?, parse_bool_response(call)?)
+            }
+            "get-and-set" => {
+                Op::GetAndSet(require_non_nil(call.argument)?, call.response()?.cloned())
+            }
             _ => {
                 return Err(
                     "this store supports only get, put, delete, put-if-absent and get-and-set"

@@ -33,7 +33,7 @@ mod txn_map;
 
 use squall_history::{History, Value};
 
-use super::spec::{Call, Misfit};
+use super::spec::{Call, OpParseError};
 use super::{Options, check_register, check_spec};
 use crate::base::verdict::Outcome;
 
@@ -57,7 +57,7 @@ pub(crate) const REENTRANT_LIMIT: u32 = 2;
 
 /// A specification that can be selected by name.
 #[derive(Clone, Copy, Debug)]
-pub struct Named {
+pub struct NamedSpec {
     /// The specification's name.
     pub name: &'static str,
     /// A one-line description.
@@ -65,7 +65,7 @@ pub struct Named {
     run: fn(&History, &Options) -> Outcome,
 }
 
-impl Named {
+impl NamedSpec {
     /// Checks a history against this specification.
     #[must_use]
     pub fn check(&self, history: &History, options: &Options) -> Outcome {
@@ -75,14 +75,14 @@ impl Named {
 
 /// Looks up a specification by name.
 #[must_use]
-pub fn named(name: &str) -> Option<&'static Named> {
+pub fn find_spec(name: &str) -> Option<&'static NamedSpec> {
     SPECS.iter().find(|spec| spec.name == name)
 }
 
 macro_rules! specs {
     ($($name:literal, $help:literal, $run:expr;)*) => {
         /// All named specifications.
-        pub static SPECS: &[Named] = &[$(Named { name: $name, help: $help, run: $run }),*];
+        pub static SPECS: &[NamedSpec] = &[$(NamedSpec { name: $name, help: $help, run: $run }),*];
     };
 }
 
@@ -122,26 +122,26 @@ specs! {
 }
 
 /// Estimates the size of a `BTreeMap` in bytes, assuming half-full nodes of eleven entries.
-fn map_size<K, V>(len: usize) -> usize {
+fn estimate_map_size<K, V>(len: usize) -> usize {
     const PLACES: usize = 11;
     const NODE_BYTES: usize = 32;
     (len / (PLACES / 2) + 1) * (PLACES * (size_of::<K>() + size_of::<V>()) + NODE_BYTES)
 }
 
-fn integer(value: &Value) -> Result<i64, Misfit> {
-    value.as_int().ok_or(Misfit::Shape("the value must be an integer"))
+fn parse_integer(value: &Value) -> Result<i64, OpParseError> {
+    value.as_int().ok_or(OpParseError::Shape("the value must be an integer"))
 }
 
-fn boolean(value: &Value) -> Result<bool, Misfit> {
+fn parse_bool(value: &Value) -> Result<bool, OpParseError> {
     match value {
         Value::Bool(bool) => Ok(*bool),
-        _ => Err(Misfit::Shape("the value must be true or false")),
+        _ => Err(OpParseError::Shape("the value must be true or false")),
     }
 }
 
 /// Returns the boolean response of an operation, if it has one.
-fn boolean_answer(call: &Call<'_>) -> Result<Option<bool>, Misfit> {
-    call.answer()?.map(boolean).transpose()
+fn parse_bool_response(call: &Call<'_>) -> Result<Option<bool>, OpParseError> {
+    call.response()?.map(parse_bool).transpose()
 }
 
 /// A parsed lock operation.
@@ -152,14 +152,19 @@ enum LockCall {
     Busy,
 }
 
-fn lock_call(call: &Call<'_>) -> Result<LockCall, Misfit> {
+fn parse_lock_call(call: &Call<'_>) -> Result<LockCall, OpParseError> {
     match (call.f, call.result) {
         ("acquire", _) => Ok(LockCall::Acquire),
         ("release", _) => Ok(LockCall::Release),
         ("try-acquire", None | Some(Value::Nil)) => Ok(LockCall::Acquire),
         ("try-acquire", Some(taken)) => {
-            boolean(taken).map(|taken| if taken { LockCall::Acquire } else { LockCall::Busy })
+            parse_bool(taken).map(|taken| if taken { LockCall::Acquire } else { LockCall::Busy })
         }
-        _ => Err(Misfit::Shape("a lock supports only acquire, release and try-acquire")),
+        _ => Err(OpParseError::Shape("a lock supports only acquire, release and try-acquire")),
     }
 }
+
+// Former names, which released programs still use.
+#[doc(hidden)]
+#[deprecated]
+pub use self::{NamedSpec as Named, find_spec as named};

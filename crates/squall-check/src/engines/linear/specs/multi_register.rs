@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use squall_history::Value;
 
 use crate::engines::linear::NilRead;
-use crate::engines::linear::spec::{Call, Misfit, Spec};
+use crate::engines::linear::spec::{Call, OpParseError, Spec};
 
 /// Named registers. `read` and `write` take lists of `[key value]` and execute atomically. An
 /// unwritten register reads as nil.
@@ -35,10 +35,10 @@ pub enum Op {
     Write(Pairs),
 }
 
-fn pairs(value: &Value) -> Result<Pairs, Misfit> {
+fn parse_pairs(value: &Value) -> Result<Pairs, OpParseError> {
     let pair = |item: &Value| item.as_pair().map(|(key, value)| (key.clone(), value.clone()));
     let pairs = value.as_list().and_then(|items| items.iter().map(pair).collect());
-    pairs.ok_or(Misfit::Shape("the value must be a list of [key value] pairs"))
+    pairs.ok_or(OpParseError::Shape("the value must be a list of [key value] pairs"))
 }
 
 impl Spec for MultiRegister {
@@ -49,16 +49,16 @@ impl Spec for MultiRegister {
         BTreeMap::new()
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
+    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
         match (call.f, call.result) {
             ("read", None) => Ok(None),
             ("read", Some(result)) => {
                 let keys = |pairs: &Pairs| -> Vec<Value> {
                     pairs.iter().map(|(key, _)| key.clone()).collect()
                 };
-                let mut read = pairs(result)?;
-                if keys(&pairs(call.argument)?) != keys(&read) {
-                    return Err(Misfit::Mismatch);
+                let mut read = parse_pairs(result)?;
+                if keys(&parse_pairs(call.argument)?) != keys(&read) {
+                    return Err(OpParseError::Mismatch);
                 }
                 if self.nil_read == NilRead::Any {
                     read.retain(|(_, value)| !value.is_nil());
@@ -66,10 +66,10 @@ impl Spec for MultiRegister {
                 Ok(Some(Op::Read(read)))
             }
             ("write", _) => {
-                call.answer()?;
-                Ok(Some(Op::Write(pairs(call.argument)?)))
+                call.response()?;
+                Ok(Some(Op::Write(parse_pairs(call.argument)?)))
             }
-            _ => Err(Misfit::Shape("these registers support only read and write")),
+            _ => Err(OpParseError::Shape("these registers support only read and write")),
         }
     }
 
@@ -112,6 +112,6 @@ impl Spec for MultiRegister {
     }
 
     fn state_size(&self, state: &Self::State) -> usize {
-        super::map_size::<Value, Value>(state.len())
+        super::estimate_map_size::<Value, Value>(state.len())
     }
 }

@@ -1,7 +1,7 @@
 //! A lock without an owner.
 
-use super::{LockCall, lock_call};
-use crate::engines::linear::spec::{Call, Misfit, Spec};
+use super::{LockCall, parse_lock_call};
+use crate::engines::linear::spec::{Call, OpParseError, Spec};
 
 /// A lock that any client may release. `acquire` requires it to be free, `release` requires it to
 /// be held, and `try-acquire` returns whether it succeeded.
@@ -28,8 +28,8 @@ impl Spec for Mutex {
         false
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
-        Ok(Some(match lock_call(call)? {
+    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
+        Ok(Some(match parse_lock_call(call)? {
             LockCall::Acquire => Op::Acquire,
             LockCall::Release => Op::Release,
             LockCall::Busy => Op::Busy,

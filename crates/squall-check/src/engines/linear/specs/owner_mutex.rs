@@ -2,8 +2,8 @@
 
 use squall_history::Process;
 
-use super::{LockCall, lock_call};
-use crate::engines::linear::spec::{Call, Misfit, Spec};
+use super::{LockCall, parse_lock_call};
+use crate::engines::linear::spec::{Call, OpParseError, Spec};
 
 /// A lock that only the process holding it may release. `acquire` requires it to be free, and
 /// `try-acquire` returns whether it succeeded.
@@ -30,8 +30,8 @@ impl Spec for OwnerMutex {
         None
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
-        Ok(Some(match lock_call(call)? {
+    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
+        Ok(Some(match parse_lock_call(call)? {
             LockCall::Acquire => Op::Acquire(call.process.clone()),
             LockCall::Release => Op::Release(call.process.clone()),
             LockCall::Busy => Op::Busy,

@@ -2,8 +2,8 @@
 
 use squall_history::Value;
 
-use super::integer;
-use crate::engines::linear::spec::{Call, Misfit, Spec};
+use super::parse_integer;
+use crate::engines::linear::spec::{Call, OpParseError, Spec};
 
 /// A counter that starts at 0. `add` adds a number, `read` returns the value, and `add-and-get`
 /// returns the value after adding.
@@ -30,18 +30,18 @@ impl Spec for PnCounter {
         0
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
+    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
         Ok(Some(match (call.f, call.result) {
             ("add", _) => {
-                call.answer()?;
-                Op::Add(integer(call.argument)?)
+                call.response()?;
+                Op::Add(parse_integer(call.argument)?)
             }
-            ("read", Some(result)) => Op::Read(integer(result)?),
+            ("read", Some(result)) => Op::Read(parse_integer(result)?),
             ("read", None) => return Ok(None),
-            ("add-and-get", None) => Op::Add(integer(call.argument)?),
+            ("add-and-get", None) => Op::Add(parse_integer(call.argument)?),
             ("add-and-get", Some(_)) => {
-                let answer = call.answer()?.unwrap_or(&Value::Nil);
-                Op::AddAndGet(integer(call.argument)?, integer(answer)?)
+                let answer = call.response()?.unwrap_or(&Value::Nil);
+                Op::AddAndGet(parse_integer(call.argument)?, parse_integer(answer)?)
             }
             _ => return Err("a counter supports only add, read and add-and-get".into()),
         }))

@@ -2,8 +2,8 @@
 
 use squall_history::Process;
 
-use super::{LockCall, lock_call};
-use crate::engines::linear::spec::{Call, Misfit, Spec};
+use super::{LockCall, parse_lock_call};
+use crate::engines::linear::spec::{Call, OpParseError, Spec};
 
 /// A lock that its holder may acquire up to `limit` times, and must release as many times.
 /// `try-acquire` returns whether it succeeded.
@@ -33,9 +33,9 @@ impl Spec for Reentrant {
         None
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
+    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
         let process = call.process.clone();
-        Ok(Some(match lock_call(call)? {
+        Ok(Some(match parse_lock_call(call)? {
             LockCall::Acquire => Op::Acquire(process),
             LockCall::Release => Op::Release(process),
             LockCall::Busy => Op::Busy(process),

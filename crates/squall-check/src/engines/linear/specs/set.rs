@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use squall_history::Value;
 
-use super::{boolean, boolean_answer};
-use crate::engines::linear::spec::{Call, Misfit, Spec, Special, Timed};
-use crate::engines::linear::special::grow_only_set;
+use super::{parse_bool, parse_bool_response};
+use crate::engines::linear::spec::{Call, OpParseError, Spec, SpecialCaseResult, TimedOp};
+use crate::engines::linear::special_cases::check_grow_only_set;
 
 /// A set. `add` returns whether the element is new, `remove` and `contains` whether it was present,
 /// and `read` returns all elements. The results of `add` and `remove` are optional.
@@ -34,16 +34,16 @@ impl Spec for Set {
         BTreeSet::new()
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, Misfit> {
+    fn read(&self, call: &Call<'_>) -> Result<Option<Op>, OpParseError> {
         let element = || call.argument.clone();
         match (call.f, call.result) {
-            ("add", _) => Ok(Some(Op::Add(element(), boolean_answer(call)?))),
-            ("remove", _) => Ok(Some(Op::Remove(element(), boolean_answer(call)?))),
+            ("add", _) => Ok(Some(Op::Add(element(), parse_bool_response(call)?))),
+            ("remove", _) => Ok(Some(Op::Remove(element(), parse_bool_response(call)?))),
             ("contains" | "read", None) => Ok(None),
             ("contains", Some(_)) => {
                 let answer =
-                    call.answer()?.ok_or(Misfit::Shape("contains must return a result"))?;
-                Ok(Some(Op::Contains(element(), boolean(answer)?)))
+                    call.response()?.ok_or(OpParseError::Shape("contains must return a result"))?;
+                Ok(Some(Op::Contains(element(), parse_bool(answer)?)))
             }
             ("read", Some(Value::List(items) | Value::Set(items))) => {
                 let elements: BTreeSet<Value> = items.iter().cloned().collect();
@@ -120,10 +120,10 @@ impl Spec for Set {
     }
 
     fn state_size(&self, state: &Self::State) -> usize {
-        super::map_size::<Value, ()>(state.len())
+        super::estimate_map_size::<Value, ()>(state.len())
     }
 
-    fn special_case(&self, ops: &[Timed<'_, Op>]) -> Special {
-        grow_only_set(ops)
+    fn special_case(&self, ops: &[TimedOp<'_, Op>]) -> SpecialCaseResult {
+        check_grow_only_set(ops)
     }
 }

@@ -1,8 +1,8 @@
 //! A timestamp oracle.
 
-use super::integer;
-use crate::engines::linear::spec::{Call, Misfit, Spec, Special, Timed};
-use crate::engines::linear::special::growing;
+use super::parse_integer;
+use crate::engines::linear::spec::{Call, OpParseError, Spec, SpecialCaseResult, TimedOp};
+use crate::engines::linear::special_cases::check_increasing;
 
 /// A timestamp oracle whose `ts` returns an integer larger than all previous ones.
 #[derive(Clone, Copy, Debug)]
@@ -18,10 +18,10 @@ impl Spec for Tso {
         None
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<i64>, Misfit> {
+    fn read(&self, call: &Call<'_>) -> Result<Option<i64>, OpParseError> {
         match call.f {
             // An unobserved timestamp only makes later ones larger, so it can be ignored.
-            "ts" => call.result.map(integer).transpose(),
+            "ts" => call.result.map(parse_integer).transpose(),
             _ => Err("a timestamp oracle supports only ts".into()),
         }
     }
@@ -34,7 +34,7 @@ impl Spec for Tso {
         last.map_or_else(|| "no timestamp yet".to_owned(), |last| format!("last timestamp {last}"))
     }
 
-    fn special_case(&self, ops: &[Timed<'_, i64>]) -> Special {
-        growing(ops)
+    fn special_case(&self, ops: &[TimedOp<'_, i64>]) -> SpecialCaseResult {
+        check_increasing(ops)
     }
 }

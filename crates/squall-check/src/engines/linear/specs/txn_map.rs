@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use squall_history::Value;
 
-use crate::base::micro_operation::{Function, MicroOperation};
-use crate::engines::linear::spec::{Call, Misfit, Spec};
+use crate::base::micro_operation::{MicroOpKind, MicroOperation};
+use crate::engines::linear::spec::{Call, OpParseError, Spec};
 
 /// A map on which transactions execute atomically (strict serializability). A transaction is a list
 /// of `["r" key value]`, `["w" key value]` and `["append" key value]`, regardless of its function
@@ -26,8 +26,8 @@ pub enum Access {
 }
 
 impl Access {
-    fn of(value: &Value) -> Result<Self, Misfit> {
-        let Some(MicroOperation { function, key, value, .. }) = MicroOperation::of(value) else {
+    fn parse(value: &Value) -> Result<Self, OpParseError> {
+        let Some(MicroOperation { function, key, value, .. }) = MicroOperation::parse(value) else {
             return Err(
                 "a micro-operation must be a list of r, w or append, followed by a key and a value"
                     .into(),
@@ -35,9 +35,9 @@ impl Access {
         };
         let (key, value) = (key.clone(), value.clone());
         Ok(match function {
-            Function::Read => Self::Read(key, value),
-            Function::Write => Self::Write(key, value),
-            Function::Append => Self::Append(key, value),
+            MicroOpKind::Read => Self::Read(key, value),
+            MicroOpKind::Write => Self::Write(key, value),
+            MicroOpKind::Append => Self::Append(key, value),
         })
     }
 
@@ -51,14 +51,15 @@ impl Access {
     }
 }
 
-fn accesses(value: &Value) -> Result<Vec<Access>, Misfit> {
-    let items =
-        value.as_list().ok_or(Misfit::Shape("a transaction must be a list of micro-operations"))?;
-    items.iter().map(Access::of).collect()
+fn parse_accesses(value: &Value) -> Result<Vec<Access>, OpParseError> {
+    let items = value
+        .as_list()
+        .ok_or(OpParseError::Shape("a transaction must be a list of micro-operations"))?;
+    items.iter().map(Access::parse).collect()
 }
 
 /// Returns whether a value represents a missing key: nil or an empty list.
-fn is_nothing(value: &Value) -> bool {
+fn is_missing(value: &Value) -> bool {
     value.is_nil() || value.as_list().is_some_and(<[Value]>::is_empty)
 }
 
@@ -70,23 +71,23 @@ impl Spec for TxnMap {
         BTreeMap::new()
     }
 
-    fn read(&self, call: &Call<'_>) -> Result<Option<Vec<Access>>, Misfit> {
-        let mut asked = accesses(call.argument)?;
+    fn read(&self, call: &Call<'_>) -> Result<Option<Vec<Access>>, OpParseError> {
+        let mut asked = parse_accesses(call.argument)?;
         let Some(result) = call.result else {
             asked.retain(|access| !access.is_read());
             return Ok(Some(asked).filter(|asked| !asked.is_empty()));
         };
-        let answered = accesses(result)?;
+        let answered = parse_accesses(result)?;
         let is_same = |(asked, answered): (&Access, &Access)| match (asked, answered) {
             (Access::Read(a, _), Access::Read(b, _)) => a == b,
             (a, b) => a == b,
         };
         if asked.len() != answered.len() || !asked.iter().zip(&answered).all(is_same) {
-            return Err(Misfit::Mismatch);
+            return Err(OpParseError::Mismatch);
         }
         // Skip reads without a result field, whose results are unknown.
         let steps = result.as_list().unwrap_or_default().iter();
-        let is_open = |step| MicroOperation::of(step).is_some_and(|step| step.is_open);
+        let is_open = |step| MicroOperation::parse(step).is_some_and(|step| step.is_open);
         let known = answered.into_iter().zip(steps).filter(|(_, step)| !is_open(step));
         Ok(Some(known.map(|(access, _)| access).collect()))
     }
@@ -97,7 +98,7 @@ impl Spec for TxnMap {
             match access {
                 Access::Read(key, value) => {
                     let is_it = match after.get(key) {
-                        None | Some(Value::Nil) => is_nothing(value),
+                        None | Some(Value::Nil) => is_missing(value),
                         Some(known) => known == value,
                     };
                     if !is_it {
@@ -135,6 +136,7 @@ impl Spec for TxnMap {
     fn state_size(&self, state: &Self::State) -> usize {
         // States share all lists except the one that was appended to.
         let longest = state.values().map(|value| value.as_list().map_or(0, <[_]>::len)).max();
-        super::map_size::<Value, Value>(state.len()) + longest.unwrap_or(0) * size_of::<Value>()
+        super::estimate_map_size::<Value, Value>(state.len())
+            + longest.unwrap_or(0) * size_of::<Value>()
     }
 }

@@ -8,19 +8,19 @@ use std::time::Duration;
 
 use squall_node::{ActorId, Instant, Moment};
 
+use super::super::budget::Budgets;
 use super::super::interrupt::is_interrupted;
 use super::super::language::Language;
-use super::super::lines::{LINE_BYTES_MAX, Lines, Piece};
+use super::super::lines::{LINE_BYTES_MAX, LineSplitter, SplitLine};
 use super::super::log::{Log, Stderr};
-use super::super::room::Budgets;
-use super::super::speech::{NodeInfo, StdoutParser};
-use super::super::timer::ProgramClock;
-use super::super::turns::{Turn, is_end_of_turn};
-use super::super::{Place, ProcessSpec, encode_input, tear};
+use super::super::program_clock::ProgramClock;
+use super::super::stdout_parser::{NodeInfo, StdoutParser};
+use super::super::turns::{EndOfTurn, is_end_of_turn};
+use super::super::{HostIdentity, ProcessSpec, encode_input, torn_write};
 use super::Shared;
 use super::worker::{CONTROL, Stream, Worker};
 use crate::faults::Skew;
-use crate::host::{Host, HostInput, Life, Output, Outputs, Progress};
+use crate::host::{Host, HostInput, LifecycleChange, Output, Outputs, Progress};
 
 /// Timeout for one turn, after which the run is abandoned.
 const TURN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -36,25 +36,25 @@ pub(super) struct PooledHost {
     clock: ProgramClock,
     incarnation: Option<Incarnation>,
     /// The node's files before a step whose write is to be torn.
-    files: Option<tear::Snapshot>,
+    files: Option<torn_write::Snapshot>,
     line: Vec<u8>,
 }
 
 struct Incarnation {
     worker: Worker,
-    lines: Lines,
+    lines: LineSplitter,
     parser: StdoutParser,
     stderr: Stderr,
     lines_sent: u64,
     /// The lines that arrived before `init`, or `None` once that has been sent.
-    early: Option<Vec<u8>>,
+    pre_init_input: Option<Vec<u8>>,
 }
 
 impl PooledHost {
-    pub(super) fn new(pool: Arc<Shared>, spec: ProcessSpec, place: &Place) -> Self {
+    pub(super) fn new(pool: Arc<Shared>, spec: ProcessSpec, place: &HostIdentity) -> Self {
         let (name, language) = (place.name.clone(), Language::Unknown);
         let budgets = Budgets::new();
-        budgets.admit();
+        budgets.add_node();
         let clock = ProgramClock::new(spec.has_shim());
         Self {
             pool,
@@ -70,18 +70,18 @@ impl PooledHost {
     }
 
     fn start(&mut self, at: Moment, incarnation: u32) -> Option<()> {
-        self.clock.begin();
+        self.clock.start_incarnation();
         if incarnation == 0 {
-            self.spec.empty_data().ok()?;
+            self.spec.clear_data_dir().ok()?;
         }
-        let variables = self.spec.variables_of_turns(incarnation, self.clock.read(at));
+        let variables = self.spec.turn_protocol_env(incarnation, self.clock.local_time(at));
         self.incarnation = Some(Incarnation {
             worker: Worker::start(&self.pool, &self.spec, &variables)?,
-            lines: Lines::new(self.budgets.lines.share(), LINE_BYTES_MAX),
+            lines: LineSplitter::new(self.budgets.lines.new_reservation(), LINE_BYTES_MAX),
             parser: StdoutParser::new(self.node_info.clone()),
-            stderr: Stderr::new(self.budgets.lines.share()),
+            stderr: Stderr::new(self.budgets.lines.new_reservation()),
             lines_sent: 0,
-            early: Some(Vec::new()),
+            pre_init_input: Some(Vec::new()),
         });
         Some(())
     }
@@ -98,16 +98,16 @@ impl PooledHost {
 
     /// Sends the current line, and collects the output until the end of the turn. Returns `None` if
     /// the program misbehaves.
-    fn take_turn(&mut self, at: Moment, is_init: bool, out: &mut Vec<Output>) -> Option<()> {
-        let Incarnation { worker, lines, parser, stderr, lines_sent, early } =
+    fn run_turn(&mut self, at: Moment, is_init: bool, out: &mut Vec<Output>) -> Option<()> {
+        let Incarnation { worker, lines, parser, stderr, lines_sent, pre_init_input } =
             self.incarnation.as_mut()?;
         *lines_sent += 1;
-        match early {
-            Some(early) if !is_init => {
-                early.extend_from_slice(&self.line);
+        match pre_init_input {
+            Some(pre_init_input) if !is_init => {
+                pre_init_input.extend_from_slice(&self.line);
                 return Some(());
             }
-            _ => self.line.extend(early.take().unwrap_or_default()),
+            _ => self.line.extend(pre_init_input.take().unwrap_or_default()),
         }
         let (mut is_over, mut is_wrong, mut wake) = (false, false, None);
         let has_shim = self.spec.has_shim();
@@ -119,20 +119,20 @@ impl PooledHost {
             }
             let mut printed = Vec::new();
             lines.feed(bytes, &mut |piece, number| match piece {
-                Piece::Line(line) if line.starts_with(CONTROL) => is_wrong = true,
+                SplitLine::Line(line) if line.starts_with(CONTROL) => is_wrong = true,
                 piece => parser.parse_output(piece, number, &mut printed),
             });
             for mut output in printed {
                 if let Output::Spoken(spoken) = &mut output {
                     if is_end_of_turn(&spoken.name, &spoken.dest) {
-                        let turn = serde_json::from_slice::<Turn<'_>>(&spoken.body).ok();
+                        let turn = serde_json::from_slice::<EndOfTurn<'_>>(&spoken.body).ok();
                         wake = turn.as_ref().and_then(|turn| turn.wake);
                         is_wrong |= has_shim && wake.is_none();
                         is_over = turn.as_ref().is_some_and(|turn| turn.read >= *lines_sent);
                         is_wrong |= turn.is_none_or(|turn| turn.own.is_some());
                         continue;
                     }
-                    clock.ask(spoken);
+                    clock.convert_sleep_request(spoken);
                 }
                 out.push(output);
             }
@@ -140,8 +140,10 @@ impl PooledHost {
             is_over || is_wrong
         };
         worker.exchange(&self.line, TURN_TIMEOUT, &mut receive).ok()?;
-        if let Some(Output::Spoken(mut sleep)) = self.clock.wake_up(at, wake, &self.node_info) {
-            self.clock.ask(&mut sleep);
+        if let Some(Output::Spoken(mut sleep)) =
+            self.clock.wake_up_request(at, wake, &self.node_info)
+        {
+            self.clock.convert_sleep_request(&mut sleep);
             out.push(Output::Spoken(sleep));
         }
         (!is_wrong && !is_interrupted()).then_some(())
@@ -152,30 +154,36 @@ impl Host for PooledHost {
     fn step(&mut self, at: Moment, input: HostInput<'_>, out: &mut Outputs) -> Progress {
         if let HostInput::Message { name, .. } = input {
             encode_input(&mut self.line, (at, &mut self.clock), input, &self.node_info.name);
-            if self.take_turn(at, name == "init", &mut out.list).is_none() {
+            if self.run_turn(at, name == "init", &mut out.list).is_none() {
                 self.abandon(out);
             }
         }
         Progress::Quiescent
     }
 
-    fn life(&mut self, at: Moment, _: ActorId, change: Life, out: &mut Outputs) -> Progress {
+    fn life(
+        &mut self,
+        at: Moment,
+        _: ActorId,
+        change: LifecycleChange,
+        out: &mut Outputs,
+    ) -> Progress {
         match change {
-            Life::Start { incarnation, .. } => {
+            LifecycleChange::Start { incarnation, .. } => {
                 self.stop();
                 if self.start(at, incarnation).is_none() {
                     self.abandon(out);
                 }
             }
-            Life::Kill { .. } | Life::End => self.stop(),
-            Life::CloseInput => self.abandon(out),
-            Life::Pause | Life::Resume => {}
+            LifecycleChange::Kill { .. } | LifecycleChange::End => self.stop(),
+            LifecycleChange::CloseInput => self.abandon(out),
+            LifecycleChange::Pause | LifecycleChange::Resume => {}
         }
         Progress::Quiescent
     }
 
     fn watch_files(&mut self) {
-        self.files = tear::Snapshot::take(&self.spec.data).ok();
+        self.files = torn_write::Snapshot::take(&self.spec.data).ok();
     }
 
     fn tear_write(&mut self, key: u64) -> bool {
@@ -183,11 +191,11 @@ impl Host for PooledHost {
     }
 
     fn has_clock(&self) -> bool {
-        self.clock.is_ours()
+        self.clock.is_in_use()
     }
 
     fn skew(&mut self, now: Instant, skew: Skew) {
-        self.clock.skew(now, skew);
+        self.clock.add_skew(now, skew);
     }
 
     fn fork(&self) -> Option<Box<dyn Host>> {

@@ -16,9 +16,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::super::ProcessSpec;
-use super::super::interpreter::interpreter_past_shim;
+use super::super::interpreter::resolve_script_interpreter;
 use super::super::language::first_line;
-use super::super::start::in_path;
+use super::super::start::find_in_path;
 
 pub(super) struct Launcher {
     /// The interpreter's name, without a version number.
@@ -54,23 +54,23 @@ static LAUNCHERS: [Launcher; 2] = [
 impl Launcher {
     /// Returns the launcher for a program and the command that starts it, after writing its source
     /// to `folder`. Returns `None` for other languages, and if the interpreter is given flags.
-    pub(super) fn of(spec: &ProcessSpec, folder: &Path) -> Option<(&'static Self, ProcessSpec)> {
-        let (interpreter, arguments) = command_of(spec)?;
+    pub(super) fn for_spec(spec: &ProcessSpec, dir: &Path) -> Option<(&'static Self, ProcessSpec)> {
+        let (interpreter, arguments) = split_command(spec)?;
         let (launcher, program) = interpreter;
         if spec.has_shim() && !launcher.supports_shim {
             return None;
         }
-        let file = folder.join(launcher.file);
+        let file = dir.join(launcher.file);
         if !file.exists() {
             fs::write(&file, launcher.source).ok()?;
         }
         let flags = launcher.flags.iter().map(OsString::from);
         let args = flags.chain([file.into()]).chain(arguments).collect();
-        let directory = spec.directory.clone().or_else(|| Some(folder.to_owned()));
+        let directory = spec.directory.clone().or_else(|| Some(dir.to_owned()));
         Some((launcher, ProcessSpec { program, args, directory, ..spec.clone() }))
     }
 
-    fn named(interpreter: &Path) -> Option<&'static Self> {
+    fn for_interpreter(interpreter: &Path) -> Option<&'static Self> {
         let name = interpreter.file_name()?.to_str()?;
         let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
         LAUNCHERS.iter().find(|launcher| launcher.interpreter == name)
@@ -79,8 +79,8 @@ impl Launcher {
 
 /// Splits a command into its interpreter and the interpreter's arguments, which begin with a
 /// script.
-fn command_of(spec: &ProcessSpec) -> Option<((&'static Launcher, PathBuf), Vec<OsString>)> {
-    if let Some(launcher) = Launcher::named(&spec.program)
+fn split_command(spec: &ProcessSpec) -> Option<((&'static Launcher, PathBuf), Vec<OsString>)> {
+    if let Some(launcher) = Launcher::for_interpreter(&spec.program)
         && spec.args.first().is_some_and(|script| Path::new(script).is_absolute())
     {
         return Some(((launcher, spec.program.clone()), spec.args.clone()));
@@ -88,9 +88,9 @@ fn command_of(spec: &ProcessSpec) -> Option<((&'static Launcher, PathBuf), Vec<O
     let line = first_line(&spec.program)?;
     let words: Vec<&str> = line.strip_prefix("#!")?.split_whitespace().collect();
     let (["/usr/bin/env", name] | [name]) = words[..] else { return None };
-    let launcher = Launcher::named(Path::new(name))?;
+    let launcher = Launcher::for_interpreter(Path::new(name))?;
     let here = spec.directory.as_deref().unwrap_or(Path::new("."));
-    let program = interpreter_past_shim(&spec.program, here).or_else(|| in_path(name))?;
+    let program = resolve_script_interpreter(&spec.program, here).or_else(|| find_in_path(name))?;
     let script = std::path::absolute(&spec.program).ok()?.into();
     Some(((launcher, program), [script].into_iter().chain(spec.args.iter().cloned()).collect()))
 }

@@ -18,8 +18,8 @@ use std::sync::{Arc, Mutex};
 use self::host::PooledHost;
 use self::worker::Worker;
 use super::child::lock;
-use super::guard::{Guard, sweep};
-use super::{Place, ProcessSpec, affinity, mark, raise_files_max};
+use super::guard::{Guard, kill_marked_processes};
+use super::{HostIdentity, ProcessSpec, affinity, mark, raise_open_file_limit};
 use crate::host::Host;
 
 /// Maximum number of idle launchers. The oldest is stopped when there are more.
@@ -32,10 +32,10 @@ pub struct ProcessPool(Arc<Shared>);
 
 struct Shared {
     /// The mark of all processes.
-    run: String,
+    run_id: String,
     guard: Mutex<Option<Guard>>,
     /// The directory for the launchers' source files.
-    folder: PathBuf,
+    dir: PathBuf,
     idle: Mutex<Vec<Worker>>,
     uses_launchers: bool,
     is_abandoned: AtomicBool,
@@ -45,14 +45,14 @@ impl ProcessPool {
     /// Creates a pool that may write files to `folder`. Unless `uses_launchers` is set, every
     /// incarnation is a new process, even if it is interpreted.
     #[must_use]
-    pub fn new(mut guard: Option<Guard>, folder: &Path, uses_launchers: bool) -> Self {
-        raise_files_max();
-        let run = mark::new_run();
-        guard.iter_mut().for_each(|guard| guard.run(&run));
+    pub fn new(mut guard: Option<Guard>, dir: &Path, uses_launchers: bool) -> Self {
+        raise_open_file_limit();
+        let run_id = mark::new_run_id();
+        guard.iter_mut().for_each(|guard| guard.register_run(&run_id));
         Self(Arc::new(Shared {
-            run,
+            run_id,
             guard: Mutex::new(guard),
-            folder: folder.to_owned(),
+            dir: dir.to_owned(),
             idle: Mutex::default(),
             uses_launchers,
             is_abandoned: AtomicBool::new(false),
@@ -61,13 +61,13 @@ impl ProcessPool {
 
     /// Creates the host for one node. Its stderr is scanned for exceptions, but not saved.
     #[must_use]
-    pub fn host(&self, spec: ProcessSpec, place: &Place) -> Box<dyn Host> {
+    pub fn create_host(&self, spec: ProcessSpec, place: &HostIdentity) -> Box<dyn Host> {
         Box::new(PooledHost::new(Arc::clone(&self.0), spec, place))
     }
 
     /// Frees the calling thread, which running a pooled World has pinned to one CPU.
     pub fn unpin_thread() {
-        affinity::part();
+        affinity::unpin_thread();
     }
 
     /// Returns the best parent for a pool's directory. Creating and removing files on a disk takes
@@ -111,21 +111,21 @@ impl Shared {
     fn discard(&self, worker: Worker) {
         let group = worker.group();
         drop(worker);
-        lock(&self.guard).iter_mut().for_each(|guard| guard.gone(group));
+        lock(&self.guard).iter_mut().for_each(|guard| guard.unregister_group(group));
     }
 }
 
 impl Drop for Shared {
     fn drop(&mut self) {
         std::mem::take(&mut *lock(&self.idle)).into_iter().for_each(|worker| self.discard(worker));
-        sweep(&self.run, &[]);
-        lock(&self.guard).take().into_iter().for_each(Guard::end);
-        affinity::part();
+        kill_marked_processes(&self.run_id, &[]);
+        lock(&self.guard).take().into_iter().for_each(Guard::shutdown);
+        affinity::unpin_thread();
     }
 }
 
 impl fmt::Debug for ProcessPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ProcessPool").field("run", &self.0.run).finish_non_exhaustive()
+        f.debug_struct("ProcessPool").field("run", &self.0.run_id).finish_non_exhaustive()
     }
 }

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 
 use super::super::child::lock;
 use super::super::poller::{READ_BYTES, now};
-use super::super::{Births, ProcessSpec, affinity};
+use super::super::{ProcessSpec, SpawnMode, affinity};
 use super::Shared;
 use super::launcher::Launcher;
 
@@ -32,7 +32,7 @@ pub(super) struct Worker {
     /// How many more copies the launcher may start. `None` if this is not a launcher.
     starts_left: Option<u32>,
     /// The process of the current copy, if the launcher forks.
-    copy: Option<Pid>,
+    forked_pid: Option<Pid>,
     /// The CPU that the process is pinned to.
     cpu: Option<usize>,
 }
@@ -55,9 +55,9 @@ impl Worker {
         let idle = pool.take_idle(|it| it.identity == identity);
         let mut worker = idle.or_else(|| Self::spawn(pool, spec, variables, identity))?;
         // The pool may have moved to another thread.
-        if worker.cpu.is_none() || worker.cpu != affinity::pinned() {
-            affinity::join(worker.group());
-            worker.cpu = affinity::pinned();
+        if worker.cpu.is_none() || worker.cpu != affinity::pinned_cpu() {
+            affinity::pin_process(worker.group());
+            worker.cpu = affinity::pinned_cpu();
         }
         if worker.starts_left.is_some() && worker.start_copy(spec, variables).is_none() {
             pool.discard(worker);
@@ -72,9 +72,9 @@ impl Worker {
         variables: &[(&str, String)],
         identity: String,
     ) -> Option<Self> {
-        let launcher = pool.uses_launchers.then(|| Launcher::of(spec, &pool.folder)).flatten();
+        let launcher = pool.uses_launchers.then(|| Launcher::for_spec(spec, &pool.dir)).flatten();
         let command = launcher.as_ref().map_or(spec, |(_, command)| command);
-        let mut child = command.spawn((&pool.run, Births::AmongOthers), variables).ok()?;
+        let mut child = command.spawn((&pool.run_id, SpawnMode::AmongOthers), variables).ok()?;
         let worker = Self {
             stdin: child.stdin.take()?.into(),
             stdout: child.stdout.take()?.into(),
@@ -83,11 +83,11 @@ impl Worker {
             buffer: vec![0; READ_BYTES],
             identity,
             starts_left: launcher.map(|(launcher, _)| launcher.starts_max),
-            copy: None,
+            forked_pid: None,
             cpu: None,
         };
         worker.stdin.set_nonblocking(true).ok()?;
-        lock(&pool.guard).iter_mut().for_each(|guard| guard.begun(worker.group()));
+        lock(&pool.guard).iter_mut().for_each(|guard| guard.register_group(worker.group()));
         Some(worker)
     }
 
@@ -99,7 +99,8 @@ impl Worker {
         // The launcher is already in the working directory, if the user chose one.
         let cwd = data.to_str().filter(|_| spec.directory.is_none());
         let request = format!("#squall start {}\n", json!({ "cwd": cwd, "env": env }));
-        self.copy = Pid::from_raw(self.control(&request, "#squall started ")?.parse().ok()?);
+        self.forked_pid =
+            Pid::from_raw(self.send_control_request(&request, "#squall started ")?.parse().ok()?);
         self.starts_left = self.starts_left.map(|left| left - 1);
         Some(())
     }
@@ -109,19 +110,19 @@ impl Worker {
         if self.starts_left.is_none_or(|left| left == 0) {
             return false;
         }
-        let request = match self.copy.take() {
+        let request = match self.forked_pid.take() {
             // If the copy has exited, its id may belong to another process.
             Some(copy) if getpgid(Some(copy)) != Ok(self.group()) => return false,
             Some(copy) if kill_process(copy, Signal::KILL).is_err() => return false,
             Some(_) => "",
             None => "#squall stop\n",
         };
-        self.control(request, "#squall ended").is_some()
+        self.send_control_request(request, "#squall ended").is_some()
     }
 
     /// Sends a request to the launcher, and returns the rest of the line that starts with `prefix`.
     /// All other output is dropped: a copy sends no messages before `init`.
-    fn control(&mut self, request: &str, prefix: &str) -> Option<String> {
+    fn send_control_request(&mut self, request: &str, prefix: &str) -> Option<String> {
         let (mut text, mut response) = (String::new(), None);
         self.exchange(request.as_bytes(), CONTROL_TIMEOUT, &mut |stream, bytes, _| {
             if stream == Stream::Stdout {

@@ -5,14 +5,17 @@ use squall_node::Refusal;
 use super::id::Id;
 use super::storage::{Group, Pending, entry_reply, pending_prefix, row_id};
 use super::{LEVEL, is_option, no_key_or_group, quoted, split_time};
-use crate::commands::{Args, Command, with_time};
-use crate::store::collections::{Head, SYNTAX, check_size};
-use crate::store::{Database, integer, no_request, refused};
-use crate::words::Reply;
+use crate::commands::{Args, CommandSpec, with_time};
+use crate::operations::Reply;
+use crate::store::collections::{CollectionMeta, SYNTAX, check_size};
+use crate::store::{Database, command_error, not_a_request_error, parse_i64};
 
-pub(super) const COMMANDS: &[Command] = &[
-    Command::update("xautoclaim", -6, Database::xautoclaim).frees_space().level(LEVEL),
-    Command::update("xclaim", -6, Database::xclaim).parsed_by(with_time).frees_space().level(LEVEL),
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    CommandSpec::update("xautoclaim", -6, Database::xautoclaim).frees_space().level(LEVEL),
+    CommandSpec::update("xclaim", -6, Database::xclaim)
+        .parsed_by(with_time)
+        .frees_space()
+        .level(LEVEL),
 ];
 
 /// `XAUTOCLAIM` examines at most this many pending entries for each that it may return.
@@ -35,13 +38,15 @@ struct Claim<'a> {
 }
 
 fn parse_number(text: &[u8], what: &str, command: &str) -> Result<i64, Refusal> {
-    integer(text).ok_or_else(|| refused(&format!("Invalid {what} argument for {command}")))
+    parse_i64(text).ok_or_else(|| command_error(&format!("Invalid {what} argument for {command}")))
 }
 
 impl<'a> Claim<'a> {
     /// Parses `key group consumer min-idle-time`.
     fn parse(args: Args<'a>, command: &str) -> Result<(Self, Args<'a>), Refusal> {
-        let [key, group, consumer, min_idle, rest @ ..] = args else { return Err(no_request()) };
+        let [key, group, consumer, min_idle, rest @ ..] = args else {
+            return Err(not_a_request_error());
+        };
         let min_idle_ms = parse_number(min_idle, "min-idle-time", command)?;
         let claim = Self {
             key,
@@ -72,7 +77,12 @@ impl<'a> Claim<'a> {
                     self.deliveries = u64::try_from(number("RETRYCOUNT option")?).ok();
                 }
                 b"lastid" if !rest.is_empty() => self.last_delivered = Id::parse(&rest[0])?,
-                _ => return Err(refused(&format!("Unrecognized XCLAIM option {}", quoted(name)))),
+                _ => {
+                    return Err(command_error(&format!(
+                        "Unrecognized XCLAIM option {}",
+                        quoted(name)
+                    )));
+                }
             }
         }
         // As in Redis, a delivery in the future or before 1970 counts as one now.
@@ -84,7 +94,11 @@ impl<'a> Claim<'a> {
 }
 
 impl Database {
-    pub(super) fn stream_group(&self, key: &[u8], name: &[u8]) -> Result<(Head, Group), Refusal> {
+    pub(super) fn stream_group(
+        &self,
+        key: &[u8],
+        name: &[u8],
+    ) -> Result<(CollectionMeta, Group), Refusal> {
         let found = self
             .stream(key)?
             .and_then(|it| Some((it.head, self.collections.group(it.head, name)?)));
@@ -92,7 +106,9 @@ impl Database {
     }
 
     fn xclaim(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let (args @ [key, name, ..], unix_ms) = split_time(args)? else { return Err(no_request()) };
+        let (args @ [key, name, ..], unix_ms) = split_time(args)? else {
+            return Err(not_a_request_error());
+        };
         let (head, group) = self.stream_group(key, name)?;
         let (mut claim, rest) = Claim::parse(args, "XCLAIM")?;
         let ids: Vec<Id> = rest.iter().map_while(|id| Id::parse(id).ok()).collect();
@@ -105,23 +121,23 @@ impl Database {
 
     fn xautoclaim(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let (mut claim, [start, options @ ..]) = Claim::parse(args, "XAUTOCLAIM")? else {
-            return Err(no_request());
+            return Err(not_a_request_error());
         };
         let (start, mut options, mut count) = (Id::parse_start(start)?, options, DEFAULT_COUNT);
         while !options.is_empty() {
             options = match options {
                 [name, value, rest @ ..] if is_option(name, "count") => {
-                    let valid = integer(value)
+                    let valid = parse_i64(value)
                         .filter(|it| (1..=i64::MAX / 16).contains(it))
                         .and_then(|it| usize::try_from(it).ok());
-                    count = valid.ok_or_else(|| refused("COUNT must be > 0"))?;
+                    count = valid.ok_or_else(|| command_error("COUNT must be > 0"))?;
                     rest
                 }
                 [name, rest @ ..] if is_option(name, "justid") => {
                     claim.only_ids = true;
                     rest
                 }
-                _ => return Err(refused(SYNTAX)),
+                _ => return Err(command_error(SYNTAX)),
             };
         }
         let (head, _) = self.stream_group(claim.key, claim.group)?;
@@ -147,7 +163,12 @@ impl Database {
         ]))
     }
 
-    fn check_claim_size(&self, head: Head, claim: &Claim<'_>, ids: &[Id]) -> Result<(), Refusal> {
+    fn check_claim_size(
+        &self,
+        head: CollectionMeta,
+        claim: &Claim<'_>,
+        ids: &[Id],
+    ) -> Result<(), Refusal> {
         check_size(
             ids.iter()
                 .filter(|_| !claim.only_ids)
@@ -156,7 +177,7 @@ impl Database {
     }
 
     /// Returns the number of deliveries so far, if an entry may be claimed.
-    fn claimable(&self, head: Head, claim: &Claim<'_>, id: Id) -> Option<u64> {
+    fn claimable(&self, head: CollectionMeta, claim: &Claim<'_>, id: Id) -> Option<u64> {
         match self.collections.pending(head, claim.group, id) {
             Some(pending) => (self.now_ms() - pending.delivered_ms >= claim.min_idle_ms)
                 .then_some(pending.deliveries),
@@ -165,7 +186,7 @@ impl Database {
     }
 
     /// Claims an entry if the terms allow it. One that was deleted stops being pending instead.
-    fn claim(&mut self, head: Head, claim: &Claim<'_>, id: Id) -> Option<Reply> {
+    fn claim(&mut self, head: CollectionMeta, claim: &Claim<'_>, id: Id) -> Option<Reply> {
         let Some(value) = self.collections.entry(head, id) else {
             self.collections.remove_pending(head, claim.group, id);
             return None;
@@ -175,7 +196,7 @@ impl Database {
         let reply = if claim.only_ids { id.reply() } else { entry_reply(id, value) };
         let (delivered_ms, deliveries) =
             (self.now_ms() - claim.idle_ms, claim.deliveries.unwrap_or(deliveries));
-        self.see_consumer(claim.key, head, claim.group, claim.consumer);
+        self.touch_consumer(claim.key, head, claim.group, claim.consumer);
         self.collections.put_pending(
             head,
             claim.group,

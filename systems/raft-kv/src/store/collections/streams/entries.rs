@@ -7,18 +7,18 @@ use super::id::{Id, parse_half};
 use super::storage::{BLOCKS, Block, ENTRIES, Stream, entry_reply, row_id, with_id};
 use super::trim::TrimOptions;
 use super::{LEVEL, count_reply, is_option, parse_count, split_time};
-use crate::commands::{Args, Command, with_time};
-use crate::store::collections::{SYNTAX, check_size, integer};
-use crate::store::{Database, no_request, refused};
-use crate::words::Reply;
+use crate::commands::{Args, CommandSpec, with_time};
+use crate::operations::Reply;
+use crate::store::collections::{SYNTAX, check_size, parse_integer};
+use crate::store::{Database, command_error, not_a_request_error};
 
-pub(super) const COMMANDS: &[Command] = &[
-    Command::update("xadd", -5, Database::xadd).parsed_by(with_time).level(LEVEL),
-    Command::update("xdel", -3, Database::xdel).frees_space().level(LEVEL),
-    Command::query("xlen", 2, Database::xlen).level(LEVEL),
-    Command::query("xrange", -4, Database::xrange).level(LEVEL),
-    Command::query("xrevrange", -4, Database::xrange).level(LEVEL),
-    Command::update("xsetid", -3, Database::xsetid).level(LEVEL),
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    CommandSpec::update("xadd", -5, Database::xadd).parsed_by(with_time).level(LEVEL),
+    CommandSpec::update("xdel", -3, Database::xdel).frees_space().level(LEVEL),
+    CommandSpec::query("xlen", 2, Database::xlen).level(LEVEL),
+    CommandSpec::query("xrange", -4, Database::xrange).level(LEVEL),
+    CommandSpec::query("xrevrange", -4, Database::xrange).level(LEVEL),
+    CommandSpec::update("xsetid", -3, Database::xsetid).level(LEVEL),
 ];
 
 /// A block ends at this many entries or bytes, which are the defaults of Redis.
@@ -46,14 +46,16 @@ impl NewId {
 
     fn after(self, last: Id, unix_ms: i64) -> Result<Id, Refusal> {
         let exhausted = "The stream has exhausted the last possible ID, unable to add more items";
-        let next = last.next().ok_or_else(|| refused(exhausted))?;
+        let next = last.next().ok_or_else(|| command_error(exhausted))?;
         let id = match self {
             Self::Automatic => Some(next.max(Id::new(unix_ms.unsigned_abs(), 0))),
             Self::InMillisecond(ms) => Some(next.max(Id::new(ms, 0))).filter(|id| id.ms() == ms),
             Self::Explicit(id) => Some(id).filter(|id| *id > last),
         };
         id.ok_or_else(|| {
-            refused("The ID specified in XADD is equal or smaller than the target stream top item")
+            command_error(
+                "The ID specified in XADD is equal or smaller than the target stream top item",
+            )
         })
     }
 }
@@ -61,17 +63,17 @@ impl NewId {
 impl Database {
     fn xadd(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
         let (args, unix_ms) = split_time(args)?;
-        let (key, args) = args.split_first().ok_or_else(no_request)?;
+        let (key, args) = args.split_first().ok_or_else(not_a_request_error)?;
         let (options, rest) = TrimOptions::parse(args, true)?;
         let id = rest.first().map(|id| NewId::parse(id)).transpose()?;
         options.check()?;
         let (Some(id), Some(fields)) =
             (id, rest.get(1..).filter(|it| !it.is_empty() && it.len().is_multiple_of(2)))
         else {
-            return Err(refused("wrong number of arguments for 'xadd' command"));
+            return Err(command_error("wrong number of arguments for 'xadd' command"));
         };
         if matches!(id, NewId::Explicit(Id::ZERO)) {
-            return Err(refused("The ID specified in XADD must be greater than 0-0"));
+            return Err(command_error("The ID specified in XADD must be greater than 0-0"));
         }
         let mut stream = match self.stream(key)? {
             Some(stream) => stream,
@@ -108,20 +110,20 @@ impl Database {
     }
 
     fn xlen(&self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let stream = self.stream(args.first().ok_or_else(no_request)?)?;
+        let stream = self.stream(args.first().ok_or_else(not_a_request_error)?)?;
         Ok(count_reply(stream.map_or(0, |stream| stream.head.count)))
     }
 
     /// Executes `XRANGE` or `XREVRANGE`.
     fn xrange(&self, name: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let [key, from, to, options @ ..] = args else { return Err(no_request()) };
+        let [key, from, to, options @ ..] = args else { return Err(not_a_request_error()) };
         let is_reversed = name == "xrevrange";
         let (start, end) = if is_reversed { (to, from) } else { (from, to) };
         let (first, last, mut count) = (Id::parse_start(start)?, Id::parse_end(end)?, usize::MAX);
         for option in options.chunks(2) {
             match option {
                 [name, value] if is_option(name, "count") => count = parse_count(value)?,
-                _ => return Err(refused(SYNTAX)),
+                _ => return Err(command_error(SYNTAX)),
             }
         }
         let Some(stream) = self.stream(key)? else { return Ok(Reply::List(Vec::new())) };
@@ -138,7 +140,7 @@ impl Database {
     }
 
     fn xdel(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let (key, ids) = args.split_first().ok_or_else(no_request)?;
+        let (key, ids) = args.split_first().ok_or_else(not_a_request_error)?;
         let Some(mut stream) = self.stream(key)? else { return Ok(count_reply(0)) };
         let (head, mut deleted) = (stream.head, 0);
         for id in ids.iter().map(|id| Id::parse(id)).collect::<Result<Vec<_>, _>>()? {
@@ -160,17 +162,17 @@ impl Database {
     }
 
     fn xsetid(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let [key, id, options @ ..] = args else { return Err(no_request()) };
+        let [key, id, options @ ..] = args else { return Err(not_a_request_error()) };
         let too_small = |what: &str, than: &str| {
-            refused(&format!("The {what} specified in XSETID is smaller than the {than}"))
+            command_error(&format!("The {what} specified in XSETID is smaller than the {than}"))
         };
         let (id, mut added, mut max_deleted) = (Id::parse(id)?, None, Id::ZERO);
         for option in options.chunks(2) {
             match option {
                 [name, value] if is_option(name, "entriesadded") => {
                     added = Some(
-                        u64::try_from(integer(value)?)
-                            .map_err(|_| refused("entries_added must be positive"))?,
+                        u64::try_from(parse_integer(value)?)
+                            .map_err(|_| command_error("entries_added must be positive"))?,
                     );
                 }
                 [name, value] if is_option(name, "maxdeletedid") => {
@@ -179,10 +181,10 @@ impl Database {
                         return Err(too_small("ID", "provided max_deleted_entry_id"));
                     }
                 }
-                _ => return Err(refused(SYNTAX)),
+                _ => return Err(command_error(SYNTAX)),
             }
         }
-        let mut stream = self.stream(key)?.ok_or_else(|| refused("no such key"))?;
+        let mut stream = self.stream(key)?.ok_or_else(|| command_error("no such key"))?;
         if self
             .collections
             .all_ids(stream.head, ENTRIES)

@@ -5,16 +5,16 @@ use squall_node::Refusal;
 use super::id::Id;
 use super::storage::{Group, Stream, consumers_prefix};
 use super::{LEVEL, bad_subcommand, check_subcommand, count_reply, is_option, no_group};
-use crate::commands::{Args, Command, Keys, Parsed, Request};
-use crate::store::collections::{Head, flag, integer};
-use crate::store::{Database, no_request, refused};
-use crate::words::Reply;
+use crate::commands::{Args, CommandSpec, KeyPositions, Parsed, Request};
+use crate::operations::Reply;
+use crate::store::collections::{CollectionMeta, bool_reply, parse_integer};
+use crate::store::{Database, command_error, not_a_request_error};
 
-pub(super) const COMMANDS: &[Command] = &[
-    Command::update("xack", -4, Database::xack).frees_space().level(LEVEL),
-    Command::update("xgroup", -2, Database::xgroup)
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    CommandSpec::update("xack", -4, Database::xack).frees_space().level(LEVEL),
+    CommandSpec::update("xgroup", -2, Database::xgroup)
         .parsed_by(parse_xgroup)
-        .keys(Keys::SECOND)
+        .keys(KeyPositions::SECOND)
         .level(LEVEL),
 ];
 
@@ -43,9 +43,10 @@ impl Options {
                     rest
                 }
                 [name, value, rest @ ..] if is_option(name, "entriesread") => {
-                    let count = Some(integer(value)?).filter(|count| *count >= -1);
-                    let count = count
-                        .ok_or_else(|| refused("value for ENTRIESREAD must be positive or -1"))?;
+                    let count = Some(parse_integer(value)?).filter(|count| *count >= -1);
+                    let count = count.ok_or_else(|| {
+                        command_error("value for ENTRIESREAD must be positive or -1")
+                    })?;
                     options.entries_read = u64::try_from(count).ok();
                     rest
                 }
@@ -58,13 +59,13 @@ impl Options {
 
 impl Database {
     fn xgroup(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let [subcommand, key, name, rest @ ..] = args else { return Err(no_request()) };
+        let [subcommand, key, name, rest @ ..] = args else { return Err(not_a_request_error()) };
         let options = Options::parse(subcommand, rest.get(1..).unwrap_or_default())?;
         let stream = self.stream(key)?;
         if stream.is_none() && !options.creates_stream {
-            return Err(refused(
-                "The XGROUP subcommand requires the key to exist. Note that for CREATE you may want \
-                 to use the MKSTREAM option to create an empty stream automatically.",
+            return Err(command_error(
+                "The XGROUP subcommand requires the key to exist. Note that for CREATE you may \
+                 want to use the MKSTREAM option to create an empty stream automatically.",
             ));
         }
         let exists = stream.is_some_and(|it| self.collections.group(it.head, name).is_some());
@@ -77,7 +78,7 @@ impl Database {
                     self.wake_group(key, name);
                     self.notify_stream("xgroup-destroy", key);
                 }
-                Ok(flag(exists))
+                Ok(bool_reply(exists))
             }
             (b"setid" | b"createconsumer" | b"delconsumer", ..) if !exists => {
                 Err(no_group(key, name))
@@ -100,9 +101,9 @@ impl Database {
                     .get(stream.head, &[&consumers_prefix(name), &consumer[..]].concat())
                     .is_none();
                 if is_new {
-                    self.see_consumer(key, stream.head, name, consumer);
+                    self.touch_consumer(key, stream.head, name, consumer);
                 }
-                Ok(flag(is_new))
+                Ok(bool_reply(is_new))
             }
             (b"delconsumer", Some(stream), [consumer]) => {
                 Ok(count_reply(self.delete_consumer(key, stream.head, name, consumer)))
@@ -126,7 +127,7 @@ impl Database {
             None => self.new_stream(key)?,
         };
         if self.collections.group(stream.head, name).is_some() {
-            return Err(refused("BUSYGROUP Consumer Group name already exists"));
+            return Err(command_error("BUSYGROUP Consumer Group name already exists"));
         }
         self.collections.put_group(
             stream.head,
@@ -141,7 +142,13 @@ impl Database {
     }
 
     /// Records that a consumer is active, and creates it if it is new.
-    pub(super) fn see_consumer(&mut self, key: &[u8], head: Head, group: &[u8], consumer: &[u8]) {
+    pub(super) fn touch_consumer(
+        &mut self,
+        key: &[u8],
+        head: CollectionMeta,
+        group: &[u8],
+        consumer: &[u8],
+    ) {
         let (name, now_ms) = ([&consumers_prefix(group), consumer].concat(), self.now_ms());
         if self.collections.put(head, &name, &now_ms.to_le_bytes()) {
             self.notify_stream("xgroup-createconsumer", key);
@@ -149,7 +156,13 @@ impl Database {
     }
 
     /// Returns the number of pending entries that the consumer had.
-    fn delete_consumer(&mut self, key: &[u8], head: Head, group: &[u8], consumer: &[u8]) -> u64 {
+    fn delete_consumer(
+        &mut self,
+        key: &[u8],
+        head: CollectionMeta,
+        group: &[u8],
+        consumer: &[u8],
+    ) -> u64 {
         let pending =
             self.collections.pending_range(head, group, Some(consumer), [Id::ZERO, Id::MAX]);
         let ids: Vec<Id> = pending.map(|(id, _)| id).collect();
@@ -163,7 +176,7 @@ impl Database {
     }
 
     fn xack(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let [key, group, ids @ ..] = args else { return Err(no_request()) };
+        let [key, group, ids @ ..] = args else { return Err(not_a_request_error()) };
         let stream =
             self.stream(key)?.filter(|it| self.collections.group(it.head, group).is_some());
         let Some(Stream { head, .. }) = stream else { return Ok(count_reply(0)) };

@@ -4,22 +4,22 @@ use std::fmt;
 
 use squall_node::Refusal;
 
-use crate::store::refused;
-use crate::words::Reply;
+use crate::operations::Reply;
+use crate::store::command_error;
 
 /// A time in milliseconds in the high half, and a sequence number in the low half.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Id(u128);
 
-fn invalid() -> Refusal {
-    refused("Invalid stream ID specified as stream command argument")
+fn invalid_expire_time() -> Refusal {
+    command_error("Invalid stream ID specified as stream command argument")
 }
 
 pub(super) fn parse_half(text: &[u8]) -> Result<u64, Refusal> {
     std::str::from_utf8(text.trim_ascii_start())
         .ok()
         .and_then(|it| it.parse().ok())
-        .ok_or_else(invalid)
+        .ok_or_else(invalid_expire_time)
 }
 
 impl Id {
@@ -63,14 +63,14 @@ impl Id {
     /// Parses the start of a range, which is exclusive after `(`, and returns its first ID.
     pub(super) fn parse_start(text: &[u8]) -> Result<Self, Refusal> {
         let Some(text) = text.strip_prefix(b"(") else { return Self::parse_bound(text, 0) };
-        Self::parse(text)?.next().ok_or_else(|| refused("invalid start ID for the interval"))
+        Self::parse(text)?.next().ok_or_else(|| command_error("invalid start ID for the interval"))
     }
 
     /// Parses the end of a range, and returns its last ID.
     pub(super) fn parse_end(text: &[u8]) -> Result<Self, Refusal> {
         let Some(text) = text.strip_prefix(b"(") else { return Self::parse_bound(text, u64::MAX) };
         let last = Self::parse_or(text, u64::MAX)?.0.checked_sub(1);
-        last.map(Self).ok_or_else(|| refused("invalid end ID for the interval"))
+        last.map(Self).ok_or_else(|| command_error("invalid end ID for the interval"))
     }
 
     /// Returns the encoding, whose byte order is the order of the IDs.

@@ -11,22 +11,24 @@ use super::{
     LEVEL, bad_subcommand, check_subcommand, count_reply, is_option, no_group, parse_count,
     split_time,
 };
-use crate::commands::{Args, Command, Keys, Parsed, Request, with_time};
-use crate::store::collections::{Head, SYNTAX, check_size, integer};
-use crate::store::questions::{ANSWER_BYTES_MAX, too_long};
-use crate::store::{Database, no_request, refused};
-use crate::words::Reply;
-use crate::words::added::MAP;
+use crate::commands::{Args, CommandSpec, KeyPositions, Parsed, Request, with_time};
+use crate::operations::Reply;
+use crate::operations::level1::MAP;
+use crate::store::collections::{CollectionMeta, SYNTAX, check_size, parse_integer};
+use crate::store::queries::{ANSWER_BYTES_MAX, reply_too_long_error};
+use crate::store::{Database, command_error, not_a_request_error};
 
-pub(super) const COMMANDS: &[Command] = &[
-    Command::update("xinfo", -2, |database, _, args| limited(database.xinfo(args)?))
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    CommandSpec::update("xinfo", -2, |database, _, args| limit_listing(database.xinfo(args)?))
         .parsed_by(parse_xinfo)
-        .keys(Keys::SECOND)
+        .keys(KeyPositions::SECOND)
         .readonly()
         .level(LEVEL),
-    Command::update("xpending", -3, |database, _, args| limited(database.xpending(args)?))
-        .readonly()
-        .level(LEVEL),
+    CommandSpec::update("xpending", -3, |database, _, args| {
+        limit_listing(database.xpending(args)?)
+    })
+    .readonly()
+    .level(LEVEL),
 ];
 
 /// The number of entries in each list of `XINFO STREAM FULL`, unless the client chooses one.
@@ -39,8 +41,8 @@ fn parse_xinfo(request: &Request<'_>) -> Parsed {
     with_time(request)
 }
 
-fn limited(reply: Reply) -> Result<Reply, Refusal> {
-    if reply.size() > ANSWER_BYTES_MAX { Err(too_long()) } else { Ok(reply) }
+fn limit_listing(reply: Reply) -> Result<Reply, Refusal> {
+    if reply.size() > ANSWER_BYTES_MAX { Err(reply_too_long_error()) } else { Ok(reply) }
 }
 
 fn seen_ms(value: &[u8]) -> i64 {
@@ -57,14 +59,14 @@ struct Listing {
 
 impl Database {
     fn xpending(&self, args: Args<'_>) -> Result<Reply, Refusal> {
-        let [key, group, rest @ ..] = args else { return Err(no_request()) };
+        let [key, group, rest @ ..] = args else { return Err(not_a_request_error()) };
         let (min_idle_ms, rest) = match rest {
             [] => return Ok(self.pending_summary(self.stream_group(key, group)?.0, group)),
-            _ if !(3..=6).contains(&rest.len()) => return Err(refused(SYNTAX)),
-            [name, value, rest @ ..] if is_option(name, "idle") => (integer(value)?, rest),
+            _ if !(3..=6).contains(&rest.len()) => return Err(command_error(SYNTAX)),
+            [name, value, rest @ ..] if is_option(name, "idle") => (parse_integer(value)?, rest),
             rest => (0, rest),
         };
-        let [start, end, count, consumer @ ..] = rest else { return Err(refused(SYNTAX)) };
+        let [start, end, count, consumer @ ..] = rest else { return Err(command_error(SYNTAX)) };
         let (count, range) = (parse_count(count)?, [Id::parse_start(start)?, Id::parse_end(end)?]);
         let (head, _) = self.stream_group(key, group)?;
         let idle_ms = |pending: &Pending| self.now_ms() - pending.delivered_ms;
@@ -81,7 +83,7 @@ impl Database {
         Ok(Reply::List(found.map(row).collect()))
     }
 
-    fn pending_summary(&self, head: Head, group: &[u8]) -> Reply {
+    fn pending_summary(&self, head: CollectionMeta, group: &[u8]) -> Reply {
         let rows = self.collections.all_ids(head, &pending_prefix(group, None));
         let Some((first, last)) = rows.clone().next().zip(rows.clone().next_back()) else {
             return Reply::List(vec![
@@ -92,7 +94,7 @@ impl Database {
             ]);
         };
         let prefix = consumers_prefix(group);
-        let consumers = self.collections.named(head, &prefix).filter_map(|(name, _)| {
+        let consumers = self.collections.named_rows(head, &prefix).filter_map(|(name, _)| {
             let count = self.collections.pending_count(head, group, Some(name));
             (count > 0).then(|| {
                 Reply::List(vec![Reply::Value(name.into()), Reply::Value(count.to_string().into())])
@@ -108,9 +110,9 @@ impl Database {
 
     fn xinfo(&self, args: Args<'_>) -> Result<Reply, Refusal> {
         let ([subcommand, key, rest @ ..], unix_ms) = split_time(args)? else {
-            return Err(no_request());
+            return Err(not_a_request_error());
         };
-        let stream = self.stream(key)?.ok_or_else(|| refused("no such key"))?;
+        let stream = self.stream(key)?.ok_or_else(|| command_error("no such key"))?;
         let listing = |count| Listing {
             count: if count == 0 { usize::MAX } else { count },
             clock_offset_ms: unix_ms - self.now_ms(),
@@ -134,7 +136,7 @@ impl Database {
             {
                 self.dump_stream(
                     stream,
-                    listing(usize::try_from(integer(count)?).unwrap_or(DEFAULT_COUNT)),
+                    listing(usize::try_from(parse_integer(count)?).unwrap_or(DEFAULT_COUNT)),
                 )
             }
             _ => Err(bad_subcommand("XINFO", subcommand)),
@@ -143,11 +145,11 @@ impl Database {
 
     fn groups(&self, stream: Stream) -> impl Iterator<Item = (&[u8], Group)> {
         self.collections
-            .named(stream.head, GROUPS)
+            .named_rows(stream.head, GROUPS)
             .map(|(name, value)| (name, Group::decode(value)))
     }
 
-    fn describe_consumers(&self, head: Head, group: &[u8]) -> Reply {
+    fn describe_consumers(&self, head: CollectionMeta, group: &[u8]) -> Reply {
         let describe = |(name, seen): (&[u8], &[u8])| {
             Reply::map(
                 MAP,
@@ -161,7 +163,9 @@ impl Database {
                 ],
             )
         };
-        Reply::List(self.collections.named(head, &consumers_prefix(group)).map(describe).collect())
+        Reply::List(
+            self.collections.named_rows(head, &consumers_prefix(group)).map(describe).collect(),
+        )
     }
 
     fn group_position(&self, stream: Stream, group: Group) -> [(&'static str, Reply); 3] {
@@ -173,7 +177,7 @@ impl Database {
     }
 
     fn describe_group(&self, stream: Stream, name: &[u8], group: Group) -> Reply {
-        let consumers = self.collections.named(stream.head, &consumers_prefix(name)).count();
+        let consumers = self.collections.named_rows(stream.head, &consumers_prefix(name)).count();
         let fields = [
             ("name", Reply::Value(name.into())),
             ("consumers", count_reply(consumers as u64)),
@@ -221,21 +225,22 @@ impl Database {
         let entries = Reply::List(rows.map(|row| entry_reply(row_id(row), &row.1)).collect());
         let groups = self.groups(stream).map(|(name, group)| {
             let prefix = consumers_prefix(name);
-            let consumers = self.collections.named(stream.head, &prefix).map(|(consumer, seen)| {
-                let fields = [
-                    ("name", Reply::Value(consumer.into())),
-                    ("seen-time", Reply::Number(seen_ms(seen) + listing.clock_offset_ms)),
-                ];
-                Reply::map(
-                    MAP,
-                    fields.into_iter().chain(self.dump_pending(
-                        stream.head,
-                        name,
-                        Some(consumer),
-                        listing,
-                    )),
-                )
-            });
+            let consumers =
+                self.collections.named_rows(stream.head, &prefix).map(|(consumer, seen)| {
+                    let fields = [
+                        ("name", Reply::Value(consumer.into())),
+                        ("seen-time", Reply::Number(seen_ms(seen) + listing.clock_offset_ms)),
+                    ];
+                    Reply::map(
+                        MAP,
+                        fields.into_iter().chain(self.dump_pending(
+                            stream.head,
+                            name,
+                            Some(consumer),
+                            listing,
+                        )),
+                    )
+                });
             let fields = [("name", Reply::Value(name.into()))]
                 .into_iter()
                 .chain(self.group_position(stream, group));
@@ -251,7 +256,7 @@ impl Database {
 
     fn dump_pending(
         &self,
-        head: Head,
+        head: CollectionMeta,
         group: &[u8],
         consumer: Option<&[u8]>,
         listing: Listing,

@@ -15,12 +15,12 @@ use squall_node::Refusal;
 
 #[cfg(feature = "doors")]
 pub(crate) use self::read::resolve_request;
-use super::{Args, integer};
-use crate::commands::{Command, Request, wrong_arity};
-use crate::store::{no_request, refused};
-use crate::words::Reply;
+use super::{Args, parse_integer};
+use crate::commands::{CommandSpec, Request, wrong_arity};
+use crate::operations::Reply;
+use crate::store::{command_error, not_a_request_error};
 
-pub(super) const COMMAND_TABLES: [&[Command]; 6] = [
+pub(super) const COMMAND_TABLES: [&[CommandSpec]; 6] = [
     entries::COMMANDS,
     trim::COMMANDS,
     read::COMMANDS,
@@ -42,13 +42,13 @@ fn count_reply(count: u64) -> Reply {
 
 /// Parses a `COUNT`. A negative one is 0.
 fn parse_count(text: &[u8]) -> Result<usize, Refusal> {
-    Ok(usize::try_from(integer(text)?).unwrap_or(0))
+    Ok(usize::try_from(parse_integer(text)?).unwrap_or(0))
 }
 
 /// Splits off the Unix time that the receiving member has appended.
 fn split_time(args: Args<'_>) -> Result<(Args<'_>, i64), Refusal> {
-    let (time, args) = args.split_last().ok_or_else(no_request)?;
-    Ok((args, integer(time)?))
+    let (time, args) = args.split_last().ok_or_else(not_a_request_error)?;
+    Ok((args, parse_integer(time)?))
 }
 
 /// Returns a client's text for an error message.
@@ -57,7 +57,7 @@ fn quoted(text: &[u8]) -> String {
 }
 
 fn no_key_or_group(key: &[u8], group: &[u8], context: &str) -> Refusal {
-    refused(&format!(
+    command_error(&format!(
         "NOGROUP No such key {} or consumer group {}{context}",
         quoted(key),
         quoted(group)
@@ -65,7 +65,7 @@ fn no_key_or_group(key: &[u8], group: &[u8], context: &str) -> Refusal {
 }
 
 fn no_group(key: &[u8], group: &[u8]) -> Refusal {
-    refused(&format!(
+    command_error(&format!(
         "NOGROUP No such consumer group {} for key name {}",
         quoted(group),
         quoted(key)
@@ -73,7 +73,7 @@ fn no_group(key: &[u8], group: &[u8]) -> Refusal {
 }
 
 fn bad_subcommand(command: &str, subcommand: &[u8]) -> Refusal {
-    refused(&format!(
+    command_error(&format!(
         "unknown subcommand or wrong number of arguments for {}. Try {command} HELP.",
         quoted(subcommand)
     ))
@@ -89,6 +89,6 @@ fn check_subcommand(request: &Request<'_>, known: &[(&str, i64)]) -> Result<(), 
             command.name.to_uppercase()
         ));
     };
-    let is_valid = Command { arity, ..*command }.accepts(request.args.len());
+    let is_valid = CommandSpec { arity, ..*command }.accepts(request.args.len());
     if is_valid { Ok(()) } else { Err(wrong_arity(&format!("{}|{name}", command.name))) }
 }

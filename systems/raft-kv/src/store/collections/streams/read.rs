@@ -8,29 +8,29 @@ use squall_replica::not_yet;
 use super::id::Id;
 use super::storage::{ENTRIES, GROUPS, Pending, Stream, entry_reply, row_id};
 use super::{LEVEL, is_option, no_key_or_group, parse_count};
-use crate::commands::{Args, Blocking, Command, Keys};
+use crate::commands::{Args, Blocking, CommandSpec, KeyPositions};
+use crate::operations::Reply;
+use crate::operations::level1::PAIRS;
 use crate::store::collections::{SYNTAX, topic};
-use crate::store::questions::ANSWER_BYTES_MAX;
-use crate::store::{Database, Store, ValueType, integer, refused};
-use crate::words::Reply;
-use crate::words::added::PAIRS;
+use crate::store::queries::ANSWER_BYTES_MAX;
+use crate::store::{Database, Store, ValueType, command_error, parse_i64};
 
 /// Takes the arguments of `XREAD`, and returns that call with each `$` replaced by an ID.
 const RESOLVE: &str = "sq.resolve";
 
-const STREAM_KEYS: Keys = Keys::found_by(key_range);
+const STREAM_KEYS: KeyPositions = KeyPositions::found_by(key_range);
 
-pub(super) const COMMANDS: &[Command] = &[
-    Command::query("xread", -4, Database::xread)
+pub(super) const COMMANDS: &[CommandSpec] = &[
+    CommandSpec::query("xread", -4, Database::xread)
         .keys(STREAM_KEYS)
         .blocks(blocking_read)
         .level(LEVEL),
-    Command::update("xreadgroup", -7, Database::xreadgroup)
+    CommandSpec::update("xreadgroup", -7, Database::xreadgroup)
         .keys(STREAM_KEYS)
         .blocks(blocking_read)
         .frees_space()
         .level(LEVEL),
-    Command::query(RESOLVE, -4, Database::resolve).keys(STREAM_KEYS).level(LEVEL),
+    CommandSpec::query(RESOLVE, -4, Database::resolve).keys(STREAM_KEYS).level(LEVEL),
 ];
 
 /// The size of an entry in a reply beyond its stored value, as an upper bound.
@@ -53,17 +53,18 @@ impl<'a> Read<'a> {
     fn parse(mut args: Args<'a>, is_grouped: bool) -> Result<Self, Refusal> {
         let mut read = Self::default();
         let only_grouped = |option: &str| {
-            refused(&format!(
+            command_error(&format!(
                 "The {option} option is only supported by XREADGROUP. You called XREAD instead."
             ))
         };
         while read.keys.is_empty() {
             args = match args {
                 [name, value, rest @ ..] if is_option(name, "block") => {
-                    let ms = integer(value)
-                        .ok_or_else(|| refused("timeout is not an integer or out of range"))?;
+                    let ms = parse_i64(value).ok_or_else(|| {
+                        command_error("timeout is not an integer or out of range")
+                    })?;
                     read.timeout_ms =
-                        Some(u64::try_from(ms).map_err(|_| refused("timeout is negative"))?);
+                        Some(u64::try_from(ms).map_err(|_| command_error("timeout is negative"))?);
                     rest
                 }
                 [name, value, rest @ ..] if is_option(name, "count") => {
@@ -72,8 +73,9 @@ impl<'a> Read<'a> {
                 }
                 [name, rest @ ..] if is_option(name, "streams") && !rest.is_empty() => {
                     if !rest.len().is_multiple_of(2) {
-                        return Err(refused(
-                            "Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
+                        return Err(command_error(
+                            "Unbalanced XREAD list of streams: for each stream key an ID or '$' \
+                             must be specified.",
                         ));
                     }
                     (read.keys, read.ids) = rest.split_at(rest.len() / 2);
@@ -92,11 +94,11 @@ impl<'a> Read<'a> {
                         is_grouped.then_some(true).ok_or_else(|| only_grouped("NOACK"))?;
                     rest
                 }
-                _ => return Err(refused(SYNTAX)),
+                _ => return Err(command_error(SYNTAX)),
             };
         }
         if is_grouped && read.group.is_none() {
-            return Err(refused("Missing GROUP option for XREADGROUP"));
+            return Err(command_error("Missing GROUP option for XREADGROUP"));
         }
         Ok(read)
     }
@@ -154,9 +156,9 @@ fn blocking_read(name: &str, args: Args<'_>) -> Result<Option<Blocking>, Refusal
 /// If a blocking `XREAD` has the ID `$`, turns it into the request that resolves that ID, and
 /// returns `true`. Otherwise each retry would skip the entry that caused it.
 #[cfg(feature = "doors")]
-pub(crate) fn resolve_request(request: &mut crate::message::Word) -> bool {
-    use crate::words::Question;
-    let crate::message::Word::Ask(Question::Call(words)) = request else { return false };
+pub(crate) fn resolve_request(request: &mut crate::message::Command) -> bool {
+    use crate::operations::Query;
+    let crate::message::Command::Ask(Query::Call(words)) = request else { return false };
     let is_needed =
         Read::parse(&words[1..], false).is_ok_and(|read| read.ids.iter().any(|id| id == b"$"));
     if is_needed {
@@ -174,9 +176,9 @@ impl Store {
         if !["NOGROUP ", "WRONGTYPE "].iter().any(|it| refusal.text.starts_with(it)) {
             refusal
         } else if args[key_range(args)].iter().all(is_stream) {
-            refused("NOGROUP the consumer group this client was blocked on no longer exists")
+            command_error("NOGROUP the consumer group this client was blocked on no longer exists")
         } else {
-            refused("UNBLOCKED the stream key no longer exists")
+            command_error("UNBLOCKED the stream key no longer exists")
         }
     }
 }
@@ -184,10 +186,11 @@ impl Store {
 impl Database {
     /// Wakes a blocked consumer in each group of the stream at `key`, if there is one.
     pub(in crate::store) fn wake_stream_groups(&mut self, key: &[u8]) {
-        if let Some(head) = self.collections.head(key).filter(|head| head.kind == ValueType::Stream)
+        if let Some(head) =
+            self.collections.metadata(key).filter(|head| head.kind == ValueType::Stream)
         {
             self.woken.extend(
-                self.collections.named(head, GROUPS).map(|(group, _)| group_topic(key, group)),
+                self.collections.named_rows(head, GROUPS).map(|(group, _)| group_topic(key, group)),
             );
         }
     }
@@ -205,8 +208,9 @@ impl Database {
                 match &id[..] {
                     b"$" => stream.map_or(Id::ZERO, |stream| stream.last_id),
                     b">" => {
-                        return Err(refused(
-                            "The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
+                        return Err(command_error(
+                            "The > ID can be specified only when calling XREADGROUP using the \
+                             GROUP <group> <consumer> option.",
                         ));
                     }
                     id => Id::parse(id)?,
@@ -267,10 +271,11 @@ impl Database {
                 stream,
                 match &id[..] {
                     b"$" => {
-                        return Err(refused(
-                            "The $ ID is meaningless in the context of XREADGROUP: you want to read the history \
-                     of this consumer by specifying a proper ID, or use the > ID to get new messages. \
-                     The $ ID would just return an empty result set.",
+                        return Err(command_error(
+                            "The $ ID is meaningless in the context of XREADGROUP: you want to \
+                             read the history of this consumer by specifying a proper ID, or use \
+                             the > ID to get new messages. The $ ID would just return an empty \
+                             result set.",
                         ));
                     }
                     b">" => Id::MAX,
@@ -287,7 +292,7 @@ impl Database {
                 None => self.deliver_new(key, stream, &read, &mut budget),
             };
             if after < Id::MAX || !entries.is_empty() {
-                self.see_consumer(key, stream.head, group, consumer);
+                self.touch_consumer(key, stream.head, group, consumer);
                 streams.push((key.clone(), Reply::List(entries)));
             }
         }

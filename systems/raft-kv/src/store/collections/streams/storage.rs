@@ -15,11 +15,11 @@
 use squall_node::Refusal;
 use squall_node::binary::{Reader, put_bytes};
 
-use super::super::Head;
-use super::super::parts::{Collections, Row, Rows, name};
+use super::super::CollectionMeta;
+use super::super::elements::{Collections, Row, Rows, element_name};
 use super::id::Id;
+use crate::operations::Reply;
 use crate::store::{Database, ValueType};
-use crate::words::Reply;
 
 const METADATA: &[u8] = b"m";
 pub(super) const ENTRIES: &[u8] = b"e";
@@ -29,7 +29,7 @@ pub(super) const GROUPS: &[u8] = b"g";
 /// A stream's metadata. `head.count` is its number of entries.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stream {
-    pub(super) head: Head,
+    pub(super) head: CollectionMeta,
     pub(super) last_id: Id,
     pub(super) max_deleted_id: Id,
     pub(super) entries_added: u64,
@@ -57,7 +57,8 @@ pub(super) struct Group {
 #[derive(Clone, Debug)]
 pub(super) struct Pending {
     pub(super) consumer: Vec<u8>,
-    /// The time of the last delivery on the group clock. A client can set it to before the clock began.
+    /// The time of the last delivery on the group clock. A client can set it to before the clock
+    /// began.
     pub(super) delivered_ms: i64,
     pub(super) deliveries: u64,
 }
@@ -129,28 +130,34 @@ impl Group {
 
 impl Collections {
     /// Returns the elements whose names are `prefix` and an ID from `first` to `last`.
-    pub(super) fn id_range(&self, head: Head, prefix: &[u8], first: Id, last: Id) -> Rows<'_> {
+    pub(super) fn id_range(
+        &self,
+        head: CollectionMeta,
+        prefix: &[u8],
+        first: Id,
+        last: Id,
+    ) -> Rows<'_> {
         self.rows_between(head, &with_id(prefix, first), &[prefix, &last.to_bytes(), &[0]].concat())
     }
 
-    pub(super) fn all_ids(&self, head: Head, prefix: &[u8]) -> Rows<'_> {
+    pub(super) fn all_ids(&self, head: CollectionMeta, prefix: &[u8]) -> Rows<'_> {
         self.id_range(head, prefix, Id::ZERO, Id::MAX)
     }
 
     /// Iterates over the elements whose names start with `prefix`, without that prefix.
-    pub(super) fn named<'s>(
+    pub(super) fn named_rows<'s>(
         &'s self,
-        head: Head,
+        head: CollectionMeta,
         prefix: &'s [u8],
     ) -> impl Iterator<Item = (&'s [u8], &'s [u8])> {
-        self.from(head, prefix)
+        self.iter_from(head, prefix)
             .map_while(move |(name, value)| Some((name.strip_prefix(prefix)?, value)))
     }
 
     /// Removes the elements whose names start with `prefix`.
-    pub(super) fn remove_prefix(&mut self, head: Head, prefix: &[u8]) {
+    pub(super) fn remove_prefix(&mut self, head: CollectionMeta, prefix: &[u8]) {
         let names: Vec<_> =
-            self.named(head, prefix).map(|(rest, _)| [prefix, rest].concat()).collect();
+            self.named_rows(head, prefix).map(|(rest, _)| [prefix, rest].concat()).collect();
         names.iter().for_each(|name| drop(self.remove(head, name)));
     }
 
@@ -163,37 +170,37 @@ impl Collections {
         count: u64,
     ) -> u64 {
         let rows = self.id_range(stream.head, ENTRIES, first, last).zip(0..count);
-        let names: Vec<_> = rows.map(|((key, _), _)| name(key).to_vec()).collect();
+        let names: Vec<_> = rows.map(|((key, _), _)| element_name(key).to_vec()).collect();
         names.iter().for_each(|name| drop(self.remove(stream.head, name)));
         stream.head.count -= names.len() as u64;
         names.len() as u64
     }
 
-    pub(super) fn entry(&self, head: Head, id: Id) -> Option<&[u8]> {
+    pub(super) fn entry(&self, head: CollectionMeta, id: Id) -> Option<&[u8]> {
         self.get(head, &with_id(ENTRIES, id))
     }
 
     /// Returns the ID of the first entry, or zero if there is none.
-    pub(super) fn first_id(&self, head: Head) -> Id {
+    pub(super) fn first_id(&self, head: CollectionMeta) -> Id {
         self.all_ids(head, ENTRIES).next().map_or(Id::ZERO, row_id)
     }
 
     /// Returns the last block that starts at or before `id`.
-    pub(super) fn block_at(&self, head: Head, id: Id) -> Option<Block> {
+    pub(super) fn block_at(&self, head: CollectionMeta, id: Id) -> Option<Block> {
         self.id_range(head, BLOCKS, Id::ZERO, id).next_back().map(Block::decode)
     }
 
-    pub(super) fn put_block(&mut self, head: Head, block: Block) {
+    pub(super) fn put_block(&mut self, head: CollectionMeta, block: Block) {
         let value =
             [&block.last.to_bytes()[..], &block.entries.to_le_bytes(), &block.bytes.to_le_bytes()];
         self.put(head, &with_id(BLOCKS, block.first), &value.concat());
     }
 
-    pub(super) fn group(&self, head: Head, group: &[u8]) -> Option<Group> {
+    pub(super) fn group(&self, head: CollectionMeta, group: &[u8]) -> Option<Group> {
         self.get(head, &[GROUPS, group].concat()).map(Group::decode)
     }
 
-    pub(super) fn put_group(&mut self, head: Head, name: &[u8], group: Group) {
+    pub(super) fn put_group(&mut self, head: CollectionMeta, name: &[u8], group: Group) {
         let value = [
             &group.last_delivered.to_bytes()[..],
             &group.entries_read.unwrap_or(u64::MAX).to_le_bytes(),
@@ -202,24 +209,25 @@ impl Collections {
     }
 
     /// Removes a group with its consumers and pending entries. Returns whether it existed.
-    pub(super) fn remove_group(&mut self, head: Head, group: &[u8]) -> bool {
+    pub(super) fn remove_group(&mut self, head: CollectionMeta, group: &[u8]) -> bool {
         for tag in *b"cpo" {
             self.remove_prefix(head, &scope(tag, &[group]));
         }
         self.remove(head, &[GROUPS, group].concat()).is_some()
     }
 
-    pub(super) fn pending(&self, head: Head, group: &[u8], id: Id) -> Option<Pending> {
+    pub(super) fn pending(&self, head: CollectionMeta, group: &[u8], id: Id) -> Option<Pending> {
         let mut from = Reader::new(self.get(head, &with_id(&pending_prefix(group, None), id))?);
         let (delivered_ms, deliveries) =
             (read_number(&mut from).cast_signed(), read_number(&mut from));
         Some(Pending { consumer: from.rest().to_vec(), delivered_ms, deliveries })
     }
 
-    /// Iterates over the pending entries of a group, or of one of its consumers, from `first` to `last`.
+    /// Iterates over the pending entries of a group, or of one of its consumers, from `first` to
+    /// `last`.
     pub(super) fn pending_range<'s>(
         &'s self,
-        head: Head,
+        head: CollectionMeta,
         group: &'s [u8],
         consumer: Option<&[u8]>,
         [first, last]: [Id; 2],
@@ -228,12 +236,23 @@ impl Collections {
         ids.filter_map(move |id| Some((id, self.pending(head, group, id)?)))
     }
 
-    pub(super) fn pending_count(&self, head: Head, group: &[u8], consumer: Option<&[u8]>) -> u64 {
+    pub(super) fn pending_count(
+        &self,
+        head: CollectionMeta,
+        group: &[u8],
+        consumer: Option<&[u8]>,
+    ) -> u64 {
         self.all_ids(head, &pending_prefix(group, consumer)).count() as u64
     }
 
     /// Records a delivery, which takes the entry from any other consumer.
-    pub(super) fn put_pending(&mut self, head: Head, group: &[u8], id: Id, pending: &Pending) {
+    pub(super) fn put_pending(
+        &mut self,
+        head: CollectionMeta,
+        group: &[u8],
+        id: Id,
+        pending: &Pending,
+    ) {
         self.remove_pending(head, group, id);
         let value = [
             &pending.delivered_ms.to_le_bytes()[..],
@@ -245,7 +264,7 @@ impl Collections {
     }
 
     /// Returns whether the entry was pending.
-    pub(super) fn remove_pending(&mut self, head: Head, group: &[u8], id: Id) -> bool {
+    pub(super) fn remove_pending(&mut self, head: CollectionMeta, group: &[u8], id: Id) -> bool {
         let Some(pending) = self.pending(head, group, id) else { return false };
         for consumer in [None, Some(&pending.consumer[..])] {
             self.remove(head, &with_id(&pending_prefix(group, consumer), id));
@@ -267,7 +286,7 @@ impl Database {
 
     /// Returns a new stream for a missing key. It exists once it is [saved](Self::save_stream).
     pub(super) fn new_stream(&mut self, key: &[u8]) -> Result<Stream, Refusal> {
-        let head = self.opened(key, ValueType::Stream)?;
+        let head = self.collection_or_new(key, ValueType::Stream)?;
         Ok(Stream { head, last_id: Id::ZERO, max_deleted_id: Id::ZERO, entries_added: 0 })
     }
 
@@ -277,13 +296,13 @@ impl Database {
         let value =
             [&last_id.to_bytes()[..], &max_deleted_id.to_bytes(), &entries_added.to_le_bytes()];
         self.collections.put(head, METADATA, &value.concat());
-        self.keep(key, head);
+        self.store_collection(key, head);
         self.events.forget_changes();
         self.notify_stream(event, key);
     }
 
     pub(super) fn notify_stream(&mut self, event: &str, key: &[u8]) {
-        self.events.add(b't', event, key);
+        self.events.notify(b't', event, key);
     }
 
     /// Returns the time on the group clock.

@@ -6,13 +6,13 @@ use super::entries::BLOCK_ENTRIES_MAX;
 use super::id::Id;
 use super::storage::{BLOCKS, Block, ENTRIES, Stream, row_id, with_id};
 use super::{LEVEL, count_reply, is_option};
-use crate::commands::{Args, Command};
-use crate::store::collections::{SYNTAX, integer};
-use crate::store::{Database, no_request, refused};
-use crate::words::Reply;
+use crate::commands::{Args, CommandSpec};
+use crate::operations::Reply;
+use crate::store::collections::{SYNTAX, parse_integer};
+use crate::store::{Database, command_error, not_a_request_error};
 
-pub(super) const COMMANDS: &[Command] =
-    &[Command::update("xtrim", -4, Database::xtrim).frees_space().level(LEVEL)];
+pub(super) const COMMANDS: &[CommandSpec] =
+    &[CommandSpec::update("xtrim", -4, Database::xtrim).frees_space().level(LEVEL)];
 
 /// Approximate trimming removes at most this many entries, unless the client sets a limit.
 const DEFAULT_LIMIT: u64 = 100 * BLOCK_ENTRIES_MAX;
@@ -36,8 +36,8 @@ pub(super) struct TrimOptions {
 }
 
 fn parse_unsigned(text: &[u8], option: &str) -> Result<u64, Refusal> {
-    u64::try_from(integer(text)?)
-        .map_err(|_| refused(&format!("The {option} argument must be >= 0.")))
+    u64::try_from(parse_integer(text)?)
+        .map_err(|_| command_error(&format!("The {option} argument must be >= 0.")))
 }
 
 impl TrimOptions {
@@ -50,8 +50,9 @@ impl TrimOptions {
                     if is_option(name, "maxlen") || is_option(name, "minid") =>
                 {
                     if options.threshold.is_some() {
-                        return Err(refused(
-                            "syntax error, MAXLEN and MINID options at the same time are not compatible",
+                        return Err(command_error(
+                            "syntax error, MAXLEN and MINID options at the same time are not \
+                             compatible",
                         ));
                     }
                     let has_operator = matches!(&value[..], b"~" | b"=") && !rest.is_empty();
@@ -72,7 +73,7 @@ impl TrimOptions {
                     options.only_existing = true;
                     rest
                 }
-                [_, ..] if !is_xadd => return Err(refused(SYNTAX)),
+                [_, ..] if !is_xadd => return Err(command_error(SYNTAX)),
                 rest => return Ok((options, rest)),
             };
         }
@@ -80,7 +81,7 @@ impl TrimOptions {
 
     fn check_strategy(&self) -> Result<(), Refusal> {
         if self.limit > Some(0) && self.threshold.is_none() {
-            return Err(refused(
+            return Err(command_error(
                 "syntax error, LIMIT cannot be used without specifying a trimming strategy",
             ));
         }
@@ -91,7 +92,9 @@ impl TrimOptions {
     pub(super) fn check(&self) -> Result<(), Refusal> {
         self.check_strategy()?;
         if self.limit.is_some() && !self.is_approximate {
-            return Err(refused("syntax error, LIMIT cannot be used without the special ~ option"));
+            return Err(command_error(
+                "syntax error, LIMIT cannot be used without the special ~ option",
+            ));
         }
         Ok(())
     }
@@ -99,11 +102,13 @@ impl TrimOptions {
 
 impl Database {
     fn xtrim(&mut self, _: &str, args: Args<'_>) -> Result<Reply, Refusal> {
-        let (key, args) = args.split_first().ok_or_else(no_request)?;
+        let (key, args) = args.split_first().ok_or_else(not_a_request_error)?;
         let (options, _) = TrimOptions::parse(args, false)?;
         options.check_strategy()?;
         if options.threshold.is_none() {
-            return Err(refused("syntax error, XTRIM must be called with a trimming strategy"));
+            return Err(command_error(
+                "syntax error, XTRIM must be called with a trimming strategy",
+            ));
         }
         options.check()?;
         let Some(mut stream) = self.stream(key)? else { return Ok(count_reply(0)) };

@@ -1,0 +1,315 @@
+//! Executes commands from the page and the terminal on the members.
+
+use std::io::{self, ErrorKind};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::thread;
+use std::time::Duration;
+
+use serde_json::json;
+use squall_check::Verdict;
+use squall_view::SentenceKind;
+
+use super::Members;
+use super::cluster::Cluster;
+use super::cuts::{both_directions, boundary_links};
+use super::load::LoadGenerator;
+use super::request::{Invocation, Request};
+use squall_page::commands::Action;
+use squall_terminal::now;
+use squall_terminal::out::format_thousands;
+use squall_terminal::stop;
+
+/// Timeout for a member's response.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// How often to retry connecting to a member that has just started.
+const CONNECT_RETRY_DELAY: Duration = Duration::from_millis(50);
+/// Maximum number of tasks to add at once, which is the queue's capacity.
+const TASKS_MAX: u64 = 10_000;
+
+/// The result of a command.
+pub(super) enum CommandOutput {
+    /// A sentence that has already been published in the event log.
+    Told(String),
+    /// A response for the caller only.
+    Answer(String),
+}
+
+/// Sleeps for `time`, or until shutdown is requested.
+fn sleep_unless_stopped(time: Duration) {
+    let deadline = now().saturating_add(time);
+    while now() < deadline && !stop::is_requested() {
+        thread::sleep(deadline.saturating_sub(now()).min(CONNECT_RETRY_DELAY));
+    }
+}
+
+impl Members {
+    /// Parses and executes a command.
+    pub(super) fn execute(&self, words: &str) -> Result<CommandOutput, String> {
+        let mut cluster = self.lock_cluster();
+        if let Some(done) = cluster.execute_worker_command(words) {
+            return done;
+        }
+        let action = Action::parse(words, &cluster.names, self.clients.functions)?;
+        let before = cluster.event_log.pending_count();
+        let failed = |error: io::Error| format!("command failed: {error}");
+        match action {
+            Action::Ask { node, f, args } => {
+                let request = (self.clients.parse)(&f, &args)?;
+                let at = cluster.names.iter().position(|name| *name == node).unwrap_or(0);
+                drop(cluster);
+                return Ok(CommandOutput::Answer(self.send_request(at, &*request)));
+            }
+            Action::Load(rate) => {
+                drop(cluster);
+                return self.set_load(rate).map(CommandOutput::Told);
+            }
+            Action::Put(count) => {
+                drop(cluster);
+                return self.enqueue_tasks(count).map(CommandOutput::Told);
+            }
+            Action::Finish => {
+                drop(cluster);
+                return self.finish().map(CommandOutput::Told);
+            }
+            Action::Wait(time) => {
+                drop(cluster);
+                sleep_unless_stopped(time);
+                return Ok(CommandOutput::Told(String::new()));
+            }
+            Action::Help(text) => {
+                let more = self.clients.example.split(", ").filter(|it| !text.contains(it));
+                let all: Vec<_> =
+                    [text.as_str()].into_iter().chain(more).chain(["wait 2s"]).collect();
+                return Ok(CommandOutput::Answer(all.join(", ")));
+            }
+            Action::Status => {
+                return Ok(CommandOutput::Answer(cluster.summary(self.clients.things)));
+            }
+            action => cluster.apply(&action).map_err(failed)??,
+        }
+        Ok(CommandOutput::Told(cluster.event_log.pending_text_from(before)))
+    }
+
+    /// Sends a user's request to a member and describes the outcome.
+    fn send_request(&self, at: usize, request: &dyn Request) -> String {
+        let process = -1 - self.request_count.fetch_add(1, Ordering::Relaxed);
+        let asking = Invocation { process, at, request };
+        let address = {
+            let mut cluster = self.lock_cluster();
+            cluster.record_invocation(asking, 0);
+            cluster.members[at].launch.clients
+        };
+        self.await_listener(at, address);
+        let known = request.ask(address, TIMEOUT);
+        self.lock_cluster().record_completion(asking, &known, 0)
+    }
+
+    /// Waits for a newly started member to open its client port, so that the request is not
+    /// refused.
+    fn await_listener(&self, at: usize, address: SocketAddr) {
+        let deadline = now() + TIMEOUT;
+        let runs = || self.lock_cluster().members[at].is_paused() == Some(false);
+        let is_closed = || {
+            let door = TcpStream::connect_timeout(&address, TIMEOUT);
+            door.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
+        };
+        while now() < deadline && is_closed() && runs() {
+            thread::sleep(CONNECT_RETRY_DELAY);
+        }
+    }
+
+    /// Sets the rate of the background load.
+    fn set_load(&self, rate: u64) -> Result<String, String> {
+        let load = self.load_generator()?;
+        let text = match rate {
+            0 => "The background load has stopped.".to_owned(),
+            _ => format!(
+                "The background load is now {} requests per second.",
+                format_thousands(rate)
+            ),
+        };
+        let mut cluster = self.lock_cluster();
+        cluster.event_log.add_message(SentenceKind::Phase, &text);
+        if rate > 0 {
+            cluster.finish_result = None;
+        }
+        drop(cluster);
+        load.set_rate(rate);
+        Ok(text)
+    }
+
+    /// Adds tasks. Their outcome is reported later.
+    fn enqueue_tasks(&self, count: u64) -> Result<String, String> {
+        if !(1..=TASKS_MAX).contains(&count) {
+            return Err(format!(
+                "the number of tasks must be between 1 and {}",
+                format_thousands(TASKS_MAX)
+            ));
+        }
+        self.load_generator()?.enqueue_tasks(count);
+        let text = match count {
+            1 => "Adding 1 task.".to_owned(),
+            _ => format!("Adding {} tasks.", format_thousands(count)),
+        };
+        self.lock_cluster().event_log.add_message(SentenceKind::Phase, &text);
+        Ok(text)
+    }
+
+    /// Starts a light load that runs while a page is open, unless the user has already set a load.
+    pub(super) fn begin_page_load(&self) -> String {
+        let rate = self.clients.page_rate;
+        if rate == 0 || self.load.get().is_some() {
+            return String::new();
+        }
+        let Ok(load) = self.load_generator() else { return String::new() };
+        let text =
+            format!("The background load is {rate} requests per second while a page is open.");
+        self.lock_cluster().event_log.add_message(SentenceKind::Phase, &text);
+        load.set_rate_while_watched(rate);
+        text
+    }
+
+    fn load_generator(&self) -> Result<&LoadGenerator, String> {
+        let begin = self
+            .clients
+            .load
+            .ok_or("there is no load generator for this system; send requests with curl")?;
+        Ok(self.load.get_or_init(|| LoadGenerator::new(Arc::clone(&self.cluster), begin)))
+    }
+
+    /// Ends all faults and the load, then verifies that every member has every acknowledged write.
+    fn finish(&self) -> Result<String, String> {
+        let load = self.load.get().ok_or("there is nothing to check yet; start with load 12")?;
+        let mut cluster = self.lock_cluster();
+        cluster.change_cuts(|cuts, nodes| cuts.heal(&[], nodes));
+        for at in 0..cluster.members.len() {
+            if cluster.members[at].is_unstarted() {
+                continue;
+            }
+            let begun = if cluster.is_alive(at) {
+                cluster.set_paused(at, false).map(drop)
+            } else {
+                cluster.start_member(at)
+            };
+            begun.map_err(|error| format!("command failed: {error}"))?;
+        }
+        drop(cluster);
+        let is_whole = load.finish();
+        let mut cluster = self.lock_cluster();
+        let count = |name: &str| cluster.verdict["counts"][name].as_u64().unwrap_or(0);
+        let (acknowledged, lost) = (format_thousands(count("acknowledged")), count("lost"));
+        let things = self.clients.things;
+        let (tone, word, text) = match lost {
+            _ if !is_whole => {
+                let text = "Some members did not respond to the final reads.".to_owned();
+                (SentenceKind::Unknown, Verdict::Unknown, text)
+            }
+            0 => {
+                let text =
+                    format!("{acknowledged} {things} were acknowledged, and none were lost.");
+                (SentenceKind::Ok, Verdict::Held, text)
+            }
+            lost => {
+                let lost = format_thousands(lost);
+                let text = format!("Of {acknowledged} acknowledged {things}, {lost} were lost.");
+                (SentenceKind::Broken, Verdict::Broken, text)
+            }
+        };
+        cluster.event_log.add_message(tone, &text);
+        cluster.finish_result = Some(json!({ "word": word.as_str(), "text": text }));
+        Ok(text)
+    }
+}
+
+impl Cluster {
+    /// Executes a command that targets a worker. Returns `None` if it targets something else.
+    fn execute_worker_command(&mut self, words: &str) -> Option<Result<CommandOutput, String>> {
+        let name = words.split_whitespace().nth(1)?;
+        let worker = self.workers.iter_mut().find(|it| it.name().eq_ignore_ascii_case(name))?;
+        let action = match Action::parse(words, &[worker.name().to_owned()], &[]) {
+            Ok(action) => action,
+            Err(why) => return Some(Err(why)),
+        };
+        Some(match worker.execute(&action) {
+            Ok(Ok(text)) => {
+                let breaks = matches!(action, Action::Kill(_) | Action::Pause(_));
+                self.event_log.add_message(
+                    if breaks { SentenceKind::Fault } else { SentenceKind::Heal },
+                    &text,
+                );
+                Ok(CommandOutput::Told(text))
+            }
+            Ok(Err(why)) => Err(why),
+            Err(error) => Err(format!("command failed: {error}")),
+        })
+    }
+
+    /// Applies an action to members or links. The outer error is an OS error; the inner one
+    /// explains why the action does not apply.
+    fn apply(&mut self, action: &Action) -> io::Result<Result<(), String>> {
+        let place = |name: &String| self.names.iter().position(|it| it == name).unwrap_or(0);
+        let (is_done, why) = match action {
+            Action::Kill(name) => {
+                let at = place(name);
+                (self.kill(at)?, format!("{name} is not running"))
+            }
+            Action::Start(name) => {
+                let at = place(name);
+                let runs = self.is_alive(at);
+                if !runs {
+                    self.start_member(at)?;
+                }
+                (!runs, format!("{name} is already running"))
+            }
+            Action::Restart(name) => {
+                let at = place(name);
+                self.kill(at)?;
+                self.start_member(at)?;
+                (true, String::new())
+            }
+            Action::Pause(name) => {
+                let at = place(name);
+                let why = if self.is_alive(at) { "is already paused" } else { "is not running" };
+                (self.set_paused(at, true)?, format!("{name} {why}"))
+            }
+            Action::Resume(name) => {
+                let at = place(name);
+                (self.set_paused(at, false)?, format!("{name} is not paused"))
+            }
+            Action::Isolate(_) | Action::Cut { .. } | Action::Heal(_) => self.change_links(action),
+            _ => (false, "this command needs a simulated cluster, not real members".to_owned()),
+        };
+        Ok(if is_done { Ok(()) } else { Err(why) })
+    }
+
+    fn change_links(&mut self, action: &Action) -> (bool, String) {
+        let mut count = 0;
+        self.change_cuts(|cuts, nodes| {
+            let changes: Vec<_> = match action {
+                Action::Isolate(names) => {
+                    cuts.cut(boundary_links(names, nodes), nodes).into_iter().collect()
+                }
+                Action::Cut { from, to, is_one_way: true } => {
+                    cuts.cut([(from.clone(), to.clone())].into(), nodes).into_iter().collect()
+                }
+                Action::Cut { from, to, .. } => {
+                    cuts.cut(both_directions(from, to).into(), nodes).into_iter().collect()
+                }
+                Action::Heal(names) => cuts.heal(names, nodes),
+                _ => Vec::new(),
+            };
+            count = changes.len();
+            changes
+        });
+        let why = match action {
+            Action::Heal(_) => "no matching link is cut",
+            Action::Isolate(names) if names.len() >= self.names.len() => {
+                "there are no other members"
+            }
+            _ => "those links are already cut",
+        };
+        (count > 0, why.to_owned())
+    }
+}

@@ -1,0 +1,161 @@
+//! Runs a test without printing a report, for `squall learn check`, which prints its own.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use squall_workbench::{CheckedRun, RunVerdict, Store, check_run, shim};
+use squall_world::{ClockKind, Plan};
+
+use super::clock::{ClockChoice, RunPurpose};
+use super::{
+    ReportData, TestRequest, execute_plan, random_seed, run_dir_name, run_in_virtual_time,
+};
+use crate::cli::TestArgs;
+use squall_terminal::exit::Failure;
+use squall_terminal::stop;
+
+/// The run that determines a test's verdict: the first seed that did not pass, or else the last
+/// seed.
+#[derive(Debug)]
+pub struct DecidingRun {
+    /// The plan of the run.
+    pub plan: Arc<Plan>,
+    /// Its verdict and evidence.
+    pub judged: CheckedRun,
+    wall_time: Duration,
+    /// Directory in which the run is saved.
+    dir: PathBuf,
+    /// The reason for falling back to real time, in which case only one seed was tried.
+    pub why_real: Option<String>,
+    has_many_seeds: bool,
+    /// The events that led to the violation, if a hunt found it.
+    events: String,
+}
+
+impl DecidingRun {
+    /// Runs a test's seeds, starting with `suspect`, until one does not pass.
+    pub fn find(args: &TestArgs, suspect: Option<u64>) -> Result<Self, Failure> {
+        let mut request = TestRequest::from_args(args)?;
+        stop::install_handler();
+        request.timing = ClockChoice::select(&args.clock, &request, RunPurpose::Check)?;
+        let one = request.seed.unwrap_or_else(random_seed);
+        let seeds = request.seeds.clone().unwrap_or(one..one.saturating_add(1));
+        let suspect = suspect.filter(|seed| seeds.contains(seed));
+        let order: Vec<u64> =
+            suspect.into_iter().chain(seeds.filter(|seed| Some(*seed) != suspect)).collect();
+        loop {
+            let mut decisive = order.first().copied().unwrap_or(one);
+            if request.timing.is_virtual() && order.len() > 1 {
+                decisive = request.first_failing_seed(&order)?;
+            }
+            let had_shims = request.timing.has_shims;
+            let found = request.run_and_save(&|request| request.generate_plan(decisive))?;
+            // If the programs have only now been given shims, the other seeds are still to be run.
+            if had_shims || !request.timing.has_shims || found.judged.word != RunVerdict::Held {
+                return Ok(found);
+            }
+        }
+    }
+
+    /// Runs a plan with the test's program, in virtual time if the program supports it.
+    pub fn from_plan(args: &TestArgs, plan: &Plan) -> Result<Self, Failure> {
+        let mut request = TestRequest::from_args(args)?;
+        request.timing = ClockChoice::select(&args.clock, &request, RunPurpose::Check)?;
+        request.run_and_save(&|request| {
+            let is_virtual = request.timing.is_virtual();
+            let clock = if is_virtual { ClockKind::Virtual } else { ClockKind::Wall };
+            let mut plan = Plan { clock, ..plan.clone() };
+            plan.knobs.extend(request.timing.has_shims.then(|| (shim::KNOB.into(), true.into())));
+            plan
+        })
+    }
+
+    /// Describes the saved run of a hunt's finding.
+    pub(crate) fn from_finding(
+        plan: Arc<Plan>,
+        judged: CheckedRun,
+        dir: PathBuf,
+        events: String,
+    ) -> Self {
+        let (wall_time, why_real, has_many_seeds) = (Duration::ZERO, None, false);
+        Self { plan, judged, wall_time, dir, why_real, has_many_seeds, events }
+    }
+
+    /// Returns the messages and faults that led to the violation, if a hunt found it.
+    #[must_use]
+    pub fn events(&self) -> &str {
+        &self.events
+    }
+
+    /// Returns whether the remaining seeds were skipped because the run used real time.
+    pub const fn has_skipped_seeds(&self) -> bool {
+        self.why_real.is_some() && self.has_many_seeds
+    }
+
+    /// Returns the data needed to report the run.
+    pub fn report_data(&self) -> ReportData<'_> {
+        ReportData {
+            plan: &self.plan,
+            checked: &self.judged,
+            wall_time: self.wall_time,
+            dir: Some(&self.dir),
+            subcommand: "test",
+            requested_faults: &[],
+            minimal_plan: None,
+            suggestion: None,
+            real_time_reason: self.why_real.as_deref(),
+        }
+    }
+}
+
+impl TestRequest {
+    /// Returns the first seed that does not pass, or the last seed if all pass.
+    fn first_failing_seed(&self, seeds: &[u64]) -> Result<u64, Failure> {
+        for some in seeds.chunks(self.jobs) {
+            let run = |seed: u64| -> Result<RunVerdict, Failure> {
+                let plan = Arc::new(self.generate_plan(seed));
+                Ok(check_run(&plan, run_in_virtual_time(&plan, None)?).word)
+            };
+            let words = thread::scope(|scope| {
+                let runs: Vec<_> = some.iter().map(|seed| scope.spawn(|| run(*seed))).collect();
+                let end =
+                    |run: thread::ScopedJoinHandle<'_, _>| run.join().expect("runs do not panic");
+                runs.into_iter().map(end).collect::<Result<Vec<_>, _>>()
+            })?;
+            let bad = some.iter().zip(words).find(|(_, word)| *word != RunVerdict::Held);
+            if let Some((seed, _)) = bad {
+                return Ok(*seed);
+            }
+            if stop::is_requested() {
+                break;
+            }
+        }
+        Ok(seeds.last().copied().unwrap_or_default())
+    }
+
+    /// Runs and saves a plan. If the run needs real time, rebuilds the plan and runs it again.
+    fn run_and_save(&mut self, make: &dyn Fn(&Self) -> Plan) -> Result<DecidingRun, Failure> {
+        let plan = Arc::new(make(self));
+        let kept = Store::new(&self.store).create_run(&plan.workload, &run_dir_name())?;
+        let (judged, wall_time) = execute_plan(&mut Arc::clone(&plan), &kept, self.log_options)
+            .inspect_err(|_| kept.abandon())?;
+        if let Some(timing) = self.timing.fallback_for_rerun(&self.settings, &plan, &judged)? {
+            kept.abandon();
+            self.timing = timing;
+            return self.run_and_save(make);
+        }
+        let (dir, why_real) = (kept.path.clone(), self.timing.real_time_reason.clone());
+        let has_many_seeds = self.seeds.as_ref().is_some_and(|seeds| seeds.end - seeds.start > 1);
+        Ok(DecidingRun {
+            plan,
+            judged,
+            wall_time,
+            dir,
+            why_real,
+            has_many_seeds,
+            events: String::new(),
+        })
+    }
+}

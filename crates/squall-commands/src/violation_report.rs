@@ -1,0 +1,74 @@
+//! Formats violations for the terminal.
+
+use squall_check::text::{
+    RunContext, TextStyle, format_story_with_advice, format_story_without_advice,
+};
+use squall_check::{Anomaly, Outcome};
+use squall_terminal::out::{
+    Painter, escape_for_display, format_thousands, label_interactive_clients,
+};
+use squall_workbench::{CheckedRun, MinimizedPlan};
+
+/// Appends the anomalies of a history: the first with its proof, a summary of the others, and where
+/// to find the details.
+pub(crate) fn render_anomalies(
+    anomalies: &[Anomaly],
+    others_in: &str,
+    paint: Painter,
+    out: &mut String,
+) {
+    let show = |tone, text: &str| apply_tone(paint, tone, text);
+    for line in squall_check::text::format_anomalies(anomalies, others_in, &show) {
+        out.push_str(&format!("      {line}\n"));
+    }
+}
+
+/// Appends the explanation of how a run violated a guarantee, and where to find the details.
+pub(crate) fn render_violation(
+    outcome: &Outcome,
+    (judged, needed): (&CheckedRun, Option<&MinimizedPlan>),
+    paint: Painter,
+    out: &mut String,
+) {
+    let show = |tone, text: &str| apply_tone(paint, tone, text);
+    let advice = match needed {
+        Some(needed) => judged.advice_for(outcome, needed),
+        None => judged.advice(outcome),
+    };
+    // If the violation also occurs without faults, listing them would only distract from the cause.
+    let is_calm = needed.is_some_and(|needed| needed.remaining_faults().next().is_none());
+    let faults = if is_calm { &[][..] } else { judged.scene().faults };
+    let scene = RunContext { faults, ..judged.scene() };
+    for line in format_story_with_advice(outcome, scene, &advice, "results.json", &show) {
+        out.push_str(format!("  {line}").trim_end());
+        out.push('\n');
+    }
+    out.push('\n');
+}
+
+/// Like [`render_violation`], but appends only the first anomaly and no advice.
+pub(crate) fn render_first_anomaly(
+    outcome: &Outcome,
+    judged: &CheckedRun,
+    paint: Painter,
+    out: &mut String,
+) {
+    let show = |tone, text: &str| apply_tone(paint, tone, text);
+    for line in format_story_without_advice(outcome, judged.scene(), &show) {
+        out.push_str(format!("  {line}").trim_end());
+        out.push('\n');
+    }
+    out.push('\n');
+}
+
+/// Styles a fragment of an anomaly report according to its `tone`.
+pub(crate) fn apply_tone(paint: Painter, tone: TextStyle, text: &str) -> String {
+    match tone {
+        TextStyle::Class => paint.failure(text),
+        TextStyle::Head => paint.bold(text),
+        TextStyle::Fault => paint.warning(text),
+        TextStyle::Faint => paint.faint(text),
+        TextStyle::Number => text.parse().map_or_else(|_| text.to_owned(), format_thousands),
+        TextStyle::Plain => escape_for_display(&label_interactive_clients(text)).into_owned(),
+    }
+}

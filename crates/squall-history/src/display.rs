@@ -1,0 +1,49 @@
+//! Formats text and numbers for display.
+
+use std::borrow::Cow;
+
+/// Escapes untrusted text for display. The result cannot move the cursor, change colors or reverse
+/// the text direction, and is valid in XML.
+#[must_use]
+pub fn escape_for_display(text: &str) -> Cow<'_, str> {
+    let is_odd = |c: char| {
+        let turns = matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}')
+            || matches!(c, '\u{2066}'..='\u{2069}');
+        (c.is_control() && c != '\n' && c != '\t') || turns || matches!(c, '\u{fffe}' | '\u{ffff}')
+    };
+    // Fast path: most text is printable ASCII.
+    let is_usual = |byte: u8| matches!(byte, b' '..=b'~' | b'\n' | b'\t');
+    if text.bytes().all(is_usual) || !text.contains(is_odd) {
+        return Cow::Borrowed(text);
+    }
+    let mut shown = String::with_capacity(text.len() + 8);
+    for c in text.chars() {
+        if is_odd(c) { shown.extend(c.escape_default()) } else { shown.push(c) }
+    }
+    Cow::Owned(shown)
+}
+
+/// Wraps text into lines of at most `chars_max` characters, without breaking long words. All lines
+/// but the first start with `indent`.
+#[must_use]
+pub fn wrap_text(text: &str, chars_max: usize, indent: &str) -> Vec<String> {
+    let options = textwrap::Options::new(chars_max)
+        .subsequent_indent(indent)
+        .break_words(false)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    textwrap::wrap(text, options).into_iter().map(Cow::into_owned).collect()
+}
+
+/// Formats a number with commas as thousands separators.
+#[must_use]
+pub fn format_thousands(n: u64) -> String {
+    let digits = n.to_string();
+    let mut out = String::new();
+    for (at, digit) in digits.chars().enumerate() {
+        if at > 0 && (digits.len() - at).is_multiple_of(3) {
+            out.push(',');
+        }
+        out.push(digit);
+    }
+    out
+}

@@ -1,0 +1,224 @@
+//! Exercises from scratch, in any language: a specification for each stage, and a run command.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
+use squall_workbench::shim;
+
+use crate::cli::StartArgs;
+use crate::course::{Lesson, lessons, sessions};
+use crate::location::{find_course_dir, read_current_lesson, write_current_lesson};
+use crate::{new, tools, working_dir};
+
+/// The file in which the learner says how to build and run the program.
+const FILE: &str = "squall-run.toml";
+/// A lesson's specification.
+const SPEC: &str = "spec.md";
+/// The directories that checks write: generated cluster files, and saved runs.
+const IGNORED: &str = "/checks\n/store\n";
+/// The directory of the lessons that build a simulated Raft.
+const RAFT_DIRECTORY: &str = "my-simulated-raft";
+
+/// The contents of [`FILE`].
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ExerciseCommands {
+    #[serde(default)]
+    build: String,
+    #[serde(default)]
+    run: String,
+    /// The further programs of a service, such as `worker`.
+    #[serde(default)]
+    programs: BTreeMap<String, String>,
+}
+
+/// Returns the stages that share a directory with `lesson`, or nothing if it has no specification.
+pub(crate) fn stages(lesson: &Lesson) -> Vec<&'static Lesson> {
+    let all = lessons().chain(sessions()).filter(|it| it.file(SPEC).is_some());
+    let stages: Vec<_> = all.filter(|it| dir_name(it) == dir_name(lesson)).collect();
+    if stages.iter().any(|it| it.name == lesson.name) { stages } else { Vec::new() }
+}
+
+pub(crate) fn dir_name(lesson: &Lesson) -> String {
+    lesson.session.map_or_else(|| RAFT_DIRECTORY.to_owned(), |_| lesson.dir_name())
+}
+
+pub(crate) fn is_exercise_dir(dir: &Path) -> bool {
+    dir.join(FILE).is_file()
+}
+
+/// `squall learn start --from-scratch`: writes the specifications up to this stage.
+pub(crate) fn start(lesson: &Lesson, dir: &Path, args: &StartArgs) -> Result<u8, Failure> {
+    let stages = stages(lesson);
+    let Some(position) = stages.iter().position(|it| it.name == lesson.name) else {
+        return Err(Failure::usage(
+            "--from-scratch is for the sessions s1 to s10, and for the simulated Raft of lessons \
+             22 to 25",
+        ));
+    };
+    let shown = dir.strip_prefix(working_dir()?).unwrap_or(dir).to_string_lossy().into_owned();
+    let is_other =
+        read_current_lesson(dir).is_some_and(|it| !stages.iter().any(|own| own.name == it.name));
+    if is_other || (read_current_lesson(dir).is_some() && !is_exercise_dir(dir)) {
+        return Err(Failure::cannot_create(format!(
+            "{shown} already contains another exercise, so nothing was written; choose a different \
+             directory with --dir DIR"
+        )));
+    }
+    if !is_exercise_dir(dir) {
+        new::create_file(
+            &dir.join(FILE),
+            &commands_template(lesson, args.language.as_deref()),
+            false,
+        )?;
+        let is_go = args.language.as_deref().and_then(new::language_name) == Some("go");
+        let go_module =
+            is_go.then(|| ("go.mod", format!("module {}\n\ngo 1.22\n", dir_name(lesson))));
+        for (name, text) in go_module.into_iter().chain([(".gitignore", IGNORED.to_owned())]) {
+            if !dir.join(name).exists() {
+                new::create_file(&dir.join(name), &text, false)?;
+            }
+        }
+    }
+    let path = |stage: &Lesson| format!("spec/{}.md", stage.name);
+    for stage in stages[..=position].iter().filter(|it| !dir.join(path(it)).exists()) {
+        new::create_file(&dir.join(path(stage)), stage.file(SPEC).unwrap_or_default(), false)?;
+    }
+    write_current_lesson(dir, lesson)?;
+    let mut text = String::new();
+    let summary = format!(
+        "Stage {} of {}: {}. Write a program that meets the specification in {}, and make sure \
+         that {FILE} runs it.",
+        position + 1,
+        stages.len(),
+        lesson.metadata().title,
+        Path::new(&shown).join(path(lesson)).display(),
+    );
+    write_paragraph(0, &summary, &mut text);
+    text.push('\n');
+    if !shown.is_empty() {
+        text.push_str(&format!("  cd {}\n", shell_quote(&shown)));
+    }
+    print_stdout(&(text + "  squall learn check     test this stage\n")).map(|()| 0)
+}
+
+/// Returns the directory for `squall learn start`, if the exercise is one from scratch.
+pub(crate) fn exercise_dir(lesson: &Lesson, args: &StartArgs) -> Result<Option<PathBuf>, Failure> {
+    let (here, stages) = (working_dir()?, stages(lesson));
+    let is_own = |dir: &Path| {
+        let current = read_current_lesson(dir).filter(|_| is_exercise_dir(dir));
+        current.is_some_and(|it| stages.iter().any(|stage| stage.name == it.name))
+    };
+    let dir = match &args.dir {
+        Some(path) => here.join(path),
+        None if is_own(&here) => here,
+        None => find_course_dir(&here).join(dir_name(lesson)),
+    };
+    // A guided lesson has a directory of its own, so only a session continues from elsewhere.
+    let continues = is_own(&dir) && (lesson.session.is_some() || dir == working_dir()?);
+    Ok((args.from_scratch || continues).then_some(dir))
+}
+
+fn commands_template(lesson: &Lesson, language: Option<&str>) -> String {
+    let name = if lesson.session.is_some() { "server" } else { "node" };
+    let go = if lesson.session.is_some() {
+        ("go build -o server .", "./server")
+    } else {
+        ("", "go run .")
+    };
+    let examples = [
+        ("go", go.0.to_owned(), go.1.to_owned()),
+        ("python", String::new(), format!("python3 {name}.py")),
+        ("typescript", String::new(), format!("node {name}.ts")),
+        ("javascript", String::new(), format!("node {name}.js")),
+        ("rust", "cargo build --release".to_owned(), format!("target/release/{name}")),
+    ];
+    let language = language.and_then(new::language_name);
+    let chosen = examples.iter().find(|(known, ..)| Some(*known) == language);
+    let (build, run) = chosen.map_or(("", ""), |(_, build, run)| (build, run));
+    let mut text = format!(
+        "# How `squall learn check` builds and starts your program, from this directory.\n\
+         build = {build:?}\nrun = {run:?}\n\n# Examples:\n"
+    );
+    for (language, build, run) in &examples {
+        let build =
+            if build.is_empty() { String::new() } else { format!(", after build = {build:?}") };
+        text.push_str(&format!("#   {language:<11} run = {run:?}{build}\n"));
+    }
+    if lesson.session.is_some() {
+        text.push_str(
+            "\n# The commands for any further programs that a specification asks for.\n\
+             [programs]\n# worker = \"./server worker\"\n",
+        );
+    }
+    text
+}
+
+impl ExerciseCommands {
+    /// Reads the commands in `folder` and runs the build, if the exercise is one from scratch.
+    pub(crate) fn prepare(dir: &Path) -> Result<Option<Self>, Failure> {
+        if !is_exercise_dir(dir) {
+            return Ok(None);
+        }
+        let bytes = fs::read(dir.join(FILE))
+            .map_err(|error| Failure::no_input(format!("cannot read {FILE}: {error}")))?;
+        let text = String::from_utf8_lossy(&bytes);
+        let commands: Self = toml::from_str(&text).map_err(|error: toml::de::Error| {
+            let line = error.span().map_or(1, |span| text[..span.start].split('\n').count());
+            Failure::data(format!("{FILE}:{line}: {}", error.message()))
+        })?;
+        if commands.run.trim().is_empty() {
+            return Err(Failure::data(format!("{FILE}: set run to the command for your program")));
+        }
+        tools::compile(&tools::SHELL, dir, &["sh", "-c", &commands.build])?;
+        Ok(Some(commands))
+    }
+
+    /// Returns shell code that runs the program named `$program`. The guided exercise's unit tests
+    /// do not apply to other code.
+    pub(crate) fn launcher_script(&self) -> String {
+        let all = self.programs.iter().map(|(name, command)| (name.as_str(), command));
+        let case = |(name, command): (&str, &String)| {
+            format!("  {}) exec sh -c {} ;;\n", shell_quote(name), shell_quote(command))
+        };
+        let cases: String = [("server", &self.run)].into_iter().chain(all).map(case).collect();
+        format!(
+            "case $program in\n{cases}  test_*) ;;\n  *) echo \"{FILE} has no $program under \
+             [programs]\" >&2 && exit 1 ;;\nesac\n"
+        )
+    }
+
+    /// Returns the value of `--bin` for a node, followed by its arguments.
+    pub(crate) fn node_command(&self, dir: &Path) -> Result<Vec<String>, Failure> {
+        let words = shlex::split(&self.run).unwrap_or_default();
+        let is_plain = !self.run.contains(['|', '&', ';', '$', '<', '>', '*'])
+            && words.first().is_some_and(|program| !program.contains('='));
+        // Each node runs in a directory of its own.
+        let absolute = |word: &String| match dir.join(word) {
+            path if path.exists() => path.to_string_lossy().into_owned(),
+            _ => word.clone(),
+        };
+        Ok(match &words[..] {
+            _ if !is_plain => {
+                let script = format!("cd {} && {}", shell_quote(&dir.to_string_lossy()), self.run);
+                vec!["sh".to_owned(), "-c".to_owned(), script]
+            }
+            [go, run, source, rest @ ..] if go == "go" && run == "run" => {
+                if !shim::is_go_source(&dir.join(source)) {
+                    return Err(Failure::no_input(format!(
+                        "{FILE}: {source} has no Go source yet"
+                    )));
+                }
+                [source].into_iter().chain(rest).map(absolute).collect()
+            }
+            [program, rest @ ..] if !program.contains('/') => {
+                [program.clone()].into_iter().chain(rest.iter().map(absolute)).collect()
+            }
+            all => all.iter().map(absolute).collect(),
+        })
+    }
+}

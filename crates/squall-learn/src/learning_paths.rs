@@ -1,0 +1,225 @@
+//! The learning paths.
+
+use crate::course::{CoursePart, Lesson, PROJECTS, lessons, sessions};
+
+/// A learning path: a selection of lessons in a particular order.
+pub(crate) struct LearningPath {
+    pub(crate) name: &'static str,
+    pub(crate) description: &'static str,
+    /// The steps. Without any, the path consists of the project sessions.
+    steps: &'static [Step],
+    /// A schedule for a study group, if there is one.
+    pub(crate) meetings: &'static [Meeting],
+}
+
+/// A two-hour meeting of a study group.
+pub(crate) struct Meeting {
+    pub(crate) title: &'static str,
+    /// The lessons to read beforehand, and those to solve together.
+    pub(crate) agenda: &'static str,
+    pub(crate) question: &'static str,
+}
+
+/// How each meeting's two hours are divided.
+pub(crate) const MEETING_FORMAT: &str = "Compare your predictions (15 min), solve the lessons in \
+    pairs (80 min), run the challenges against each other's programs (10 min), and discuss the \
+        question (15 min).";
+
+const MEETINGS: &[Meeting] = &[
+    Meeting {
+        title: "Messages (challenge 1)",
+        agenda: "Read lessons 0 to 2 beforehand, and solve 1 and 2.",
+        question: "What can a sender conclude from a timeout?",
+    },
+    Meeting {
+        title: "Unique ids and gossip (challenges 2, 3a, 3b)",
+        agenda: "Read lessons 5 and 6 beforehand, and solve both.",
+        question: "Which problems can nodes solve without any coordination?",
+    },
+    Meeting {
+        title: "Partitions and cost (challenges 3c to 3e)",
+        agenda: "Read lessons 7 and 8 beforehand, and solve both.",
+        question: "How much latency would you accept to halve the number of messages?",
+    },
+    Meeting {
+        title: "Counters (challenge 4)",
+        agenda: "Read lesson 10 beforehand, and solve it.",
+        question: "Could a bank balance be a conflict-free counter?",
+    },
+    Meeting {
+        title: "Logs (challenge 5)",
+        agenda: "Read lessons 11 to 13 beforehand, and solve 13.",
+        question: "Which operations of a log must be linearizable, and which may be stale?",
+    },
+    Meeting {
+        title: "Transactions (challenge 6)",
+        agenda: "Read lessons 22 to 26 beforehand, and solve 26.",
+        question: "Which anomalies would you accept to stay available during a partition?",
+    },
+];
+
+/// One step of a path: its lesson numbers and an optional test command.
+struct Step {
+    title: &'static str,
+    lessons: &'static [u32],
+    command: &'static str,
+}
+
+const fn step(title: &'static str, lessons: &'static [u32]) -> Step {
+    Step { title, lessons, command: "" }
+}
+
+const fn step_with_command(
+    title: &'static str,
+    lessons: &'static [u32],
+    command: &'static str,
+) -> Step {
+    Step { title, lessons, command }
+}
+
+pub(crate) const PATHS: &[LearningPath] = &[
+    LearningPath {
+        name: "glomers",
+        description: "The challenges from https://fly.io/dist-sys in order, with their commands. BIN is \
+             your program.",
+        steps: &[
+            step_with_command(
+                "Challenge 1",
+                &[1],
+                "-w echo --bin BIN --node-count 1 --time-limit 10",
+            ),
+            step_with_command(
+                "Challenge 2",
+                &[5],
+                "-w unique-ids --bin BIN --time-limit 30 --rate 1000 --node-count 3 --availability \
+                 total --nemesis partition",
+            ),
+            step_with_command(
+                "Challenge 3b",
+                &[6],
+                "-w broadcast --bin BIN --node-count 5 --time-limit 20 --rate 10",
+            ),
+            step_with_command(
+                "Challenge 3c",
+                &[7],
+                "-w broadcast --bin BIN --node-count 5 --time-limit 20 --rate 10 --nemesis \
+                 partition",
+            ),
+            step_with_command(
+                "Challenges 3d and 3e",
+                &[8],
+                "-w broadcast --bin BIN --node-count 25 --time-limit 20 --rate 100 --latency 100",
+            ),
+            step_with_command(
+                "Challenge 4",
+                &[10],
+                "-w g-counter --bin BIN --node-count 3 --rate 100 --time-limit 20 --nemesis \
+                 partition",
+            ),
+            step_with_command(
+                "Challenges 5a to 5c",
+                &[13],
+                "-w kafka --bin BIN --node-count 2 --concurrency 2n --time-limit 20 --rate 1000",
+            ),
+            step_with_command(
+                "Challenges 6a to 6c",
+                &[26],
+                "-w txn-rw-register --bin BIN --node-count 2 --concurrency 2n --time-limit 20 \
+                 --rate 1000 --consistency-models read-committed --availability total --nemesis \
+                 partition",
+            ),
+        ],
+        meetings: MEETINGS,
+    },
+    LearningPath {
+        name: "projects",
+        description: "Ten sessions in which you build four real services, and deploy them with \
+            Docker Compose.",
+        steps: &[],
+        meetings: &[],
+    },
+    LearningPath {
+        name: "systems",
+        meetings: &[],
+        description: "The ideas behind a queue, a store, a chat server and consensus, on simulated \
+            nodes.",
+        steps: &[
+            step("Preparation", &[0, 1, 2]),
+            step("A queue", &[11, 12]),
+            step("A store", &[14, 15, 16, 17]),
+            step("A chat server", &[19, 20]),
+            step("Consensus", &[22, 23, 24, 25]),
+        ],
+    },
+    LearningPath {
+        name: "ddia",
+        meetings: &[],
+        description: "The lessons in the order of Designing Data-Intensive Applications \
+            (Kleppmann, first edition).",
+        steps: &[
+            step("Chapter 1: reliability and scalability", &[0, 1, 2]),
+            step("Chapter 3: storage and retrieval", &[14]),
+            step("Chapter 4: encoding and evolution", &[3]),
+            step("Chapter 5: replication", &[6, 7, 8, 10, 15, 16, 30]),
+            step("Chapter 6: partitioning", &[17, 18, 33]),
+            step("Chapter 7: transactions", &[26]),
+            step("Chapter 8: the trouble with distributed systems", &[4, 5, 9, 20, 32]),
+            step("Chapter 9: consistency and consensus", &[19, 21, 22, 23, 24, 25, 31]),
+            step("Chapter 10: batch processing", &[27, 28, 34]),
+            step("Chapter 11: stream processing", &[11, 12, 13, 29, 35]),
+        ],
+    },
+    LearningPath {
+        name: "weekend",
+        meetings: &[],
+        description: "A short, hands-on introduction.",
+        steps: &[step("Saturday", &[0, 1, 2, 5]), step("Sunday", &[6, 7, 11])],
+    },
+];
+
+/// The lessons under one heading, with an optional test command.
+pub(crate) struct Section {
+    pub(crate) title: &'static str,
+    pub(crate) lessons: Vec<&'static Lesson>,
+    pub(crate) command: &'static str,
+}
+
+impl Section {
+    pub(crate) fn from_project(part: &CoursePart) -> Self {
+        let own = sessions().filter(|session| part.numbers.contains(&session.number()));
+        Self { title: part.title, lessons: own.collect(), command: "" }
+    }
+}
+
+impl LearningPath {
+    /// Returns the path's steps, each preceded by any prerequisites that have not appeared yet.
+    pub(crate) fn sections(&self) -> Vec<Section> {
+        if self.steps.is_empty() {
+            return PROJECTS.iter().map(Section::from_project).collect();
+        }
+        let (mut sections, mut seen) = (Vec::new(), Vec::new());
+        for &Step { title, lessons: numbers, command } in self.steps {
+            let is_own = |lesson: &&Lesson| numbers.contains(&lesson.number());
+            let mut needed: Vec<String> = Vec::new();
+            // Prerequisites are always earlier lessons, so one backward pass finds them all.
+            for lesson in lessons().collect::<Vec<_>>().into_iter().rev() {
+                if is_own(&lesson) || needed.iter().any(|name| name == lesson.name) {
+                    needed.extend(lesson.metadata().builds_on);
+                }
+            }
+            let is_new = |it: &&Lesson| !is_own(it) && !seen.contains(&it.name);
+            let background =
+                lessons().filter(is_new).filter(|it| needed.iter().any(|name| name == it.name));
+            let (background, own): (Vec<_>, Vec<_>) =
+                (background.collect(), lessons().filter(is_own).collect());
+            seen.extend(background.iter().chain(&own).map(|lesson| lesson.name));
+            sections.push(Section {
+                title: "Background for the next step",
+                lessons: background,
+                command: "",
+            });
+            sections.push(Section { title, lessons: own, command });
+        }
+        sections
+    }
+}

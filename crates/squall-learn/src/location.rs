@@ -1,0 +1,101 @@
+//! Locates a lesson's working directory and the parent directory of all lessons.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::course::Lesson;
+use crate::working_dir;
+use crate::{from_scratch, new};
+use squall_terminal::exit::Failure;
+
+/// The file that names the current lesson of a directory that serves several.
+const MARKER: &str = "squall-session.txt";
+
+/// A lesson and the directory that holds the learner's program.
+#[derive(Debug)]
+pub(crate) struct LessonLocation {
+    pub(crate) lesson: &'static Lesson,
+    pub(crate) dir: PathBuf,
+    /// The directory that holds the lesson directories and the progress file.
+    pub(crate) course_dir: PathBuf,
+}
+
+impl LessonLocation {
+    /// Locates the named lesson, or else the lesson of the current directory.
+    pub(crate) fn find(word: Option<&str>) -> Result<Self, Failure> {
+        let here = working_dir()?;
+        let of_here = detect_lesson(&here);
+        let Some(word) = word else {
+            let lesson = of_here.ok_or_else(|| {
+                Failure::usage(
+                    "not in a lesson directory: change to one, or name the lesson, as in squall \
+                     learn check 1",
+                )
+            })?;
+            return Ok(Self { lesson, course_dir: parent_dir(&here), dir: here });
+        };
+        let lesson = Lesson::find(word)?;
+        if is_dir_for_lesson(&here, lesson) {
+            return Ok(Self { lesson, course_dir: parent_dir(&here), dir: here });
+        }
+        let names = [lesson.dir_name(), from_scratch::dir_name(lesson)];
+        let is_own = |(index, it): &(usize, PathBuf)| {
+            if *index == 0 { it.is_dir() } else { is_dir_for_lesson(it, lesson) }
+        };
+        if let Some((_, beside)) =
+            names.map(|it| here.join(it)).into_iter().enumerate().find(is_own)
+        {
+            return Ok(Self { lesson, dir: beside, course_dir: here });
+        }
+        // The lesson's directory may have been renamed.
+        let course_dir = if of_here.is_some() { parent_dir(&here) } else { here.clone() };
+        let sibling = course_dir.join(lesson.dir_name());
+        let dir = if sibling.is_dir() { sibling } else { here };
+        Ok(Self { lesson, dir, course_dir })
+    }
+}
+
+/// Returns the directory that holds the lessons, given the current directory.
+pub(crate) fn find_course_dir(here: &Path) -> PathBuf {
+    if detect_lesson(here).is_some() { parent_dir(here) } else { here.to_owned() }
+}
+
+/// Returns whether `folder` is the place for `lesson`, perhaps among others.
+pub(crate) fn is_dir_for_lesson(dir: &Path, lesson: &Lesson) -> bool {
+    let stages =
+        || from_scratch::stages(lesson).into_iter().filter(|_| from_scratch::is_exercise_dir(dir));
+    detect_lesson(dir).is_some_and(|current| {
+        current.dir_name() == lesson.dir_name() || stages().any(|it| it.name == current.name)
+    })
+}
+
+/// Returns the lesson that a directory records as its current one.
+pub(crate) fn read_current_lesson(dir: &Path) -> Option<&'static Lesson> {
+    let text = fs::read_to_string(dir.join(MARKER)).ok()?;
+    let lines = text.trim_start_matches('\u{feff}').lines();
+    let mut named = lines.filter_map(|line| Lesson::find(line).ok());
+    named.find(|it| it.session.is_some() || from_scratch::is_exercise_dir(dir))
+}
+
+pub(crate) fn write_current_lesson(dir: &Path, lesson: &Lesson) -> Result<(), Failure> {
+    let text = format!("# The session that `squall learn check` tests.\n{}\n", lesson.name);
+    fs::write(dir.join(MARKER), text)
+        .map_err(|error| Failure::input_output(format!("cannot write {MARKER}: {error}")))
+}
+
+fn parent_dir(dir: &Path) -> PathBuf {
+    dir.parent().unwrap_or(dir).to_owned()
+}
+
+/// Identifies a directory's lesson by its full name, or by its number alone if the directory
+/// contains a program. A project's directory records its session in a file.
+pub(crate) fn detect_lesson(dir: &Path) -> Option<&'static Lesson> {
+    if let Some(session) = read_current_lesson(dir) {
+        return Some(session);
+    }
+    let name = dir.file_name()?.to_str()?;
+    let digits = name.split('-').next()?;
+    let is_numbered = name.contains('-') && digits.chars().all(|c| c.is_ascii_digit());
+    let lesson = is_numbered.then(|| Lesson::find(digits).ok()).flatten()?;
+    (name == lesson.name || new::find_main_file(dir).is_some()).then_some(lesson)
+}

@@ -1,0 +1,124 @@
+//! Node project directories: detects their language, lists their supporting files and builds their
+//! programs.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use super::{LANGUAGES, Language, create_file, ensure_files_absent, unknown_name_error};
+use crate::tools::{self, GO, NPM, RUST, compile};
+use squall_commands::test::outdated_nodejs_version;
+use squall_terminal::exit::Failure;
+use squall_workbench::shim;
+
+fn find_language(name: &str) -> Result<&'static Language, Failure> {
+    let found = LANGUAGES.iter().find(|it| [it.name, it.short_name].contains(&name));
+    found.ok_or_else(|| unknown_name_error("language", name, LANGUAGES.iter().map(|it| it.name)))
+}
+
+/// Returns a language's canonical name, given its full or short name.
+pub(crate) fn language_name(name: &str) -> Option<&'static str> {
+    find_language(&name.to_lowercase()).ok().map(|language| language.name)
+}
+
+/// Returns the supporting files for a language, such as its library.
+pub(crate) fn support_files(name: &str) -> Result<Vec<(&'static str, String)>, Failure> {
+    Ok((find_language(name)?.support_files)())
+}
+
+/// Returns the path of a language's main source file.
+pub(crate) fn main_file(name: &str) -> Result<&'static str, Failure> {
+    Ok(find_language(name)?.main_file)
+}
+
+/// Writes files to a directory that contains none of them yet. Returns their names, joined for use
+/// in a sentence.
+pub(crate) fn create_files(
+    dir: &Path,
+    files: &[(&'static str, String)],
+    name: &str,
+) -> Result<String, Failure> {
+    let language = find_language(name)?;
+    let names: Vec<_> = files.iter().map(|(name, _)| *name).collect();
+    ensure_files_absent(dir, &names)?;
+    for (name, text) in files {
+        create_file(&dir.join(name), text, language.is_executable && *name == language.main_file)?;
+    }
+    let (last, others) = names.split_last().unwrap_or((&"nothing", &[]));
+    Ok(if others.is_empty() {
+        (*last).to_owned()
+    } else {
+        format!("{} and {last}", others.join(", "))
+    })
+}
+
+/// Finds the main source file in a directory, preferring the newest if there are several.
+pub(crate) fn find_main_file(dir: &Path) -> Option<PathBuf> {
+    let mains = LANGUAGES.iter().map(|language| dir.join(language.main_file));
+    // Skip JavaScript compiled from TypeScript, which is newer than its source but not written by
+    // the user.
+    let is_compiled = |main: &PathBuf| {
+        main.extension().is_some_and(|end| end == "js") && main.with_extension("ts").exists()
+    };
+    let mains = mains.filter(|main| !is_compiled(main));
+    mains.filter_map(|path| Some((modified_time(&path)?, path))).max().map(|(_, path)| path)
+}
+
+/// Returns the language of the main source file in a directory.
+pub(crate) fn detect_language(dir: &Path) -> Option<&'static str> {
+    let main = find_main_file(dir)?;
+    LANGUAGES.iter().find(|it| dir.join(it.main_file) == main).map(|language| language.name)
+}
+
+fn modified_time(path: &Path) -> Option<SystemTime> {
+    path.metadata().and_then(|data| data.modified()).ok()
+}
+
+/// Compiles a program if necessary, and returns the path to execute.
+pub(crate) fn build(main: &Path) -> Result<PathBuf, Failure> {
+    let dir = main.parent().unwrap_or(Path::new("."));
+    match main.extension().and_then(|end| end.to_str()) {
+        Some("go") => {
+            compile(&GO, dir, &["go", "build", "-o", "node", "."])?;
+            // Only source can be given a shim, which a program without the library needs.
+            Ok(if shim::is_plain_go_source(dir) { dir.into() } else { dir.join("node") })
+        }
+        Some("rs") => {
+            let dir = dir.parent().unwrap_or(dir);
+            let command = ["cargo", "build", "--release", "--quiet", "--target-dir", "target"];
+            compile(&RUST, dir, &command)?;
+            Ok(dir.join("target/release/node"))
+        }
+        // Use the compiled output if Node cannot run TypeScript.
+        Some("ts") => {
+            let compiled = main.with_extension("js");
+            if modified_time(&compiled) < modified_time(main) {
+                let package = fs::read_to_string(dir.join("package.json")).unwrap_or_default();
+                if !package.contains("\"typescript\"") || outdated_nodejs_version().is_none() {
+                    return Ok(main.to_owned());
+                }
+                tools::install_packages(dir)?;
+                compile(&NPM, dir, &["npm", "run", "--silent", "build"])?;
+            }
+            Ok(compiled)
+        }
+        _ => Ok(main.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+
+    use super::*;
+
+    #[test]
+    fn the_program_of_a_folder_is_found() {
+        let scratch = tempfile::tempdir().expect("a temporary directory");
+        let dir = scratch.path().join("files");
+        assert_eq!(find_main_file(&dir), None);
+        create_files(&dir, &[("node.ts", "1".to_owned())], "typescript").unwrap();
+        let found = (detect_language(&dir), build(&dir.join("node.ts")).unwrap());
+        assert_eq!(found, (Some("typescript"), dir.join("node.ts")));
+        assert_eq!(language_name("Py"), Some("python"));
+    }
+}

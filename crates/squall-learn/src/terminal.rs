@@ -1,0 +1,269 @@
+//! Renders a lesson's Markdown for the terminal, with wrapping and color.
+//!
+//! Answers and hints are collapsed sections (`<details>`) in the source. In the terminal, each has
+//! a number and is shown only on request.
+
+use pulldown_cmark::{CodeBlockKind, Event, LinkType, Options, Parser, Tag, TagEnd};
+
+use crate::course::Lesson;
+use crate::diagram::Diagram;
+use crate::guides::Guide;
+use crate::layout::{Cell, Style, TextLayout};
+use squall_terminal::out::Painter;
+
+/// The part of a lesson to show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LessonPart {
+    /// Everything except the collapsed sections.
+    Open,
+    /// The collapsed section with this number, counting from 1.
+    Folded(usize),
+}
+
+/// Returns a Markdown parser with the extensions that lessons use.
+pub(crate) fn markdown_parser(text: &str) -> Parser<'_> {
+    Parser::new_ext(text, Options::ENABLE_TABLES)
+}
+
+/// Renders `text` for the terminal. `name` identifies the lesson on the command line. Returns an
+/// empty string if the requested section does not exist.
+pub(crate) fn render_markdown(text: &str, name: &str, part: LessonPart, paint: Painter) -> String {
+    let mut writer = TerminalWriter {
+        layout: TextLayout::new(paint),
+        name,
+        part,
+        collapsed_count: 0,
+        is_collapsed: false,
+        code: None,
+        links: Vec::new(),
+        table: None,
+    };
+    markdown_parser(text).for_each(|event| writer.handle_event(event));
+    writer.layout.finish()
+}
+
+struct TerminalWriter<'t> {
+    layout: TextLayout,
+    name: &'t str,
+    part: LessonPart,
+    /// The number of collapsed sections seen so far.
+    collapsed_count: usize,
+    is_collapsed: bool,
+    /// The language and text of the current code block.
+    code: Option<(String, String)>,
+    /// The targets of the open links.
+    links: Vec<String>,
+    table: Option<Vec<Vec<Cell>>>,
+}
+
+impl TerminalWriter<'_> {
+    /// Returns whether the current content should be displayed.
+    fn is_visible(&self) -> bool {
+        match self.part {
+            LessonPart::Open => !self.is_collapsed,
+            LessonPart::Folded(number) => self.is_collapsed && self.collapsed_count == number,
+        }
+    }
+
+    fn handle_event(&mut self, event: Event<'_>) {
+        if let Event::Html(html) | Event::InlineHtml(html) = &event {
+            self.handle_html(html);
+            return;
+        }
+        if !self.is_visible() {
+            return;
+        }
+        match event {
+            Event::Start(tag) => self.start_tag(tag),
+            Event::End(tag) => self.end_tag(tag),
+            Event::Text(text) => match &mut self.code {
+                Some((_, code)) => code.push_str(&text),
+                None => self.layout.write(&text),
+            },
+            Event::Code(text) => self.layout.write_styled(Style::Code, &text),
+            Event::SoftBreak => self.layout.write(" "),
+            Event::HardBreak => self.layout.end_line(),
+            Event::Rule => self.layout.write_rule(),
+            _ => {}
+        }
+    }
+
+    fn start_tag(&mut self, tag: Tag<'_>) {
+        match tag {
+            Tag::Heading { .. } => self.layout.push_style(Style::Bold),
+            Tag::Strong => self.layout.push_style(Style::Bold),
+            Tag::Emphasis => self.layout.push_style(Style::Italic),
+            Tag::CodeBlock(kind) => {
+                let language = match kind {
+                    CodeBlockKind::Fenced(language) => language.into_string(),
+                    CodeBlockKind::Indented => String::new(),
+                };
+                self.code = Some((language, String::new()));
+            }
+            Tag::List(first) => self.layout.begin_list(first),
+            Tag::Item => self.layout.begin_item(),
+            // An autolink's text is already its URL.
+            Tag::Link { link_type: LinkType::Autolink, .. } => self.links.push(String::new()),
+            Tag::Link { dest_url, .. } => self.links.push(dest_url.into_string()),
+            Tag::Image { .. } => self.layout.write("["),
+            Tag::Table(_) => self.table = Some(Vec::new()),
+            Tag::TableHead | Tag::TableRow => {
+                if let Some(rows) = &mut self.table {
+                    rows.push(Vec::new());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn end_tag(&mut self, tag: TagEnd) {
+        match tag {
+            TagEnd::Heading(_) => {
+                self.layout.pop_style();
+                self.layout.break_paragraph();
+            }
+            TagEnd::Strong | TagEnd::Emphasis => self.layout.pop_style(),
+            TagEnd::Paragraph => self.layout.break_paragraph(),
+            TagEnd::Item => self.layout.end_item(),
+            TagEnd::List(_) => self.layout.end_list(),
+            TagEnd::CodeBlock => {
+                if let Some((language, code)) = self.code.take() {
+                    self.write_code_block(&language, &code);
+                }
+            }
+            TagEnd::Link => {
+                if let Some(link) = self.links.pop() {
+                    self.write_link(&link);
+                }
+            }
+            TagEnd::Image => self.layout.write("]"),
+            TagEnd::TableCell => {
+                let cell = self.layout.take_cell();
+                if let Some(row) = self.table.as_mut().and_then(|rows| rows.last_mut()) {
+                    row.push(cell);
+                }
+            }
+            TagEnd::Table => {
+                if let Some(rows) = self.table.take() {
+                    self.layout.write_table(&rows);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn write_code_block(&mut self, language: &str, code: &str) {
+        if language == "mermaid"
+            && let Ok(diagram) = Diagram::parse(code)
+        {
+            let lines = diagram.render_text(self.layout.code_columns());
+            self.layout.write_verbatim(lines.iter().map(|line| (Style::Plain, line.as_str())));
+            return;
+        }
+        let mut is_command = false;
+        let lines = code.lines().map(|line| {
+            is_command = language == "console" && (line.starts_with("$ ") || is_command);
+            let style = if is_command { Style::Bold } else { Style::Plain };
+            is_command = is_command && line.ends_with('\\');
+            (style, line)
+        });
+        self.layout.write_verbatim(lines);
+    }
+
+    /// Renders a link to another lesson as a command, and an external link as its URL.
+    fn write_link(&mut self, link: &str) {
+        let lesson = Lesson::link_target(link).and_then(|name| Lesson::find(name).ok());
+        match Guide::from_link(link).map(|it| it.name.to_owned()).or(lesson.map(Lesson::label)) {
+            Some(number) => {
+                self.layout.write(" (");
+                self.layout.write_styled(Style::Code, &format!("squall learn {number}"));
+                self.layout.write(")");
+            }
+            None if link.starts_with("http") => {
+                self.layout.write(" ");
+                self.layout.write_styled(Style::Faint, &format!("({link})"));
+            }
+            None => {}
+        }
+    }
+
+    fn handle_html(&mut self, html: &str) {
+        if html.contains("<details>") {
+            self.collapsed_count += 1;
+            let title = html.split_once("<summary>").and_then(|(_, rest)| rest.split_once("</"));
+            let title = title.map_or("", |(title, _)| title);
+            if self.part == LessonPart::Open {
+                let command = format!("squall learn {} --open {}", self.name, self.collapsed_count);
+                self.layout.write_collapsed_section(title, &command);
+            }
+            self.is_collapsed = true;
+        }
+        if html.contains("</details>") {
+            self.is_collapsed = false;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEXT: &str = "\
+# 7. Cuts
+
+What a *cut* does to `n5`, told in a sentence that is so long that it does not fit into one line.
+
+```console
+$ squall test \\
+    -w echo
+✓ held
+```
+
+- One.
+- **Two**, see [lesson 1](../01-echo/lesson.md).
+
+| node | fault |
+|---|---|
+| **A** | none |
+
+<details><summary>Answer</summary>
+
+Yes, `n5`.
+
+</details>
+
+End.
+";
+
+    #[test]
+    fn a_text_is_wrapped_and_what_is_folded_has_a_number() {
+        let shown = render_markdown(TEXT, "7", LessonPart::Open, Painter::none());
+        let expected = "\
+7. Cuts
+
+What a cut does to `n5`, told in a sentence that is so long that it does not fit
+into one line.
+
+    $ squall test \\
+        -w echo
+    ✓ held
+
+  - One.
+  - Two, see lesson 1 (`squall learn 1`).
+
+    node  fault
+    ────  ─────
+    A     none
+
+  ▸ Answer: squall learn 7 --open 1
+
+End.
+";
+        assert_eq!(shown, expected);
+        assert_eq!(
+            render_markdown(TEXT, "7", LessonPart::Folded(1), Painter::none()),
+            "Yes, `n5`.\n"
+        );
+        assert_eq!(render_markdown(TEXT, "7", LessonPart::Folded(2), Painter::none()), "");
+    }
+}

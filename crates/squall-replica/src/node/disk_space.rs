@@ -1,0 +1,116 @@
+//! The leader's handling of full disks, both its own and those of its followers.
+
+use alloc::vec::Vec;
+
+use squall_node::{Ctx, Duration, Refusal};
+use squall_raft::{FreeSpace, Index};
+
+use super::{Group, Replicated};
+use crate::service::{Priority, Service};
+
+/// Interval between attempts to free space on a full disk. A leader that fails for twice as long
+/// transfers leadership.
+pub(super) const RECLAIM_INTERVAL: Duration = Duration::from_secs(1);
+/// Maximum size of a command that is attempted when a majority has only reserve space left.
+const SHORT_BYTES: usize = 4 << 10;
+
+pub(super) const OWN_DISK: &str = "the leader's disk is full";
+const OTHER_DISKS: &str = "the disks of too many members are full";
+
+/// Returns whether a request was refused or abandoned because of full disks.
+#[must_use]
+pub fn is_disk_full(refusal: &Refusal) -> bool {
+    [OWN_DISK, OTHER_DISKS].iter().any(|reason| refusal.text.ends_with(reason))
+}
+
+impl<S: Service> Group<S> {
+    /// Returns whether this member leads, and its own disk or those of a majority are nearly full.
+    pub(super) fn is_low_on_space(&self) -> bool {
+        self.raft.is_leader()
+            && (self.raft.is_full() || self.raft.free_space() != FreeSpace::Enough)
+    }
+
+    /// Returns the reason to refuse a command of this size, if any.
+    ///
+    /// When space is scarce, one command is still attempted occasionally, since it may delete data.
+    /// A command that a majority cannot store is never attempted, because its outcome would be
+    /// unknown.
+    pub(super) fn space_refusal_reason(
+        &mut self,
+        ctx: &mut Ctx<'_, Replicated<S>>,
+        bytes: usize,
+        (may_free, urgency): (bool, Priority),
+    ) -> Option<&'static str> {
+        if !self.raft.is_leader() {
+            return None;
+        }
+        let room = self.raft.free_space();
+        let is_helpful = may_free && bytes <= SHORT_BYTES;
+        if room == FreeSpace::None || room == FreeSpace::Reserve && !is_helpful {
+            ctx.reached("replica: a command is rejected because most disks are full");
+            if room == FreeSpace::None && self.raft.commit_index() < self.raft.status().last.index {
+                // Entries that the followers cannot store block even the commands that would free
+                // space. A new leader would not have those entries.
+                self.on_disk_full(ctx);
+            }
+            return Some(OTHER_DISKS);
+        }
+        let is_scarce = room == FreeSpace::Reserve || self.raft.is_full();
+        match urgency {
+            Priority::Urgent => return None,
+            Priority::Deferrable if is_scarce => {
+                self.probe_space(ctx);
+                return Some(if self.raft.is_full() { OWN_DISK } else { OTHER_DISKS });
+            }
+            Priority::Deferrable | Priority::Normal => {}
+        }
+        if !is_scarce || ctx.now().since(self.last_full_disk_attempt) >= RECLAIM_INTERVAL {
+            self.last_full_disk_attempt =
+                if is_scarce { ctx.now() } else { self.last_full_disk_attempt };
+            return None;
+        }
+        if !self.raft.is_full() {
+            return Some(OTHER_DISKS);
+        }
+        self.on_disk_full(ctx);
+        Some(OWN_DISK)
+    }
+
+    /// Occasionally writes a tick, since only a write shows that there is space again.
+    pub(super) fn probe_space(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+        if self.raft.free_space() != FreeSpace::None
+            && ctx.now().since(self.last_space_probe) >= RECLAIM_INTERVAL
+        {
+            self.last_space_probe = ctx.now();
+            if self.propose_tick(ctx).is_none() {
+                self.on_disk_full(ctx);
+            }
+        }
+    }
+
+    /// Records a failure for lack of space, and transfers leadership if snapshots have not freed
+    /// any in time.
+    pub(super) fn on_disk_full(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+        let since = *self.full_since.get_or_insert(ctx.now());
+        if ctx.now().since(since) >= RECLAIM_INTERVAL.saturating_mul(2) {
+            ctx.reached("replica: a leader with a full disk transfers leadership");
+            self.full_since = None;
+            // If no other member can lead, this one continues.
+            self.raft.transfer_leadership(ctx, None).ok();
+        }
+    }
+
+    /// Abandons the commands that were accepted before a majority ran out of space. They stay in
+    /// this leader's log, and take effect if space is freed before the next leader change.
+    pub(super) fn abandon_writes_on_full_disk(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+        if self.writes.is_empty() || self.raft.free_space() != FreeSpace::None {
+            return;
+        }
+        let Some(last) = self.expire_writes(ctx, RECLAIM_INTERVAL, OTHER_DISKS) else { return };
+        // Requeue the reads behind these commands, so that they stop waiting for them.
+        let behind =
+            self.reads.iter().filter(|(_, it)| Index::ZERO < it.min_index && it.min_index <= last);
+        let behind: Vec<u64> = behind.map(|(&number, _)| number).collect();
+        behind.into_iter().for_each(|number| self.queue_read(number));
+    }
+}

@@ -1,0 +1,42 @@
+//! Operating system services: listening sockets, the open-file limit and the wall clock.
+
+use std::io;
+use std::time::SystemTime;
+
+use mio::net::TcpListener;
+use mio::{Interest, Poll, Token};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use crate::options::ServeError;
+use crate::resolver::resolve;
+
+/// Maximum number of clients, if the open-file limit allows that many.
+const CLIENTS_MAX: usize = 10_000;
+/// File descriptors reserved for the disk and for other members.
+const FILES_KEPT: usize = 256;
+
+/// Binds a listener to `HOST:PORT` and registers it with `poll`.
+pub(crate) fn listen(poll: &Poll, at: &str, token: Token) -> Result<TcpListener, ServeError> {
+    let refused = |error| ServeError::Address(at.to_owned(), error);
+    let address = resolve(at).ok_or_else(|| refused(io::Error::other("host not found")))?;
+    let mut listener = TcpListener::bind(address).map_err(refused)?;
+    poll.registry().register(&mut listener, token, Interest::READABLE)?;
+    Ok(listener)
+}
+
+/// Raises the open-file limit as far as possible, and returns the number of clients that it allows.
+pub(crate) fn raise_client_limit() -> usize {
+    let bounds = getrlimit(Resource::Nofile);
+    let lifted = Rlimit { current: bounds.maximum, maximum: bounds.maximum };
+    setrlimit(Resource::Nofile, lifted).ok();
+    let files = getrlimit(Resource::Nofile).current;
+    let files = files.and_then(|it| usize::try_from(it).ok()).unwrap_or(usize::MAX);
+    CLIENTS_MAX.min(files.saturating_sub(FILES_KEPT).max(files / 2))
+}
+
+/// Returns the system time in nanoseconds since the Unix epoch.
+#[allow(clippy::disallowed_methods, reason = "a real member uses the system clocks")]
+pub(crate) fn wall_ns() -> u64 {
+    let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
+    wall.map_or(0, |wall| u64::try_from(wall.as_nanos()).unwrap_or(u64::MAX))
+}

@@ -1,0 +1,153 @@
+//! Derived files of a saved run: diagrams, per-key histories and explanations of cycles.
+//!
+//! They are written after the run has been saved. A failure to write one does not affect the saved
+//! run, its verdict or the other files.
+
+use std::fmt;
+use std::fs::{self, File};
+use std::io::BufReader;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::sync_channel;
+use std::thread;
+
+use squall_check::kafka;
+use squall_view::{Conflict, DiagramKind, PICTURES, Page, Run};
+
+use crate::check::CheckedRun;
+use crate::store::SavedRunDir;
+use crate::{elle, independent, kafka_plots};
+
+/// The files that could not be written, each with the reason.
+#[derive(Debug)]
+pub struct DiagramErrors(Vec<(String, String)>);
+
+impl fmt::Display for DiagramErrors {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let files: Vec<_> = self.0.iter().map(|(file, _)| file.as_str()).collect();
+        let why = self.0.first().map_or("", |(_, why)| why);
+        write!(f, "cannot draw {}: {why}; the run itself was saved", files.join(", "))
+    }
+}
+
+impl std::error::Error for DiagramErrors {}
+
+impl SavedRunDir {
+    /// Writes the diagrams of a finished run.
+    ///
+    /// # Errors
+    /// Fails with the list of files that could not be written.
+    pub fn write_diagrams(&self, judged: &CheckedRun) -> Result<(), DiagramErrors> {
+        let (run, mut missing) = self.load_run(judged);
+        missing.extend(self.draw_all(&run));
+        let mut put = |file: String, bytes: Result<Vec<u8>, String>| {
+            let done = bytes.and_then(|bytes| self.write_file(&file, &bytes));
+            missing.extend(done.err().map(|why| (file, why)));
+        };
+        for (file, text) in elle::cycle_reports(judged) {
+            put(file, Ok(text.into_bytes()));
+        }
+        let svg = |conflict: &Conflict| conflict.svg().map_err(|error| error.to_string());
+        for (file, conflict) in elle::cycle_diagrams(judged) {
+            put(file, svg(&conflict));
+        }
+        for (file, log) in elle::incompatible_order_diagrams(judged) {
+            put(file, log.svg().map_err(|error| error.to_string()));
+        }
+        if crate::workloads::descriptor(&self.workload).is_some_and(|it| it.has_log_plots) {
+            let course = kafka::delivery_stats(&judged.history);
+            put(
+                "consume-counts.edn".into(),
+                Ok(kafka_plots::poll_counts_edn(&course).into_bytes()),
+            );
+            for (file, curves) in kafka_plots::time_series_plots(&course) {
+                let run = run.as_ref().map_err(String::clone);
+                let png = |run| curves.png(run).map_err(|error| error.to_string());
+                put(file.to_owned(), run.and_then(png));
+            }
+            for (file, log) in kafka_plots::log_diagrams(judged) {
+                put(file, log.svg().map_err(|error| error.to_string()));
+            }
+        }
+        for part in independent::split_by_key(judged) {
+            if let Some(conflict) = &part.conflict {
+                put(part.file_path("linear.svg"), svg(conflict));
+            }
+            put(part.file_path("history.edn"), Ok(part.history_edn().into_bytes()));
+            put(part.file_path("results.edn"), Ok(part.results_edn().into_bytes()));
+            let run = run.as_ref().map_err(String::clone);
+            let timeline =
+                run.and_then(|run| render_diagram(&PICTURES[0], &run.with_history(&part.history)));
+            put(part.file_path(PICTURES[0].file), timeline);
+        }
+        if missing.is_empty() { Ok(()) } else { Err(DiagramErrors(missing)) }
+    }
+
+    /// Reads the run and, if it has many messages, draws their pages concurrently. Also returns the
+    /// pages that failed, with the reasons.
+    fn load_run<'j>(
+        &self,
+        judged: &'j CheckedRun,
+    ) -> (Result<Run<'j>, String>, Vec<(String, String)>) {
+        let (pages, drawn) = sync_channel::<Page>(1);
+        thread::scope(|scope| {
+            let drawing = scope.spawn(move || {
+                let draw = |page: Page| {
+                    let bytes = page.draw().map_err(|error| error.to_string());
+                    let done = bytes.and_then(|bytes| self.write_file(&page.file(), &bytes));
+                    done.err().map(|why| (page.file(), why))
+                };
+                drawn.into_iter().filter_map(draw).collect()
+            });
+            let read = || -> Result<Run<'j>, String> {
+                let file = File::open(self.path.join("trace.jsonl"));
+                let trace = BufReader::with_capacity(1 << 16, file.map_err(|it| it.to_string())?);
+                // Sending fails only if the drawing thread has ended, which `join` reports below.
+                let each = |page| drop(pages.send(page));
+                Run::read(&judged.history, trace, each).map_err(|error| error.to_string())
+            };
+            let run = read();
+            drop(pages);
+            (run, drawing.join().expect("drawing a page returns errors instead of panicking"))
+        })
+    }
+
+    /// Draws the standard diagrams on two threads. Returns those that failed, with the reasons.
+    fn draw_all(&self, run: &Result<Run<'_>, String>) -> Vec<(String, String)> {
+        let next = AtomicUsize::new(0);
+        let draw = || {
+            let mut missing = Vec::new();
+            loop {
+                let at = next.fetch_add(1, Ordering::Relaxed);
+                let Some(picture) = PICTURES.get(at) else { return missing };
+                let run = run.as_ref().map_err(String::clone);
+                let drawn = run.and_then(|run| render_diagram(picture, run));
+                let done = drawn.and_then(|bytes| self.write_file(picture.file, &bytes));
+                missing.extend(done.err().map(|why| (at, why)));
+            }
+        };
+        let mut missing = thread::scope(|scope| {
+            let other = scope.spawn(draw);
+            let mut missing = draw();
+            missing.extend(
+                other.join().expect("drawing a diagram returns errors instead of panicking"),
+            );
+            missing
+        });
+        missing.sort();
+        missing.into_iter().map(|(at, why)| (PICTURES[at].file.to_owned(), why)).collect()
+    }
+
+    fn write_file(&self, file: &str, bytes: &[u8]) -> Result<(), String> {
+        let path = self.path.join(file);
+        let dir = path.parent().map_or(Ok(()), fs::create_dir_all);
+        dir.and_then(|()| fs::write(&path, bytes)).map_err(|error| {
+            // Do not leave a partial file behind.
+            fs::remove_file(&path).ok();
+            error.to_string()
+        })
+    }
+}
+
+fn render_diagram(picture: &DiagramKind, run: &Run<'_>) -> Result<Vec<u8>, String> {
+    picture.draw(run).map_err(|error| error.to_string())
+}

@@ -1,0 +1,306 @@
+//! One program outside any World, whose caller plays all of its peers and clients.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::process::{Child, ChildStdin};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
+use std::thread;
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process_group};
+use serde_json::{Value, json};
+use squall_node::{EventNo, Instant, Lineage, Moment, Random};
+
+use super::guard::{Guard, kill_marked_processes};
+use super::interrupt::is_interrupted;
+use super::lines::LINE_BYTES_MAX;
+use super::log::LOG_BYTES_MAX;
+use super::mark::{SpawnMode, new_run_id};
+use super::poller::now;
+use super::start::ProcessSpec;
+use super::turns::{SERVICE, TURN};
+use crate::clock::VIRTUAL_EPOCH_NS;
+
+/// Timeout for one turn, which may include the start of an interpreter on a busy machine.
+const TURN_TIMEOUT: Duration = Duration::from_secs(20);
+/// The interval between checks for an interruption.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Maximum number of lines that are read ahead, and of messages in one turn.
+const LINES_MAX: usize = 100_000;
+
+/// One incarnation of a program. Dropping it kills the program and its descendants.
+#[derive(Debug)]
+pub struct StandaloneProcess {
+    child: Child,
+    run: String,
+    guard: Option<Guard>,
+    input: Sender<String>,
+    output: Receiver<Vec<u8>>,
+    /// The messages of past turns that the caller has not taken yet.
+    unread: VecDeque<Value>,
+    time: TimeSource,
+}
+
+/// The reason why a program can no longer be used.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StandaloneError {
+    /// It could not be started, has exited, hangs or has printed something other than a message.
+    Failed(String),
+    /// It cannot run in virtual time.
+    NeedsRealTime,
+}
+
+#[derive(Debug)]
+enum TimeSource {
+    /// The real time at which the incarnation began, and the caller's time then.
+    Real(std::time::Instant, Duration),
+    Virtual(Box<VirtualTime>),
+}
+
+/// The state of the turn protocol and of the `timer` service.
+#[derive(Debug)]
+struct VirtualTime {
+    now: Duration,
+    has_shim: bool,
+    lines_sent: u64,
+    /// The due time of each sleep, by `msg_id`. A shim has at most one.
+    sleeps: BTreeMap<u64, Duration>,
+    random: Random,
+}
+
+impl StandaloneProcess {
+    /// Starts a program at the time `begun`, and appends its stderr to `log`. If `incarnation` is
+    /// 0, empties its data directory first.
+    ///
+    /// # Errors
+    /// If the program cannot be started.
+    #[expect(clippy::disallowed_methods, reason = "the threads only move bytes through pipes")]
+    pub fn start(
+        spec: &ProcessSpec,
+        (incarnation, begun): (u32, Duration),
+        is_virtual: bool,
+        (log, mut guard): (File, Option<Guard>),
+    ) -> Result<Self, StandaloneError> {
+        let failed = |error: io::Error| StandaloneError::Failed(format!("cannot start: {error}"));
+        if incarnation == 0 {
+            spec.clear_data_dir().map_err(failed)?;
+        }
+        let ns = u64::try_from(begun.as_nanos()).unwrap_or(0);
+        let (event, lineage) = (EventNo(0), Lineage(0));
+        let moment = Moment { now: Instant(ns), wall: VIRTUAL_EPOCH_NS + ns, event, lineage };
+        let variables = is_virtual.then(|| spec.turn_protocol_env(incarnation, moment));
+        let run = new_run_id();
+        guard.iter_mut().for_each(|guard| guard.register_run(&run));
+        let spawned = spec.spawn((&run, SpawnMode::AmongOthers), &variables.unwrap_or_default());
+        let mut child = spawned.map_err(|why| StandaloneError::Failed(why.what))?;
+        guard.iter_mut().for_each(|guard| guard.register_group(Pid::from_child(&child)));
+        let ((input, queued), (lines, output)) = (channel(), sync_channel(LINES_MAX));
+        let (stdin, stdout, stderr) =
+            (child.stdin.take(), child.stdout.take(), child.stderr.take());
+        thread::spawn(move || stdin.map(|stdin| write_lines(stdin, &queued)));
+        thread::spawn(move || stdout.map(|stdout| read_lines(stdout, &lines)));
+        thread::spawn(move || stderr.map(|stderr| copy_log(stderr, log)));
+        let time = match is_virtual {
+            true => TimeSource::Virtual(Box::new(VirtualTime {
+                now: begun,
+                has_shim: spec.has_shim(),
+                lines_sent: 0,
+                sleeps: BTreeMap::new(),
+                random: Random::new(spec.seed ^ u64::from(incarnation)),
+            })),
+            false => TimeSource::Real(now(), begun),
+        };
+        Ok(Self { child, run, guard, input, output, unread: VecDeque::new(), time })
+    }
+
+    /// Returns the caller's time.
+    #[must_use]
+    pub fn now(&self) -> Duration {
+        match &self.time {
+            TimeSource::Real(started, begun) => *begun + now().duration_since(*started),
+            TimeSource::Virtual(time) => time.now,
+        }
+    }
+
+    /// Returns how the program has exited, if it has.
+    pub fn exit_status(&mut self) -> Option<String> {
+        self.child.try_wait().ok().flatten().map(|status| status.to_string())
+    }
+
+    /// Sends a message. In virtual time, also waits until the program has handled it.
+    ///
+    /// # Errors
+    /// If the program fails meanwhile.
+    pub fn send(&mut self, message: &Value) -> Result<(), StandaloneError> {
+        let mut queue = VecDeque::from([(message.clone(), false)]);
+        while let Some((message, is_wake_up)) = queue.pop_front() {
+            queue.extend(self.deliver(&message, is_wake_up)?.into_iter().map(|it| (it, false)));
+        }
+        Ok(())
+    }
+
+    /// Returns the program's next message, or `None` if there is none before `deadline`.
+    ///
+    /// # Errors
+    /// If the program fails meanwhile.
+    pub fn receive(&mut self, deadline: Duration) -> Result<Option<Value>, StandaloneError> {
+        while self.unread.is_empty() {
+            let TimeSource::Virtual(time) = &mut self.time else {
+                return self.read_message(deadline.saturating_sub(self.now()));
+            };
+            let next = time.sleeps.iter().map(|(id, due)| (*due, *id)).min();
+            let Some((due, id)) = next.filter(|(due, _)| *due <= deadline) else {
+                time.now = time.now.max(deadline);
+                return Ok(None);
+            };
+            time.sleeps.remove(&id);
+            time.now = time.now.max(due);
+            let body =
+                json!({ "type": "sleep_ok", "in_reply_to": id, "now": time.now.as_millis() });
+            let wake_up = json!({ "src": SERVICE, "dest": "", "body": body });
+            for response in self.deliver(&wake_up, true)? {
+                self.send(&response)?;
+            }
+        }
+        Ok(self.unread.pop_front())
+    }
+
+    /// Writes one line, and collects the turn. Returns the responses of the `timer` service.
+    fn deliver(
+        &mut self,
+        message: &Value,
+        is_wake_up: bool,
+    ) -> Result<Vec<Value>, StandaloneError> {
+        let mut line = message.to_string();
+        let TimeSource::Virtual(time) = &mut self.time else {
+            // A program that has exited is noticed at the end of its output.
+            self.input.send(line + "\n").ok();
+            return Ok(Vec::new());
+        };
+        line.pop();
+        line.push_str(&format!(",\"now\":{}", time.now.as_millis()));
+        if time.has_shim {
+            let clock = (time.now.as_micros(), VIRTUAL_EPOCH_NS / 1_000, u8::from(is_wake_up));
+            line.push_str(&format!(",\"clock\":{}", json!(clock)));
+        }
+        time.lines_sent += 1;
+        self.input.send(line + "}\n").ok();
+        let mut responses = Vec::new();
+        while self.unread.len() < LINES_MAX {
+            let hangs = || StandaloneError::Failed("it is stuck in a handler".to_owned());
+            let output = self.read_message(TURN_TIMEOUT)?.ok_or_else(hangs)?;
+            let TimeSource::Virtual(time) = &mut self.time else { break };
+            if output["dest"] != SERVICE {
+                self.unread.push_back(output);
+            } else if output["body"]["type"] != TURN {
+                responses.extend(time.handle_timer_request(&output));
+            } else if time.is_turn_complete(&output["body"])? {
+                return Ok(responses);
+            }
+        }
+        Err(StandaloneError::Failed("it sends messages without end".to_owned()))
+    }
+
+    fn read_message(&mut self, timeout: Duration) -> Result<Option<Value>, StandaloneError> {
+        let begun = now();
+        while !is_interrupted() {
+            let left = timeout.saturating_sub(now().duration_since(begun));
+            match self.output.recv_timeout(left.min(POLL_INTERVAL)) {
+                Ok(line) => return parse_message(&line).map(Some),
+                Err(RecvTimeoutError::Timeout) if left.is_zero() => return Ok(None),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => {
+                    return Err(StandaloneError::Failed("it has exited".to_owned()));
+                }
+            }
+        }
+        Err(StandaloneError::Failed("it was interrupted".to_owned()))
+    }
+}
+
+impl VirtualTime {
+    /// Returns whether a `turn` message covers all lines so far.
+    fn is_turn_complete(&mut self, turn: &Value) -> Result<bool, StandaloneError> {
+        if turn["own"].is_string() {
+            return Err(StandaloneError::NeedsRealTime);
+        }
+        if self.has_shim {
+            let earliest = self.now + Duration::from_millis(1);
+            let wake = turn["wake"].as_u64().map(|us| Duration::from_micros(us).max(earliest));
+            self.sleeps = wake.map(|due| (0, due)).into_iter().collect();
+        }
+        Ok(turn["read"].as_u64() >= Some(self.lines_sent))
+    }
+
+    /// Handles a request to the `timer` service, and returns the response if it is due now.
+    fn handle_timer_request(&mut self, request: &Value) -> Option<Value> {
+        let (body, ms) = (&request["body"], self.now.as_millis());
+        let kind = body["type"].as_str()?;
+        let mut response = match kind {
+            "hello" => json!({ "v": 1, "clock": "virtual" }),
+            "sleep" => {
+                let due = self.now + Duration::from_millis(body["ms"].as_u64()?.max(1));
+                self.sleeps.insert(body["msg_id"].as_u64()?, due);
+                return None;
+            }
+            "cancel" => {
+                json!({ "cancelled": self.sleeps.remove(&body["timer"].as_u64()?).is_some() })
+            }
+            "now" => json!({ "ms": ms, "wall_ms": ms + u128::from(VIRTUAL_EPOCH_NS / 1_000_000) }),
+            "seed" => json!({ "seed": self.random.clone().next_u64().to_string() }),
+            "random" => {
+                let count = body["bytes"].as_u64().unwrap_or(0).min(1_024);
+                let hex: String =
+                    (0..count).map(|_| format!("{:02x}", self.random.below(256))).collect();
+                json!({ "value": self.random.below(1 << 53), "hex": hex })
+            }
+            _ => return None,
+        };
+        (response["type"], response["in_reply_to"]) =
+            (format!("{kind}_ok").into(), body["msg_id"].clone());
+        Some(json!({ "src": SERVICE, "dest": request["src"], "body": response }))
+    }
+}
+
+impl Drop for StandaloneProcess {
+    fn drop(&mut self) {
+        let group = Pid::from_child(&self.child);
+        if self.exit_status().is_none() {
+            kill_process_group(group, Signal::KILL).ok();
+            self.child.wait().ok();
+        }
+        kill_marked_processes(&self.run, &[]);
+        if let Some(mut guard) = self.guard.take() {
+            guard.unregister_group(group);
+            guard.shutdown();
+        }
+    }
+}
+
+fn parse_message(line: &[u8]) -> Result<Value, StandaloneError> {
+    let message = serde_json::from_slice::<Value>(line).ok().filter(|it| it["body"].is_object());
+    let text = || squall_history::shorten(String::from_utf8_lossy(line).trim().to_owned(), 80);
+    message.ok_or_else(|| StandaloneError::Failed(format!("it printed a non-message: {}", text())))
+}
+
+fn write_lines(mut stdin: ChildStdin, lines: &Receiver<String>) -> io::Result<()> {
+    lines.iter().try_for_each(|line| stdin.write_all(line.as_bytes()))
+}
+
+fn read_lines(stdout: impl Read, lines: &SyncSender<Vec<u8>>) {
+    let mut reader = BufReader::new(stdout);
+    loop {
+        let mut line = Vec::new();
+        let read = reader.by_ref().take(LINE_BYTES_MAX as u64).read_until(b'\n', &mut line);
+        if !matches!(read, Ok(1..)) || lines.send(line).is_err() {
+            return;
+        }
+    }
+}
+
+fn copy_log(mut stderr: impl Read, mut log: File) -> io::Result<u64> {
+    io::copy(&mut stderr.by_ref().take(LOG_BYTES_MAX), &mut log)?;
+    io::copy(&mut stderr, &mut io::sink())
+}

@@ -1,0 +1,66 @@
+//! Passes network faults on to a real network, and discounts those that affected nothing.
+
+use super::{PlannedFault, RecordKind, World};
+use crate::faults::FaultAction;
+use crate::node_id;
+use crate::real::{COMMAND, RealNetwork};
+
+impl World {
+    /// Declares the nodes to be real servers on this network.
+    ///
+    /// A node's host then also stands for its clients' connections, so it receives their requests
+    /// even while the node is down or paused. A network fault counts only if it affected traffic.
+    pub fn attach(&mut self, network: Box<dyn RealNetwork>) {
+        self.real_network = Some(network);
+    }
+
+    /// Lets the real network choose the targets of a fault that is about to begin, and announces
+    /// it.
+    pub(super) fn prepare_on_real_network(&mut self, fault: usize) {
+        let (Some(network), event) = (&mut self.real_network, &self.plan.events[fault]) else {
+            return;
+        };
+        let aimed = network.retarget_to_leader(event);
+        let of = |name: &str| node_id(&self.plan.nodes, name);
+        if let Some(planned) =
+            aimed.as_ref().and_then(|event| PlannedFault::from_event(event, &of).ok())
+        {
+            self.faults[fault] = planned;
+        }
+        network.notify_fault(aimed.as_ref().unwrap_or(event), true);
+    }
+
+    /// Returns whether a fault is in force although its act does nothing.
+    pub(super) fn is_command_fault(&self, fault: usize) -> bool {
+        self.plan.events[fault].what == COMMAND
+    }
+
+    /// Starts a fault on the real network. Returns `false` if the fault does not apply to one.
+    pub(super) fn begin_on_real_network(&mut self, fault: usize) -> bool {
+        let act @ (FaultAction::Cut(_) | FaultAction::Disturb(_)) = &self.faults[fault].act else {
+            return false;
+        };
+        self.real_network.as_mut().map(|network| network.begin(fault as u64, act)).is_some()
+    }
+
+    /// Ends a fault on the real network. Returns `false` if the fault does not apply to one.
+    pub(super) fn end_on_real_network(&mut self, fault: usize) -> bool {
+        if let Some(network) = &mut self.real_network {
+            network.notify_fault(&self.plan.events[fault], false);
+        }
+        let (FaultAction::Cut(_) | FaultAction::Disturb(_), Some(network)) =
+            (&self.faults[fault].act, &mut self.real_network)
+        else {
+            return false;
+        };
+        if !network.end(fault as u64) {
+            let strikes = self.history.iter_mut().rev().filter_map(|entry| match &mut entry.what {
+                RecordKind::Fault { event, strikes, .. } if *event == fault => Some(strikes),
+                _ => None,
+            });
+            // The fault has two records: its start and its end.
+            strikes.take(2).for_each(|strikes| *strikes = false);
+        }
+        true
+    }
+}

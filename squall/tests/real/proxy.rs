@@ -1,0 +1,95 @@
+//! TCP proxies between members, which a test can cut to simulate a partition.
+
+use std::io::{ErrorKind, Read, Write};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
+
+/// Interval between checks of whether the wire is cut.
+const LOOK_EVERY: Duration = Duration::from_millis(5);
+
+/// A TCP proxy. While it is cut, it silently stops forwarding, but connections stay open.
+#[derive(Debug)]
+pub(crate) struct TcpProxy {
+    pub(crate) address: SocketAddr,
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    is_cut: AtomicBool,
+    is_stopped: AtomicBool,
+}
+
+impl TcpProxy {
+    /// Starts a proxy from the loopback port `port` to the loopback address `to`.
+    pub(crate) fn new(port: u16, to: SocketAddr) -> Self {
+        let listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let (address, shared) = (listener.local_addr().unwrap(), Arc::new(Shared::default()));
+        let ours = Arc::clone(&shared);
+        thread::spawn(move || {
+            while !ours.is_stopped.load(Ordering::Relaxed) {
+                match listener.accept() {
+                    Ok((from, _)) => proxy_connection(from, to, &ours),
+                    Err(_) => thread::sleep(LOOK_EVERY),
+                }
+            }
+        });
+        Self { address, shared }
+    }
+
+    pub(crate) fn set_cut(&self, is_cut: bool) {
+        self.shared.is_cut.store(is_cut, Ordering::Relaxed);
+    }
+}
+
+impl Drop for TcpProxy {
+    fn drop(&mut self) {
+        self.shared.is_stopped.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Forwards data in both directions until either end closes.
+fn proxy_connection(from: TcpStream, to: SocketAddr, shared: &Arc<Shared>) {
+    // If the target is down, close the incoming connection.
+    let Ok(to) = TcpStream::connect(to) else { return };
+    from.set_nonblocking(false).unwrap();
+    let ends = [(from.try_clone(), to.try_clone()), (Ok(to), Ok(from))];
+    for (from, to) in ends {
+        let (from, to, shared) = (from.unwrap(), to.unwrap(), Arc::clone(shared));
+        thread::spawn(move || forward_bytes(from, to, &shared));
+    }
+}
+
+fn forward_bytes(mut from: TcpStream, mut to: TcpStream, shared: &Shared) {
+    from.set_read_timeout(Some(LOOK_EVERY)).ok();
+    to.set_nodelay(true).ok();
+    let mut buffer = vec![0; 64 << 10];
+    while !shared.is_stopped.load(Ordering::Relaxed) {
+        if shared.is_cut.load(Ordering::Relaxed) {
+            thread::sleep(LOOK_EVERY);
+            continue;
+        }
+        match from.read(&mut buffer) {
+            Ok(0) => break,
+            Ok(count) => {
+                // The wire may have been cut during the read.
+                while shared.is_cut.load(Ordering::Relaxed)
+                    && !shared.is_stopped.load(Ordering::Relaxed)
+                {
+                    thread::sleep(LOOK_EVERY);
+                }
+                if to.write_all(&buffer[..count]).is_err() {
+                    break;
+                }
+            }
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {}
+            _ => break,
+        }
+    }
+    from.shutdown(Shutdown::Both).ok();
+    to.shutdown(Shutdown::Both).ok();
+}

@@ -1,0 +1,132 @@
+//! The requests of feature levels 1 and 3. The public enums cannot gain variants, so these are
+//! carried by [`Change::Call`] and [`Query::Call`], under names that clients cannot send.
+
+use squall_node::binary::Reader;
+use squall_node::{Refusal, WireError};
+
+use super::{Change, Query, Reply, Transaction};
+use crate::commands::{Blocking, split_call};
+use crate::message::Command;
+
+/// A script for the leader to run: its flags, its source, the number of keys, the keys and the
+/// arguments. It never reaches the log.
+pub(crate) const SCRIPT: &str = "sq.script";
+/// The effects of a script: its encoded reply, and its writes as a transaction.
+pub(crate) const EFFECTS: &str = "sq.effects";
+/// Like [`EFFECTS`], but with writes of feature level 3.
+pub(crate) const EFFECTS_LEVEL_3: &str = "sq.effects.3";
+/// `PUBLISH`: the channel, the message and the number to reply with.
+pub(crate) const PUBLISH: &str = "publish";
+
+/// The cursor that marks a [`Reply::Page`] as an encoded reply. Real cursors have 53 bits.
+const ENCODED: u64 = u64::MAX;
+
+/// The cursors that mark the first element of a [`Reply::List`] whose other elements are keys, each
+/// followed by its value. In RESP2, a map is a flat array, and the pairs are arrays of their own.
+pub(crate) const MAP: u64 = u64::MAX - 1;
+pub(crate) const PAIRS: u64 = u64::MAX - 2;
+
+impl Reply {
+    /// Returns a map of the form [`MAP`] or [`PAIRS`].
+    pub(crate) fn map<K: Into<Vec<u8>>>(
+        form: u64,
+        entries: impl IntoIterator<Item = (K, Self)>,
+    ) -> Self {
+        let entries = entries.into_iter().flat_map(|(key, value)| [Self::Value(key.into()), value]);
+        Self::List([Self::Page(form, Vec::new())].into_iter().chain(entries).collect())
+    }
+
+    /// Returns a reply that is sent to the client as it is.
+    pub(crate) fn from_encoded(bytes: Vec<u8>) -> Self {
+        Self::Page(ENCODED, vec![bytes])
+    }
+
+    #[cfg(feature = "doors")]
+    pub(crate) fn as_encoded(&self) -> Option<&[u8]> {
+        if let Self::Page(ENCODED, parts) = self { parts.first().map(Vec::as_slice) } else { None }
+    }
+}
+
+impl Command {
+    /// Returns the arguments of a write, if it is a call with this name.
+    pub(crate) fn as_call(&self, name: &str) -> Option<&[Vec<u8>]> {
+        let Self::Change(Change::Call(words)) = self else { return None };
+        words.split_first().filter(|(first, _)| *first == name.as_bytes()).map(|(_, args)| args)
+    }
+
+    /// Returns whether this request consists only of the arguments of one command. A transaction or
+    /// a script may be much larger than the `EXEC` or `EVALSHA` that produced it.
+    #[must_use]
+    pub fn is_plain(&self) -> bool {
+        let (_, request) = self.split_database();
+        !matches!(request, Self::Exec(_)) && request.as_call(SCRIPT).is_none()
+    }
+
+    /// Returns whether this is a read whose cost depends on the size of a collection or a database.
+    #[must_use]
+    pub fn is_slow_read(&self) -> bool {
+        matches!(
+            self.split_database().1,
+            Self::Ask(Query::Call(_) | Query::Keys(_) | Query::Scan { .. })
+        )
+    }
+
+    /// Returns whether this request, or a part of this transaction, is a `PUBLISH`.
+    #[must_use]
+    pub fn publishes(&self) -> bool {
+        self.any_command(&|word| word.as_call(PUBLISH).is_some())
+    }
+
+    pub(crate) fn is_effects(&self) -> bool {
+        self.as_call(EFFECTS).or_else(|| self.as_call(EFFECTS_LEVEL_3)).is_some()
+    }
+
+    /// Returns the name and arguments of a call, whether it is a read or a write.
+    pub(crate) fn call_words(&self) -> Option<&[Vec<u8>]> {
+        if let Self::Change(Change::Call(words)) | Self::Ask(Query::Call(words)) = self {
+            Some(words)
+        } else {
+            None
+        }
+    }
+
+    /// Returns the condition that this request waits for, if it blocks.
+    pub(crate) fn blocking(&self) -> Result<Option<Blocking>, Refusal> {
+        let Some((command, args)) = self.call_words().and_then(split_call) else { return Ok(None) };
+        command.blocks.map_or(Ok(None), |blocks| blocks(command.name, args))
+    }
+
+    /// Returns whether this request, or a part of this transaction, satisfies `test`.
+    pub(crate) fn any_command(&self, test: &impl Fn(&Self) -> bool) -> bool {
+        if let Self::Exec(transaction) = self {
+            transaction.words.iter().any(test)
+        } else {
+            test(self)
+        }
+    }
+
+    /// Returns the feature level that members need for this request.
+    pub(crate) fn feature_level(&self) -> u32 {
+        if let Self::Exec(transaction) = self {
+            return transaction.words.iter().map(Self::feature_level).max().unwrap_or(0);
+        }
+        self.call_words().and_then(split_call).map_or(0, |(command, _)| command.level)
+    }
+
+    #[cfg(feature = "doors")]
+    pub(crate) fn from_effects(reply: Vec<u8>, words: Vec<Self>) -> Self {
+        let name = if words.iter().any(|word| word.feature_level() > 1) {
+            EFFECTS_LEVEL_3
+        } else {
+            EFFECTS
+        };
+        let mut writes = Vec::new();
+        Transaction { watched: Vec::new(), words }.encode(&mut writes);
+        Self::Change(Change::Call(vec![name.into(), reply, writes]))
+    }
+}
+
+/// Decodes the writes of [`EFFECTS`].
+pub(crate) fn decode_writes(encoded: &[u8]) -> Result<Vec<Command>, WireError> {
+    Transaction::decode(&mut Reader::new(encoded)).map(|transaction| transaction.words)
+}

@@ -1,0 +1,220 @@
+//! Unions, intersections and differences of sorted sets. A plain set counts as one whose scores are
+//! all 1.
+
+use std::collections::BTreeMap;
+
+use squall_node::Refusal;
+
+use super::super::super::{Database, command_error, not_a_request_error};
+use super::super::sorted::{ScoredMember, member_from_key};
+use super::super::{
+    Args, CollectionMeta, SYNTAX, count_reply, elements, parse_float, parse_integer, wrong_type,
+};
+use super::{is_option, parse_at_least};
+use crate::operations::{Reply, Score};
+use crate::store::ValueType;
+
+/// Maximum total number of members in the operands. More would stall the other clients.
+const MEMBERS_MAX: u64 = 10_000_000;
+
+/// Redis replaces the result of `inf - inf` or `0 * inf` with 0.
+const fn nan_to_zero(number: f64) -> f64 {
+    if number.is_nan() { 0.0 } else { number }
+}
+
+struct Options {
+    weights: Vec<f64>,
+    aggregate: fn(f64, f64) -> f64,
+    with_scores: bool,
+}
+
+impl Options {
+    fn parse(name: &str, count: usize, mut args: Args<'_>) -> Result<Self, Refusal> {
+        let sum = |a: f64, b: f64| nan_to_zero(a + b);
+        let mut options = Self { weights: vec![1.0; count], aggregate: sum, with_scores: false };
+        let has_weights = !name.starts_with("zdiff");
+        while !args.is_empty() {
+            args = match args {
+                [option, rest @ ..]
+                    if has_weights && is_option(option, "weights") && rest.len() >= count =>
+                {
+                    let weights: Option<_> =
+                        rest[..count].iter().map(|it| parse_float(it)).collect();
+                    options.weights =
+                        weights.ok_or_else(|| command_error("weight value is not a float"))?;
+                    &rest[count..]
+                }
+                [option, how, rest @ ..] if has_weights && is_option(option, "aggregate") => {
+                    options.aggregate = match &*how.to_ascii_lowercase() {
+                        b"sum" => sum,
+                        b"min" => f64::min,
+                        b"max" => f64::max,
+                        _ => return Err(command_error(SYNTAX)),
+                    };
+                    rest
+                }
+                [option, rest @ ..]
+                    if !name.ends_with("store") && is_option(option, "withscores") =>
+                {
+                    options.with_scores = true;
+                    rest
+                }
+                _ => return Err(command_error(SYNTAX)),
+            };
+        }
+        Ok(options)
+    }
+}
+
+impl Database {
+    /// Parses `numkeys key…`, and returns those sets and the remaining arguments.
+    fn parse_operands<'a>(
+        &self,
+        name: &str,
+        args: Args<'a>,
+    ) -> Result<(Vec<Option<CollectionMeta>>, Args<'a>), Refusal> {
+        let (count, rest) = args.split_first().ok_or_else(not_a_request_error)?;
+        let is_plain = name == "sintercard";
+        let (too_few, too_many) = match is_plain {
+            true => (
+                "numkeys should be greater than 0".to_owned(),
+                "Number of keys can't be greater than number of args",
+            ),
+            false => (
+                parse_integer(count)
+                    .map(|_| format!("at least 1 input key is needed for '{name}' command"))?,
+                SYNTAX,
+            ),
+        };
+        let split = rest.split_at_checked(parse_at_least(1, count, &too_few)?);
+        let (keys, rest) = split.ok_or_else(|| command_error(too_many))?;
+        let head = |key: &Vec<u8>| match self.kind(key) {
+            None => Ok(None),
+            Some(ValueType::Set) => Ok(self.collections.metadata(key)),
+            Some(ValueType::SortedSet) if !is_plain => Ok(self.collections.metadata(key)),
+            Some(_) => Err(wrong_type()),
+        };
+        let heads = keys.iter().map(head).collect::<Result<Vec<_>, _>>()?;
+        if heads.iter().flatten().map(|head| head.count).sum::<u64>() > MEMBERS_MAX {
+            return Err(command_error("the sets have too many members for one command"));
+        }
+        Ok((heads, rest))
+    }
+
+    fn scores(&self, head: Option<CollectionMeta>) -> Vec<(Vec<u8>, f64)> {
+        match head {
+            None => Vec::new(),
+            Some(head) if head.kind == ValueType::Set => self
+                .collections
+                .iter_from(head, &[])
+                .map(|(member, _)| (member.to_vec(), 1.0))
+                .collect(),
+            Some(head) => self
+                .members_by_score(head)
+                .into_iter()
+                .map(|(it, score)| (it, score.to_f64()))
+                .collect(),
+        }
+    }
+
+    fn member_score(&self, head: Option<CollectionMeta>, member: &[u8]) -> Option<f64> {
+        match head? {
+            head if head.kind == ValueType::Set => self.collections.get(head, member).map(|_| 1.0),
+            head => self.score(head, member).map(Score::to_f64),
+        }
+    }
+
+    /// Returns the sorted result of `ZUNION`, `ZINTER` or `ZDIFF`, and whether it has `WITHSCORES`.
+    pub(super) fn combine_sorted_sets(
+        &self,
+        name: &str,
+        args: Args<'_>,
+    ) -> Result<(Vec<ScoredMember>, bool), Refusal> {
+        let (heads, rest) = self.parse_operands(name, args)?;
+        let Options { weights, aggregate, with_scores } = Options::parse(name, heads.len(), rest)?;
+        let mut operands: Vec<_> = heads.into_iter().zip(weights).collect();
+        if !name.starts_with("zdiff") {
+            // Sums depend on their order, and Redis starts with the smallest set.
+            operands.sort_by_key(|(head, _)| head.map_or(0, |head| head.count));
+        }
+        let weighted = |(head, weight): (Option<CollectionMeta>, f64)| {
+            self.scores(head)
+                .into_iter()
+                .map(move |(member, score)| (member, nan_to_zero(score * weight)))
+        };
+        let mut result: BTreeMap<_, _> = weighted(operands[0]).collect();
+        for &(head, weight) in &operands[1..] {
+            if name.starts_with("zunion") {
+                for (member, score) in weighted((head, weight)) {
+                    result
+                        .entry(member)
+                        .and_modify(|it| *it = aggregate(*it, score))
+                        .or_insert(score);
+                }
+            } else if name.starts_with("zdiff") {
+                if head.is_some_and(|head| head.count < result.len() as u64) {
+                    self.scores(head).iter().for_each(|(member, _)| _ = result.remove(member));
+                } else {
+                    result.retain(|member, _| self.member_score(head, member).is_none());
+                }
+            } else {
+                result.retain(|member, score| {
+                    let other = self.member_score(head, member);
+                    other.map(|other| *score = aggregate(*score, other * weight)).is_some()
+                });
+            }
+        }
+        let scored = |(member, score)| Some((member, Score::from_f64(score)?));
+        let mut members: Vec<ScoredMember> = result.into_iter().filter_map(scored).collect();
+        members.sort_by_key(|(_, score)| *score);
+        Ok((members, with_scores))
+    }
+
+    /// Executes `SINTERCARD` or `ZINTERCARD`.
+    pub(super) fn count_intersection(&self, name: &str, args: Args<'_>) -> Result<Reply, Refusal> {
+        let (mut heads, rest) = self.parse_operands(name, args)?;
+        let limit = match rest {
+            [] => 0,
+            [option, limit] if is_option(option, "limit") => {
+                parse_at_least(0, limit, "LIMIT can't be negative")?
+            }
+            _ => return Err(command_error(SYNTAX)),
+        };
+        heads.sort_by_key(|head| head.map_or(0, |head| head.count));
+        let is_common = |member: &&[u8]| {
+            heads[1..].iter().all(|head| self.member_score(*head, member).is_some())
+        };
+        let members = heads[0].into_iter().flat_map(|head| {
+            let is_plain = head.kind == ValueType::Set;
+            let rows =
+                if is_plain { self.collections.rows(head) } else { self.rows_by_score(head) };
+            rows.map(
+                move |(key, _)| {
+                    if is_plain { elements::element_name(key) } else { member_from_key(key) }
+                },
+            )
+        });
+        let common = members.filter(is_common);
+        Ok(count_reply(common.take(if limit == 0 { usize::MAX } else { limit }).count()))
+    }
+
+    /// Returns the members that `ZRANGE` selects with these arguments, which lack `WITHSCORES`.
+    pub(super) fn range_with_scores(
+        &self,
+        key: &[u8],
+        args: Args<'_>,
+    ) -> Result<Vec<ScoredMember>, Refusal> {
+        if args.iter().skip(2).any(|option| is_option(option, "withscores")) {
+            return Err(command_error(SYNTAX));
+        }
+        let Reply::List(members) = self.execute_range("zrange", key, args)? else {
+            return Err(not_a_request_error());
+        };
+        let head = self.collections.metadata(key);
+        let scored = |member| match member {
+            Reply::Value(member) => self.score(head?, &member).map(|score| (member, score)),
+            _ => None,
+        };
+        Ok(members.into_iter().filter_map(scored).collect())
+    }
+}

@@ -1,0 +1,130 @@
+//! Responses that the Redis adapter produces without consulting the node. The expected values come
+//! from Redis 7.0.
+
+use squall_raft_kv::message::{Command, Dialect, Redis};
+use squall_raft_kv::state::Kv;
+use squall_replica::{Message, Service};
+use squall_tcp::{DecodeStep, Protocol};
+
+/// Sends the lines in order on one connection, and returns the result of each.
+fn send_lines(lines: &[&str]) -> Vec<String> {
+    let mut client = Dialect::default();
+    let step = |line: &&str| match Redis.decode(&mut client, format!("{line}\r\n").as_bytes()) {
+        DecodeStep::Say { bytes, .. } => String::from_utf8_lossy(&bytes).trim_end().to_owned(),
+        DecodeStep::Ask { request: Message::Client(word), .. } => format!("{word:?}"),
+        other => format!("{other:?}"),
+    };
+    lines.iter().map(step).collect()
+}
+
+#[track_caller]
+fn assert_replies(lines: &[(&str, &str)]) {
+    let asked: Vec<_> = lines.iter().map(|(line, _)| *line).collect();
+    for (heard, (line, expected)) in send_lines(&asked).iter().zip(lines) {
+        assert!(heard.starts_with(expected), "{line}: {heard:?}, not {expected:?}");
+    }
+}
+
+#[test]
+fn auth_fails_if_no_password_is_configured() {
+    assert_replies(&[
+        ("AUTH secret", "-ERR AUTH <password> called without any password configured"),
+        ("AUTH nobody secret", "-WRONGPASS "),
+        ("AUTH default secret", "+OK"),
+        ("AUTH", "-ERR wrong number of arguments for 'auth' command"),
+        ("HELLO 3 AUTH nobody secret", "-WRONGPASS "),
+        // The failed `HELLO` did not switch protocols: a RESP3 response would start with `%`.
+        ("HELLO", "*14"),
+        ("HELLO 3 AUTH default secret SETNAME me", "%7"),
+        ("HELLO 2 AUTH default", "-ERR Syntax error in HELLO option 'AUTH'"),
+        ("HELLO 2 TLS", "-ERR Syntax error in HELLO option 'TLS'"),
+        ("HELLO two", "-ERR Protocol version is not an integer"),
+        ("HELLO 4", "-NOPROTO"),
+        ("RESET", "+RESET"),
+        ("HELLO", "*14"),
+    ]);
+}
+
+#[test]
+fn transaction_is_one_request_and_resets_the_connection_state() {
+    assert_replies(&[
+        ("MULTI", "+OK"),
+        ("SET k v", "+QUEUED"),
+        ("MULTI", "-ERR MULTI calls can not be nested"),
+        ("WATCH k", "-ERR WATCH inside MULTI is not allowed"),
+        ("EXEC", "Exec(Transaction { watched: [], words: [Set {"),
+        ("PING", "+PONG"),
+        ("MULTI", "+OK"),
+        ("DISCARD", "+OK"),
+        ("EXEC", "-ERR EXEC without MULTI"),
+        ("DISCARD", "-ERR DISCARD without MULTI"),
+        ("MULTI", "+OK"),
+        ("EXEC", "*0"),
+        ("MULTI", "+OK"),
+        ("RESET", "+RESET"),
+        ("GET k", "Get("),
+    ]);
+}
+
+#[test]
+fn rejected_command_aborts_its_transaction() {
+    for (refused, why) in [
+        ("GET", "-ERR wrong number of arguments for 'get' command"),
+        ("KEYS *", "-ERR 'keys' is not supported in a transaction"),
+        ("EXEC now", "-ERR wrong number of arguments for 'exec' command"),
+    ] {
+        let end = "-EXECABORT Transaction discarded because of previous errors.";
+        assert_replies(&[
+            ("MULTI", "+OK"),
+            ("SET k v", "+QUEUED"),
+            (refused, why),
+            ("SET k v", "+QUEUED"),
+            ("EXEC", end),
+            ("PING", "+PONG"),
+        ]);
+    }
+}
+
+#[test]
+fn wrong_argument_count_is_reported() {
+    assert_replies(&[
+        ("PING a b", "-ERR wrong number of arguments for 'ping' command"),
+        ("ECHO", "-ERR wrong number of arguments for 'echo' command"),
+        ("RESET now", "-ERR wrong number of arguments for 'reset' command"),
+        ("GET", "-ERR wrong number of arguments for 'get' command"),
+    ]);
+}
+
+#[test]
+fn basic_commands_keep_their_original_encoding() {
+    assert_replies(&[
+        ("SET k v", "Set { key: [107], value: [118], only_if: None }"),
+        ("SET k v nx", "Set { key: [107], value: [118], only_if: Some(false) }"),
+        ("UNLINK k", "Del("),
+        ("GETEX k", "Get("),
+        ("SET k v KEEPTTL", "Change(Set {"),
+    ]);
+}
+
+#[test]
+fn only_lock_scripts_run_while_a_member_is_older() {
+    let adapted = |line: &str| {
+        let step = Redis.decode(&mut Dialect::default(), format!("{line}\r\n").as_bytes());
+        let DecodeStep::Ask { request: Message::Client(mut word), .. } = step else {
+            panic!("{line}")
+        };
+        Kv::adapt_to_older_members(&mut word).ok().map(|()| word)
+    };
+    let release = "\"if redis.call('get',KEYS[1])==ARGV[1] then return \
+                   redis.call('del',KEYS[1]) else return 0 end\"";
+    let word = Some(Command::DelIfEq { key: b"lock".to_vec(), expected: b"me".to_vec() });
+    assert_eq!(adapted("DELIFEQ lock me"), word);
+    assert_eq!(adapted(&format!("EVAL {release} 1 lock me")), word);
+    let heard = send_lines(&[&format!("SCRIPT LOAD {release}")]);
+    let hash = heard[0].lines().nth(1).unwrap();
+    assert_eq!(adapted(&format!("EVALSHA {hash} 1 lock me")), word);
+    for added in ["EVAL \"return 1\" 0", "PUBLISH news hi", "SETBIT k 1 1"] {
+        assert_eq!(adapted(added), None, "{added}");
+    }
+    assert_replies(&[("EVALSHA 0000000000000000000000000000000000000000 1 lock me", "-NOSCRIPT")]);
+}

@@ -1,0 +1,196 @@
+//! A member's Redis port. It supports the commands of `squall-raft-kv`, and also reports which
+//! members serve which slots.
+
+use squall_node::{Field, Outgoing, Refusal, View};
+use squall_raft_kv::message::{AdminCommand, Command, Dialect};
+use squall_raft_kv::operations::{Change, Query, Transaction};
+use squall_replica::groups::Message;
+use squall_tcp::{DecodeStep, Protocol, RequestReadiness};
+
+use crate::cluster;
+
+/// The cluster's protocol adapter, which wraps that of a single-group member.
+#[derive(Clone, Debug)]
+pub(crate) struct ClusterProtocol<D> {
+    pub(crate) inner: D,
+    /// The address at which clients reach this member.
+    pub(crate) address: String,
+}
+
+impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> Protocol
+    for ClusterProtocol<D>
+{
+    type Message = Message<Command>;
+    type Client = Dialect;
+
+    fn decode(&self, client: &mut Dialect, bytes: &[u8]) -> DecodeStep<Message<Command>> {
+        client.join_cluster();
+        match self.inner.decode(client, bytes) {
+            DecodeStep::More => DecodeStep::More,
+            DecodeStep::Ask { used, request: squall_replica::Message::Client(word) } => {
+                // Commands on all groups take several routes, so they run alone.
+                // A message must not overtake the writes that it announces, in other groups.
+                let starts_publishing =
+                    word.is_plain() && word.publishes() && !client.has_just_published();
+                if (accesses_all_keys(&word) || starts_publishing) && !client.run_exclusively() {
+                    return DecodeStep::Say { used: 0, bytes: Vec::new() };
+                }
+                DecodeStep::Ask {
+                    used,
+                    request: at_level(client, attach_watched_keys(client, word)),
+                }
+            }
+            DecodeStep::Ask { used, .. } => DecodeStep::Say { used, bytes: Vec::new() },
+            DecodeStep::Say { used, bytes } => DecodeStep::Say { used, bytes },
+            DecodeStep::Look { used } => match client.admin_command() {
+                looks @ (AdminCommand::Meet | AdminCommand::Forget) => {
+                    let (whom, joins) =
+                        (client.target_member().to_owned(), looks == AdminCommand::Meet);
+                    DecodeStep::Ask { used, request: Message::Seat { whom, joins } }
+                }
+                _ => DecodeStep::Look { used },
+            },
+            DecodeStep::Close { bytes } => DecodeStep::Close { bytes },
+        }
+    }
+
+    fn encode(
+        &self,
+        client: &Dialect,
+        answer: Result<Message<Command>, Refusal>,
+        out: &mut Vec<u8>,
+    ) {
+        self.inner.encode(client, to_inner_response(answer), out);
+    }
+
+    fn is_direct(&self, request: &Message<Command>) -> bool {
+        matches!(request, Message::Client(word) | Message::At(_, word) if word.is_plain())
+    }
+
+    fn is_slow(&self, request: &Message<Command>) -> bool {
+        matches!(request, Message::Client(word) | Message::At(_, word) if word.is_slow_read())
+    }
+
+    fn transcode(
+        &self,
+        client: &mut Dialect,
+        number: u64,
+        response: &Outgoing,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        self.inner.transcode(client, number, response, out)
+    }
+
+    fn shared_version(&self) -> u64 {
+        self.inner.shared_version()
+    }
+
+    fn share(&self, out: &mut Vec<u8>) {
+        self.inner.share(out);
+    }
+
+    fn hear_shared(&self, member: usize, data: &[u8]) {
+        self.inner.hear_shared(member, data);
+    }
+
+    fn asked(&self, client: &mut Dialect, number: u64) {
+        self.inner.asked(client, number);
+    }
+
+    fn answer(
+        &self,
+        client: &mut Dialect,
+        number: u64,
+        answer: Result<Message<Command>, Refusal>,
+        out: &mut Vec<u8>,
+    ) -> Option<Message<Command>> {
+        match self.inner.answer(client, number, to_inner_response(answer), out)? {
+            squall_replica::Message::Anyway(read) => Some(Message::Anyway(read)),
+            squall_replica::Message::Client(read) => Some(at_level(client, read)),
+            _ => unreachable!("the Redis port sends only client requests"),
+        }
+    }
+
+    fn serves_half_closed(&self) -> bool {
+        self.inner.serves_half_closed()
+    }
+
+    fn overflow(&self) -> Vec<u8> {
+        self.inner.overflow()
+    }
+
+    fn takes(&self, client: &Dialect) -> RequestReadiness {
+        self.inner.takes(client)
+    }
+
+    fn announce(&self, client: &Dialect, news: &Message<Command>, out: &mut Vec<u8>) {
+        if let Message::Client(news) = news
+            && client.is_subscribed()
+        {
+            self.inner.announce(client, &squall_replica::Message::Client(news.clone()), out);
+        }
+    }
+
+    fn full(&self) -> Vec<u8> {
+        self.inner.full()
+    }
+
+    fn summary(&self, node: &View) -> Option<String> {
+        node.fields.iter().find_map(|(name, field)| match field {
+            Field::Text(led) if name == "leads" => {
+                Some(format!("this member now leads {led} groups"))
+            }
+            _ => None,
+        })
+    }
+
+    fn show(&self, client: &Dialect, node: &View, out: &mut Vec<u8>) {
+        match client.admin_command() {
+            AdminCommand::Info => self.inner.show(client, node, out),
+            looks => {
+                cluster::write_cluster_reply(out, looks, node, &self.address, client.is_resp3());
+            }
+        }
+    }
+}
+
+const fn at_level(client: &Dialect, word: Command) -> Message<Command> {
+    match client.level() {
+        Some(level) => Message::At(level, word),
+        None => Message::Client(word),
+    }
+}
+
+const fn accesses_all_keys(word: &Command) -> bool {
+    matches!(
+        word,
+        Command::Ask(Query::DbSize | Query::Keys(_) | Query::Scan { .. })
+            | Command::Change(Change::FlushAll | Change::Announce(Some(_)))
+    )
+}
+
+/// Attaches the watched keys to a `WATCH`, so that it is routed to their group. Only that group
+/// knows the log index at which the watch starts.
+fn attach_watched_keys(client: &Dialect, word: Command) -> Command {
+    if word != Command::Change(Change::Watch) {
+        return word;
+    }
+    let keys = Command::Ask(Query::Exists(client.pending_watch_keys().to_vec()));
+    Command::Exec(Transaction { watched: Vec::new(), words: vec![word, keys] })
+}
+
+/// Converts a response to the message type of the single-group adapter.
+fn to_inner_response(
+    answer: Result<Message<Command>, Refusal>,
+) -> Result<squall_replica::Message<Command>, Refusal> {
+    answer.map(|message| match message {
+        Message::Client(Command::Results(Some(results))) => match results.first() {
+            Some(Ok(Command::Watched(since))) => {
+                squall_replica::Message::Client(Command::Watched(*since))
+            }
+            _ => squall_replica::Message::Client(Command::Results(Some(results))),
+        },
+        Message::Client(word) => squall_replica::Message::Client(word),
+        _ => squall_replica::Message::Elsewhere,
+    })
+}
