@@ -49,9 +49,9 @@ pub(super) fn random_write_throughput<const SIZE: usize>(effort: Effort) -> Resu
     ratio_to_redis(&SIZES[SIZE], effort, "set", "requests/s")
 }
 
-/// Returns the time from a restart after a kill to the first response, relative to Redis.
+/// Returns the time from a restart after a kill until all groups respond, relative to Redis.
 pub(super) fn restart_time<const SIZE: usize>(effort: Effort) -> Result<Figure, Error> {
-    ratio_to_redis(&SIZES[SIZE], effort, "restart", "ms to the first read")
+    ratio_to_redis(&SIZES[SIZE], effort, "restart", "ms until 100 keys are read")
 }
 
 /// Returns the time of a snapshot backup of 1 M keys, relative to `redis-cli --rdb`.

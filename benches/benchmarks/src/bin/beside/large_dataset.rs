@@ -90,10 +90,13 @@ pub(crate) fn measure_large_dataset(squall: &Path, data: &Path, keys: u32) -> Va
     let snapshot = compare_medians(3, || measure_backups(squall, data, [ours.peers[0], both[1]]));
     let (backup, restore) = measure_export_and_restore(squall, data, both[0], count);
     let set = compare_medians(3, || both.map(|it| run_redis_benchmark(it, "set", 16, count)));
+    // These keys are spread over all groups.
     let answers = |at| {
-        wait_until(|| {
-            matches!(send_command(at, &[b"GET", &format_key(0)]), Some(RedisReply::Value(Some(_))))
-        });
+        for key in (0..100).map(format_key) {
+            wait_until(|| {
+                matches!(send_command(at, &[b"GET", &key]), Some(RedisReply::Value(Some(_))))
+            });
+        }
     };
     [&mut ours.servers[0], &mut theirs[0]].into_iter().for_each(Server::kill);
     let restart = compare_medians(1, || {
